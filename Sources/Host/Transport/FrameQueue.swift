@@ -2,7 +2,7 @@ internal import Bytes
 
 /// Frames that wait for one peer, bounded; filled by any thread, emptied by the link's loop.
 struct FrameQueue {
-    private var frames: [ByteSlices] = []
+    private(set) var frames: [ByteSlices] = []
     private var head = 0
     private var byteCount = 0
     private var isOpen = false
@@ -40,8 +40,9 @@ struct FrameQueue {
         let batch = frames[head..<end]
         byteCount -= taken
         head = end
-        if head == frames.count {
-            frames = []
+        // A queue that never runs empty must let go of what is sent, too.
+        if head >= frames.count - head {
+            frames = Array(frames[head...])
             head = 0
         }
         if batch.isEmpty { isAwake = false }

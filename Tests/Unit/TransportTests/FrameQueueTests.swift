@@ -20,6 +20,17 @@ import Testing
         #expect(taken == 2)
     }
 
+    @Test func aQueueThatNeverRunsEmptyLetsGoOfWhatIsSent() {
+        var queue = FrameQueue()
+        queue.open()
+        for size in 1...3 { _ = queue.append(frame(size)) }
+        for size in 1...100 {
+            _ = queue.append(frame(size + 3))
+            #expect(queue.take(upTo: 1).map(\.count) == [size])
+        }
+        #expect(queue.frames.count <= 6)
+    }
+
     @Test func oneFrameFitsHoweverLargeItIs() {
         var queue = FrameQueue()
         queue.open()
