@@ -10,8 +10,9 @@ import sys
 import threading
 import time
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka import (
+    Consumer, IsolationLevel, KafkaError, KafkaException, Producer, TopicPartition)
+from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 from saying import check, equal
 from workers import PATIENCE, Worker
 
@@ -162,6 +163,14 @@ class Bank:
             worker.end()
 
 
+def ends(isolation):
+    """Of each account, as its leader tells them to a client that knows nothing of earlier ones."""
+    admin = AdminClient({"bootstrap.servers": BROKERS})
+    wanted = {TopicPartition("accounts", account): OffsetSpec.latest() for account in range(ACCOUNTS)}
+    found = admin.list_offsets(wanted, isolation_level=isolation, request_timeout=PATIENCE)
+    return [found[place].exception() or found[place].result().offset for place in wanted]
+
+
 def main():
     admin = AdminClient({"bootstrap.servers": BROKERS})
     for future in admin.create_topics(
@@ -191,6 +200,10 @@ def main():
         bank.hear()
         time.sleep(0.1)
     bank.close()
+    # Where the two ends differ, a transaction hangs; else it is the auditor that does.
+    check("the auditor has read all bookings", len(bank.bookings) >= 2 * orders.count,
+          f"accounts are stable up to {ends(IsolationLevel.READ_COMMITTED)}, "
+          f"and end at {ends(IsolationLevel.READ_UNCOMMITTED)}")
     changes = bank.changes()
     equal("every order is booked", sorted(set(range(orders.count)) - set(changes))[:10], [])
     odd = {number: each for number, each in changes.items() if len(each) != 2 or sum(each) != 0}

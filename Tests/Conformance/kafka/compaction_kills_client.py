@@ -63,8 +63,11 @@ def write(number):
     written.append(version)
 
 
-def read_all(rack=None):
-    """Every record as it is now: (partition, offset, key, version, value)."""
+def read_all(rack=None, wanted=None):
+    """Every record as it is now: (partition, offset, key, version, value).
+
+    A partition that is written to all the time shows no end: `wanted` are the versions that are enough.
+    """
     consumer = Consumer({"bootstrap.servers": BROKERS, "group.id": "auditor", "log_level": 0,
                          "enable.auto.commit": False, "enable.partition.eof": True,
                          "auto.offset.reset": "error"} | ({"client.rack": rack} if rack else {}))
@@ -78,6 +81,8 @@ def read_all(rack=None):
                               int(message.headers()[0][1]), message.value()))
             elif message.error().code() == KafkaError._PARTITION_EOF:
                 left.discard(message.partition())
+        if wanted and not differences(found, wanted):
+            left.clear()
     consumer.close()
     if left:
         check("everything can be read", False, f"partitions {left} have no end")
@@ -103,9 +108,10 @@ for writer in writers:
 print("writing", flush=True)
 threading.Thread(target=lambda: (sys.stdin.readline(), stopping.set()), daemon=True).start()
 readings, wrong = 0, []
-while not stopping.is_set():
+until("a record is acknowledged", lambda: acknowledged)
+while not stopping.wait(1):
     wanted = dict(acknowledged)
-    wrong += differences(read_all(), wanted)
+    wrong += differences(read_all(wanted=wanted), wanted)
     readings += 1
 for writer in writers:
     writer.join()
