@@ -145,7 +145,7 @@ let modules: [Module] = [
             "Groups", "KafkaWire", "Model", "SASLWire", "Streams", "Telemetry", "Transport",
         ],
         packages: [nioCore],
-        testUses: ["Journal", "SystemEnvironment"],
+        testUses: ["Checkers", "Journal", "SystemEnvironment"],
         testPackages: [nioEmbedded]
     ),
 

@@ -74,7 +74,7 @@ enum ErrorMapping {
         case .timedOut: GRPCStatus(.unavailable, "etcdserver: request timed out")
         case .tooManyRequests: tooManyRequests
         case .storageFull: noSpace
-        case .malformedCommand:
+        case .malformedCommand, .unknownProducer:
             GRPCStatus(.internalError, "etcdserver: the command does not decode")
         case .commandTooLarge: invalid("request is too large")
         case .unknownGroup: keyspaceGone

@@ -9,6 +9,9 @@ internal import Streams
 /// A transaction that is decided, and who has yet to hear of it.
 struct Decision {
     let coordinator: GroupID
+
+    /// A node that coordinates once more tells the same decision anew, and counts its answers anew.
+    let term: Term
     let markers: TransactionMarkers
     var untoldPartitions: [TopicPartition]
     var untoldGroups: [ByteSlice]
@@ -23,9 +26,11 @@ struct Decision {
 // group whose offsets it has, until all have said that it is in their log.
 extension KafkaFront {
     func announce(_ markers: TransactionMarkers, by coordinator: GroupID) {
+        guard let term = desk.offices[coordinator]?.term else { return }
         let id = markers.identity.transactionalID
         transactions.decisions[id] = Decision(
             coordinator: coordinator,
+            term: term,
             markers: markers,
             untoldPartitions: markers.partitions,
             untoldGroups: markers.groups
@@ -44,7 +49,7 @@ extension KafkaFront {
     private func tell(_ id: ByteSlice) {
         guard let decision = transactions.decisions[id] else { return }
         refreshIndexes()
-        var letters = Letters(decision, term: desk.offices[decision.coordinator]?.term)
+        var letters = Letters(decision)
         var gone: [TopicPartition] = []
         for place in decision.untoldPartitions {
             if let group = topics[place.topic]?.group(of: place.partition)?.group {
@@ -57,7 +62,7 @@ extension KafkaFront {
             letters.add(group, to: coordinator(of: group))
         }
         transactions.decisions[id]?.openCount = letters.all.count + (gone.isEmpty ? 0 : 1)
-        if !gone.isEmpty { makeSure(gone, of: decision.markers) }
+        if !gone.isEmpty { makeSure(gone, of: decision) }
         for letter in letters.all {
             ask(letter.question, of: letter.node) { [weak self] reply in
                 let isTold = reply.codes.map(\.endsTelling)
@@ -67,7 +72,7 @@ extension KafkaFront {
                     isTold.suffix(letter.question.groups.count)
                 )
                 self?.hear(
-                    decision.markers,
+                    of: decision,
                     partitions.filter { $0.1 }.map { $0.0 },
                     groups.filter { $0.1 }.map { $0.0 }
                 )
@@ -81,13 +86,10 @@ extension KafkaFront {
     }
 
     /// A node has said whom it has told.
-    private func hear(
-        _ markers: TransactionMarkers,
-        _ partitions: [TopicPartition],
-        _ groups: [ByteSlice]
-    ) {
-        let id = markers.identity.transactionalID
-        guard var decision = transactions.decisions[id], decision.markers.stamp == markers.stamp
+    private func hear(of asked: Decision, _ partitions: [TopicPartition], _ groups: [ByteSlice]) {
+        let id = asked.markers.identity.transactionalID
+        guard var decision = transactions.decisions[id], decision.term == asked.term,
+            decision.markers.stamp == asked.markers.stamp
         else { return }
         decision.openCount -= 1
         let (told, toldGroups) = (Set(partitions), Set(groups))
@@ -97,7 +99,7 @@ extension KafkaFront {
         if !decision.isToldToAll, decision.openCount == 0 { tellLater(id) }
         guard !partitions.isEmpty || !groups.isEmpty else { return }
         let written = TransactionRequest.markersWritten(
-            markers.identity,
+            decision.markers.identity,
             partitions: partitions,
             groups: groups
         )
@@ -105,10 +107,10 @@ extension KafkaFront {
     }
 
     /// A partition that is no more needs no marker; but this node may not have heard of its topic yet.
-    private func makeSure(_ gone: [TopicPartition], of markers: TransactionMarkers) {
+    private func makeSure(_ gone: [TopicPartition], of decision: Decision) {
         catchUpWithControl { front, isSure in
             let missing = gone.filter { front.topics[$0.topic]?.group(of: $0.partition) == nil }
-            front.hear(markers, isSure ? missing : [], [])
+            front.hear(of: decision, isSure ? missing : [], [])
         }
     }
 }
@@ -118,12 +120,12 @@ private struct Letters {
     private(set) var all: [(node: NodeID, question: TransactionQuestion)] = []
     private let question: TransactionQuestion
 
-    init(_ decision: Decision, term: Term?) {
+    init(_ decision: Decision) {
         question = TransactionQuestion(
             verb: decision.markers.isCommitted ? .commit : .abort,
             identity: decision.markers.identity,
             raisesEpoch: decision.markers.raisesEpoch,
-            coordinatorEpoch: Int32(clamping: term?.number ?? 0),
+            coordinatorEpoch: Int32(clamping: decision.term.number),
             stamp: decision.markers.stamp
         )
     }

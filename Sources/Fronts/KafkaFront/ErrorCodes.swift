@@ -22,6 +22,8 @@ extension Refusal {
         case .malformedCommand: .corruptMessage
         case .commandTooLarge: .messageTooLarge
         case .notVoter, .learnerNotReady: .invalidRequest
+        // For UNKNOWN_PRODUCER_ID clients would give up their epoch, or their transaction.
+        case .unknownProducer: .notEnoughReplicas
         case .olderNodes: .unsupportedVersion
         }
     }
@@ -80,7 +82,9 @@ extension PartitionRefusal {
         case .producerFenced: .invalidProducerEpoch
         case .outOfOrderSequence: .outOfOrderSequenceNumber
         case .duplicateSequence: .duplicateSequenceNumber
-        case .transactionExpected, .transactionEnded: .invalidTxnState
+        case .transactionExpected: .invalidTxnState
+        // Its leader may have been behind. It comes again, and the coordinator says whether it is late.
+        case .transactionEnded: .notEnoughReplicas
         case .coordinatorFenced: .transactionCoordinatorFenced
         case .tooManyProducers, .tooManyTransactions: .throttlingQuotaExceeded
         case .offsetOutOfRange: .offsetOutOfRange

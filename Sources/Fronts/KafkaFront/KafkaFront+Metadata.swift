@@ -111,12 +111,15 @@ extension KafkaFront {
     ) -> MetadataResponse.Partition {
         let known = shard.leader(of: partition.group)
         let leader = brokers.number(of: known?.node)
+        // Without an epoch clients would take a node that is cut off at its word, and forget the leader
+        // that others have named (KIP-320).
+        let term = known?.term ?? shard.lastTerm(of: partition.group)
         let replicas = numbers(of: partition.holders)
         return MetadataResponse.Partition(
             errorCode: leader < 0 ? .leaderNotAvailable : .none,
             index: index,
             leaderID: leader,
-            leaderEpoch: leader < 0 ? -1 : Int32(clamping: known?.term.number ?? 0),
+            leaderEpoch: Int32(clamping: term.number),
             replicaNodes: replicas,
             // Whoever belongs to the group counts: what is acknowledged is on a majority of them.
             isrNodes: numbers(of: partition.holders.filter { !partition.arriving.contains($0) })

@@ -14,6 +14,13 @@ struct TransactionDesk {
         let id: ByteSlice
         let request: TransactionRequest
 
+        /// Whom it was put to; in another term its client may be in its next transaction.
+        let group: GroupID
+        let term: Term
+
+        /// Whether a majority has said, since it came, that nobody has replaced this coordinator.
+        var isConfirmed = false
+
         /// Until then it is asked again while the ID's last transaction is being ended.
         let patientUntil: Instant
         let hear: (TransactionOutcome) -> Void
@@ -88,35 +95,71 @@ extension KafkaFront {
         _ request: TransactionRequest,
         _ hear: @escaping (TransactionOutcome) -> Void
     ) {
+        guard let group = coordinatorGroup(of: id) else {
+            return hear(.failure(.coordinatorNotAvailable))
+        }
+        guard let term = shard.servingTerm(group) else { return hear(.failure(absence(of: group))) }
         consult(
             TransactionDesk.Consultation(
                 id: id,
                 request: request,
+                group: group,
+                term: term,
                 patientUntil: now + Limits.transactionPatienceNanoseconds,
                 hear: hear
             )
         )
     }
 
+    /// An answer that does not go through the log is a read, and as linearizable as others.
+    ///
+    /// A coordinator that was replaced, and has not noticed, would fence off who has a newer epoch, and
+    /// take the commit of a transaction that it has never heard of for the last one's, repeated.
     private func consult(_ consultation: TransactionDesk.Consultation) {
-        guard let group = coordinatorGroup(of: consultation.id) else {
-            return consultation.hear(.failure(.coordinatorNotAvailable))
+        guard shard.servingTerm(consultation.group) == consultation.term else {
+            return consultation.hear(.failure(absence(of: consultation.group)))
         }
-        consult(group, consultation.request) { [weak self] outcome in
-            guard let self, outcome.error == .concurrentTransactions,
-                now < consultation.patientUntil, transactions.delay(consultation)
-            else { return consultation.hear(outcome) }
+        let known = submit(consultation.request, to: consultation.group) { [weak self] in
+            self?.conclude(consultation, $0)
+        }
+        guard let known else { return }
+        if consultation.isConfirmed || known.error == .concurrentTransactions {
+            return conclude(consultation, known)
+        }
+        confirmOffices(of: [consultation.id]) { [weak self] isSure in
+            guard isSure else { return consultation.hear(.failure(.notCoordinator)) }
+            var confirmed = consultation
+            confirmed.isConfirmed = true
+            self?.consult(confirmed)
         }
     }
 
-    /// Asks the coordinator of a group, for what concerns no single ID.
+    private func conclude(
+        _ consultation: TransactionDesk.Consultation,
+        _ outcome: TransactionOutcome
+    ) {
+        let mayWait = outcome.error == .concurrentTransactions && now < consultation.patientUntil
+        if mayWait, transactions.delay(consultation) { return }
+        consultation.hear(outcome)
+    }
+
+    /// Asks the coordinator of a group, for what promises no producer anything.
     func consult(
         _ group: GroupID,
         _ request: TransactionRequest,
         _ hear: @escaping (TransactionOutcome) -> Void
     ) {
+        if let known = submit(request, to: group, hear) { hear(known) }
+    }
+
+    /// The outcome of a request that changes nothing; nil of any other, whose outcome goes to `hear`.
+    private func submit(
+        _ request: TransactionRequest,
+        to group: GroupID,
+        _ hear: @escaping (TransactionOutcome) -> Void
+    ) -> TransactionOutcome? {
         guard takeOffice(group), let state = shard.coordinator(group) else {
-            return hear(.failure(absence(of: group)))
+            return .failure(absence(of: group))
         }
         let waiter = transactions.wait { hear(.success($0)) }
         let effects = transactions.coordinators[group]?.receive(
@@ -126,7 +169,12 @@ extension KafkaFront {
             now: shard.groupTime(group),
             wallTime: wallTime
         )
-        carryOut(effects ?? [], of: group)
+        guard effects?.count == 1, case .answer(waiter, let answer)? = effects?.first else {
+            carryOut(effects ?? [], of: group)
+            return nil
+        }
+        _ = transactions.take(waiter)
+        return .success(answer)
     }
 
     func beginCoordinating(_ group: GroupID, _ term: Term, _ state: CoordinatorState) {

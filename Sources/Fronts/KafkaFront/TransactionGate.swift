@@ -24,8 +24,8 @@ struct TransactionGate {
         /// Of the request that brought it.
         let version: Int16
 
-        /// The producer's last marker in the partition when the batch came.
-        let lastMarker: Offset?
+        /// The producer's last marker in the partition when the coordinator was asked.
+        var lastMarker: Offset?
     }
 
     private var waiting: [Key: [Batch]] = [:]
@@ -35,7 +35,10 @@ struct TransactionGate {
 
     func isWaitedAt(_ key: Key) -> Bool { waiting[key] != nil }
 
+    /// Who joins others goes by their question, whose answer says nothing of what has ended since.
     mutating func append(_ batch: Batch, to key: Key) {
+        var batch = batch
+        if let first = waiting[key]?.first { batch.lastMarker = first.lastMarker }
         waiting[key, default: []].append(batch)
         byteCount += batch.bytes.count
     }
@@ -159,11 +162,12 @@ extension KafkaFront {
     }
 
     private func open(_ key: TransactionGate.Key, _ code: KafkaErrorCode) {
-        for batch in gate.takeAll(key) {
+        for (place, batch) in gate.takeAll(key).enumerated() {
             if code == .none {
                 propose(batch, to: key.group)
             } else {
-                let code = code.ofProduce(batch.version)
+                // Those that came after the question may be of the next transaction: they try again.
+                let code = place == 0 ? code.ofProduce(batch.version) : .notEnoughReplicas
                 completeProduce(batch.part, .failure(.code(code)))
             }
         }

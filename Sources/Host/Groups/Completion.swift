@@ -137,4 +137,8 @@ public enum Refusal: Sendable, Equatable {
 
     /// The learner that is to be promoted lacks more than a tenth of the log; try again later.
     case learnerNotReady
+
+    /// A batch of a producer that the partition does not know, and not its first; certainly not applied.
+    /// Send the earliest one again that is not acknowledged.
+    case unknownProducer
 }

@@ -151,4 +151,14 @@ public enum Limits {
     /// Heartbeats between two tellings of who leads what, to nodes that hold no replica of it: a
     /// frame with the news may have been lost.
     static let heartbeatsBetweenTellings = 50
+
+    /// Unknown producers that are expected to send a batch again; with more, all are refused once more.
+    static let refusedBeginningsMax = 100_000
+
+    /// For how long: a minute, far more than clients wait between two tries.
+    static let refusedBeginningTicks = 1_200
+
+    /// The last entries of a log, among which a new producer's first batch is looked for; if it is further
+    /// back, its second is sent again.
+    static let entriesSearchedForProducerMax = 256
 }

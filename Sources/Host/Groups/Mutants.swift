@@ -119,10 +119,13 @@ public enum GroupsMutant: Int, CaseIterable, Sendable {
     /// Who was removed is taken for gone, though a keyspace still has it.
     case formerNodesAreForgotten
 
+    /// A new producer's second batch is taken though its first was not (KAFKA-15591).
+    case secondBatchMayBeFirst
+
     public static let ofStreams: [GroupsMutant] = [
         .newLeaderServesAtOnce, .recordsAreAnsweredBeforeCommit, .decisionsOutliveTheirTerm,
         .batchesHaveTheLatestEpoch, .partitionsHaveTheirOwnTime, .receiptsAreNotAwaited,
-        .forecastsForgetWhatIsUnderWay, .replicasTellTheirOwnEnd,
+        .forecastsForgetWhatIsUnderWay, .replicasTellTheirOwnEnd, .secondBatchMayBeFirst,
     ]
 }
 

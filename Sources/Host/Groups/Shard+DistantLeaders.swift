@@ -37,6 +37,14 @@ extension Shard {
         return distantLeaders[group].map { ($0.node, $0.term) }
     }
 
+    /// The term of the group's last entry here; zero if there is none.
+    ///
+    /// That term had a leader, which a replica's own term may never get.
+    public func lastTerm(of group: GroupID) -> Term {
+        guard let raft = place(of: group).map({ groups[$0].raft }) else { return .zero }
+        return raft.term(at: raft.lastIndex) ?? .zero
+    }
+
     func note(_ node: NodeID, leads group: GroupID, in term: Term) {
         // What is not known yet is told again; what was made up would be kept for ever.
         guard place(of: group) == nil, metadata?.hasGiven(group) ?? false else { return }

@@ -103,6 +103,9 @@ extension Shard {
         if let refusal = objection(to: payload, in: group) {
             return refuse(group, sequence, refusal)
         }
+        guard !mayOvertakeFirstBatch(payload, in: group) else {
+            return refuse(group, sequence, .unknownProducer)
+        }
         let wantsReceipt = group.proposals.openReplicatedCount > 0
         switch group.raft.propose(payload, kind: .command, wantsReceipt: wantsReceipt) {
         case .accepted: group.proposals.noteSent(sequence, in: group.raft.term, payload)
@@ -205,6 +208,10 @@ extension Shard {
         }
         guard objection(to: proposal.payload, in: group) == nil else {
             return refuse(proposal, .learnerNotReady, to: origin, in: group)
+        }
+        // Its producer is to come here, with its earliest batch.
+        guard !mayOvertakeFirstBatch(proposal.payload, in: group) else {
+            return refuse(proposal, .notLeader, to: origin, in: group)
         }
         guard let payload = restamped(proposal.payload, in: group) else { return }
         switch group.raft.propose(payload, kind: .command) {

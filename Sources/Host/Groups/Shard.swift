@@ -58,6 +58,8 @@ public final class Shard {
     /// Who leads the groups that others hold.
     var distantLeaders = DistantLeaders()
 
+    var refusedBeginnings = RefusedBeginnings()
+
     /// The node's starts, this one included.
     public let boots: UInt64
     let seed: UInt64

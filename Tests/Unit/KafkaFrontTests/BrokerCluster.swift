@@ -1,16 +1,24 @@
 import Bytes
 import Controller
-import Groups
 import KafkaFront
 import KafkaWire
 import Model
 import Testing
 
-/// Three brokers that hear each other at once, unless one is cut off.
+@testable import Groups
+
+/// Three brokers that hear each other at once, unless one is cut off or a link is clogged.
 final class BrokerCluster {
+    private struct Link: Hashable {
+        let source: NodeID
+        let target: NodeID
+    }
+
     let brokers: [Broker]
     private var frames: [(source: NodeID, frame: OutgoingFrame)] = []
     private var isolated: Set<NodeID> = []
+    private var clogged: Set<Link> = []
+    private var heldFrames: [(source: NodeID, frame: OutgoingFrame)] = []
 
     init() {
         let nodes = (1...3).map { NodeID($0) }
@@ -36,6 +44,18 @@ final class BrokerCluster {
 
     func rejoin(_ node: NodeID) { isolated.remove(node) }
 
+    /// What one says to the other waits, as in a TCP connection whose packets are dropped.
+    func clog(from source: Broker, to target: Broker) {
+        clogged.insert(Link(source: source.shard.node, target: target.shard.node))
+    }
+
+    /// All links carry again; what has waited comes late, or is lost with its connection.
+    func unclog(losingFrames: Bool = false) {
+        if !losingFrames { frames = heldFrames + frames }
+        heldFrames = []
+        clogged = []
+    }
+
     /// Delivers what is sent until there is nothing more, or it is to end before that.
     func settle(until isEnd: () -> Bool = { false }) {
         repeat {
@@ -44,7 +64,11 @@ final class BrokerCluster {
             let sent = frames
             frames = []
             for (source, frame) in sent where isolated.isDisjoint(with: [source, frame.target]) {
-                self[frame.target].shard.receive(frame.bytes.joined, from: source)
+                if clogged.contains(Link(source: source, target: frame.target)) {
+                    heldFrames.append((source, frame))
+                } else {
+                    self[frame.target].shard.receive(frame.bytes.joined, from: source)
+                }
             }
         } while !frames.isEmpty || brokers.contains { $0.shard.hasWork }
     }
@@ -72,6 +96,14 @@ final class BrokerCluster {
         let leader = try #require(elected)
         isolate(leader.shard.node)
         return leader
+    }
+
+    /// Has the group's leader hand over, without any time passing.
+    func appoint(_ successor: Broker, in group: GroupID) {
+        for broker in brokers where broker.shard.status(group)?.isLeader == true {
+            broker.shard.transferLeadership(of: group, to: successor.shard.node, for: .none)
+        }
+        settle()
     }
 
     func leader(of group: GroupID) -> Broker? {

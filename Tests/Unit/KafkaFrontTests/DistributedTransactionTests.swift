@@ -12,37 +12,12 @@ import Testing
 @Suite struct DistributedTransactionTests {
     private let cluster = BrokerCluster()
 
-    /// Three partitions, each on one node alone; and coordinators.
-    private func prepare(replicas: Int16 = 1) throws {
-        let topic = CreateTopicsRequest.Topic(
-            name: "orders",
-            numPartitions: 3,
-            replicationFactor: replicas
-        )
-        let created: CreateTopicsResponse = try cluster.ask(
-            cluster.brokers[0],
-            CreateTopicsRequest(topics: [topic]),
-            version: 7
-        )
-        try #require(created.topics.first?.errorCode == KafkaErrorCode.none)
-        let _: FindCoordinatorResponse = try cluster.ask(
-            cluster.brokers[0],
-            FindCoordinatorRequest(coordinatorKeys: ["x"]),
-            version: 4
-        )
-        cluster.pass(milliseconds: 3_000)
-    }
-
     private func leader(_ partition: Int) throws -> Broker {
-        let topics = cluster.brokers.compactMap { $0.shard.metadata?.topics.first }
-        let group = try #require(topics.first?.partitions[partition].group)
-        return try #require(cluster.leader(of: group))
+        try #require(cluster.leader(of: cluster.group(ofPartition: partition)))
     }
 
     private func coordinator(_ id: ByteSlice) throws -> Broker {
-        let groups = try #require(cluster.brokers[0].shard.metadata?.coordinators)
-        let place = CoordinatorHash.place(of: id, among: groups.count)
-        return try #require(cluster.leader(of: groups[place].group))
+        try #require(cluster.leader(of: cluster.group(coordinating: id)))
     }
 
     private func begin(_ producer: inout Transactor) throws {
@@ -82,18 +57,9 @@ import Testing
         producer.goOn(answer)
     }
 
-    private func read(_ partition: Int) throws -> Reading {
-        let response: FetchResponse = try cluster.ask(
-            try leader(partition),
-            Reading.request("orders", Int32(partition)),
-            version: 11
-        )
-        return try Reading(response)
-    }
-
     @Test(arguments: [Transactor.Age.old, .new])
     func aTransactionIsOverOnAllNodes(age: Transactor.Age) throws {
-        try prepare()
+        try cluster.prepareOrders(replicas: 1)
         #expect(Set(try (0..<3).map { try leader($0).shard.node }).count == 3)
         var producer = Transactor("x", age)
         try begin(&producer)
@@ -103,7 +69,7 @@ import Testing
         }
         cluster.pass(milliseconds: 500)
         for partition in 0..<3 {
-            let found = try read(partition)
+            let found = try cluster.read(partition)
             #expect(found.values == ["0", "1", "2"])
             #expect(found.aborted == [2])
             #expect(found.lastStableOffset == 6)
@@ -112,7 +78,7 @@ import Testing
 
     /// A marker goes to the next leader until it is in the partition's log.
     @Test func aPartitionHearsOfTheEndOnceItHasALeaderAgain() throws {
-        try prepare(replicas: 3)
+        try cluster.prepareOrders(replicas: 3)
         var producer = Transactor()
         try begin(&producer)
         for partition in 0..<3 { try write(&producer, "a", partition) }
@@ -123,12 +89,12 @@ import Testing
         cluster.isolate(lost.shard.node)
         try end(&producer, true)
         cluster.pass(milliseconds: 8_000)
-        for partition in 0..<3 { #expect(try read(partition).lastStableOffset == 2) }
+        for partition in 0..<3 { #expect(try cluster.read(partition).lastStableOffset == 2) }
     }
 
     /// Whoever coordinates next goes on with what was decided.
     @Test func aDecisionOutlivesItsCoordinator() throws {
-        try prepare(replicas: 3)
+        try cluster.prepareOrders(replicas: 3)
         var producer = Transactor()
         try begin(&producer)
         for partition in 0..<3 { try write(&producer, "a", partition) }
@@ -138,13 +104,79 @@ import Testing
         #expect(try coordinator("x") !== first)
         try end(&producer, true)
         cluster.pass(milliseconds: 500)
-        for partition in 0..<3 { #expect(try read(partition).values == ["a"]) }
+        for partition in 0..<3 { #expect(try cluster.read(partition).values == ["a"]) }
         cluster.rejoin(first.shard.node)
         cluster.pass(milliseconds: 3_000)
         try write(&producer, "b", 0)
         try end(&producer, true)
         cluster.pass(milliseconds: 500)
-        #expect(try read(0).values == ["a", "b"])
+        #expect(try cluster.read(0).values == ["a", "b"])
+    }
+
+    /// Its questions of the first term time out in the second, where they count for nothing.
+    @Test func aCoordinatorThatIsElectedAgainGoesOnTelling() throws {
+        try cluster.prepareOrders(replicas: 1)
+        let group = try cluster.group(coordinating: "x")
+        let first = try coordinator("x")
+        let elsewhere = try (0..<3).filter { try leader($0) !== first }
+        let (silent, second) = (try leader(elsewhere[0]), try leader(elsewhere[1]))
+        var producer = Transactor()
+        try begin(&producer)
+        try write(&producer, "a", elsewhere[0])
+        cluster.isolate(silent.shard.node)
+        try end(&producer, true)
+        cluster.appoint(second, in: group)
+        cluster.appoint(first, in: group)
+        cluster.pass(milliseconds: 5_000)
+        cluster.rejoin(silent.shard.node)
+        cluster.pass(milliseconds: 5_000)
+        #expect(try coordinator("x") === first)
+        #expect(try cluster.read(elsewhere[0]).values == ["a"])
+    }
+
+    /// To it the end of a transaction that it has not heard of looks like the last one's, repeated.
+    @Test func aReplacedCoordinatorAcknowledgesNoCommit() throws {
+        try cluster.prepareOrders(replicas: 1)
+        let first = try coordinator("x")
+        let elsewhere = try (0..<3).filter { try leader($0) !== first }
+        var producer = Transactor("x", .old)
+        try begin(&producer)
+        try write(&producer, "a", elsewhere[0])
+        try end(&producer, true)
+        for other in cluster.brokers { cluster.clog(from: other, to: first) }
+        cluster.appoint(try leader(elsewhere[0]), in: try cluster.group(coordinating: "x"))
+        cluster.isolate(first.shard.node)
+        try write(&producer, "b", elsewhere[0])
+        let answer: EndTxnResponse = try cluster.ask(first, producer.end(true), version: 3)
+        #expect(answer.errorCode == .notCoordinator)
+    }
+
+    /// A former coordinator's word that the transaction is open comes after the next one's marker.
+    @Test func aLateVerificationOpensNoTransaction() throws {
+        try cluster.prepareOrders(replicas: 1)
+        let group = try cluster.group(coordinating: "x")
+        let (holder, first, second) = (try leader(0), try leader(1), try leader(2))
+        cluster.appoint(first, in: group)
+        var producer = Transactor("x", .old)
+        try begin(&producer)
+        let _: AddPartitionsToTxnResponse = try cluster.ask(
+            first,
+            producer.add("orders"),
+            version: 3
+        )
+        let (batch, client) = (producer.produce("a", to: "orders"), Client(holder))
+        cluster.clog(from: first, to: holder)
+        try client.send(batch, version: producer.produceVersion)
+        cluster.settle()
+        cluster.appoint(second, in: group)
+        cluster.pass(milliseconds: 50)
+        try end(&producer, false)
+        try client.send(batch, version: producer.produceVersion)
+        cluster.unclog()
+        cluster.pass(milliseconds: 500)
+        let found = try cluster.read(0)
+        #expect(found.lastStableOffset == 1)
+        #expect(found.highWatermark == 1)
     }
 }
 

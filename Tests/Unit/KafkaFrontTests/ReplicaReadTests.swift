@@ -183,4 +183,19 @@ import Testing
         let end: ListOffsetsResponse? = try clients[1].answer(version: 7)
         #expect(end?.topics.first?.partitions.first?.offset == 1)
     }
+
+    /// By the epoch a client that has heard of the next leader knows these news for old (KIP-320).
+    @Test func whoKnowsNoLeaderNamesTheEpochOfTheLast() throws {
+        let term = try #require(leader.shard.servingTerm(group))
+        cluster.isolate(leader.shard.node)
+        cluster.pass(milliseconds: 3_000)
+        let answer: MetadataResponse = try cluster.ask(
+            leader,
+            MetadataRequest(topics: nil),
+            version: 12
+        )
+        let partition = try #require(answer.topics.first?.partitions.first)
+        #expect(partition.errorCode == .leaderNotAvailable)
+        #expect(partition.leaderEpoch == Int32(term.number))
+    }
 }

@@ -200,15 +200,7 @@ import Testing
 
     private func committed() throws -> OffsetFetchResponse.Partition {
         let response: OffsetFetchResponse = try client.ask(
-            OffsetFetchRequest(
-                groups: [
-                    OffsetFetchRequest.Group(
-                        groupID: "g",
-                        topics: [OffsetFetchRequest.Topic(name: "orders", partitions: [0])]
-                    )
-                ],
-                requireStable: true
-            ),
+            OffsetFetchRequest(stableOffsetOf: "orders", for: "g"),
             version: 8
         )
         return try #require(response.groups.first?.topics.first?.partitions.first)
@@ -218,22 +210,16 @@ import Testing
         _ offset: Int64,
         by producer: Transactor
     ) throws -> KafkaErrorCode {
-        let version: Int16 = producer.age == .old ? 3 : 5
         if producer.age == .old {
             let added: AddOffsetsToTxnResponse = try client.ask(
-                AddOffsetsToTxnRequest(
-                    transactionalID: producer.id,
-                    producerID: producer.producer,
-                    producerEpoch: producer.epoch,
-                    groupID: "g"
-                ),
+                producer.add(group: "g"),
                 version: 3
             )
             guard added.errorCode == .none else { return added.errorCode }
         }
         let answer: TxnOffsetCommitResponse = try client.ask(
             producer.commitOffset(offset, of: "orders", for: "g"),
-            version: version
+            version: producer.offsetsVersion
         )
         return try #require(answer.topics.first?.partitions.first?.errorCode)
     }

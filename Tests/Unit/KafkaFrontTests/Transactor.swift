@@ -46,6 +46,15 @@ struct Transactor {
         )
     }
 
+    func add(group: ByteSlice) -> AddOffsetsToTxnRequest {
+        AddOffsetsToTxnRequest(
+            transactionalID: id,
+            producerID: producer,
+            producerEpoch: epoch,
+            groupID: group
+        )
+    }
+
     mutating func produce(
         _ value: String,
         to topic: String,
@@ -70,6 +79,7 @@ struct Transactor {
     }
 
     var produceVersion: Int16 { age == .old ? 9 : 12 }
+    var offsetsVersion: Int16 { age == .old ? 3 : 5 }
     var endVersion: Int16 { age == .old ? 3 : 5 }
 
     func end(_ isCommitted: Bool) -> EndTxnRequest {
@@ -107,6 +117,16 @@ struct Transactor {
                     ]
                 )
             ]
+        )
+    }
+}
+
+extension OffsetFetchRequest {
+    /// Of the topic's first partition.
+    init(stableOffsetOf topic: ByteSlice, for group: ByteSlice) {
+        self.init(
+            groups: [Group(groupID: group, topics: [Topic(name: topic, partitions: [0])])],
+            requireStable: true
         )
     }
 }
@@ -151,6 +171,10 @@ struct Reading: Equatable {
     var values: [String] = []
     var aborted: [Int64] = []
     var lastStableOffset: Int64 = -1
+    var highWatermark: Int64 = -1
+
+    /// The values that are left when a consumer has dropped those of aborted transactions.
+    var committed: [String] = []
 
     /// Without the markers.
     init(_ response: FetchResponse) throws {
@@ -158,12 +182,19 @@ struct Reading: Equatable {
         try #require(partition.errorCode == .none)
         lastStableOffset = partition.lastStableOffset
         aborted = (partition.abortedTransactions ?? []).map(\.firstOffset)
+        highWatermark = partition.highWatermark
+        var aborting: Set<ProducerID> = []
         var rest = try #require(partition.records).joined
         while let count = RecordBatch.byteCount(atStartOf: rest) {
             let batch = try RecordBatch(rest[0..<count])
+            let header = batch.header
+            if aborted.contains(header.baseOffset.number) { aborting.insert(header.producerID) }
+            if header.attributes.isControl { aborting.remove(header.producerID) }
             var reader = try #require(batch.records)
-            while let record = try reader.next() {
-                if !batch.header.attributes.isControl { values.append("\(record.value ?? "-")") }
+            while !header.attributes.isControl, let record = try reader.next() {
+                let value = "\(record.value ?? "-")"
+                values.append(value)
+                if !aborting.contains(header.producerID) { committed.append(value) }
             }
             rest = rest[count..<rest.count]
         }

@@ -104,7 +104,9 @@ struct NaivePartition {
             let expected = batches.last.map { ($0.lastSequence + 1) & 0x7fff_ffff } ?? 0
             if event.sequence != expected {
                 let behind = (expected - 1 - event.lastSequence) & 0x7fff_ffff
-                let wasThere = !batches.isEmpty && behind < 0x3fff_ffff
+                let ahead = ((batches.first?.sequence ?? 0) - 1 - event.sequence) & 0x7fff_ffff
+                let isBeforeAll = batches.count < 5 && ahead < 0x3fff_ffff
+                let wasThere = !batches.isEmpty && behind < 0x3fff_ffff && !isBeforeAll
                 return .failure(
                     wasThere ? .duplicateSequence : .outOfOrderSequence(expected: Int32(expected))
                 )

@@ -190,14 +190,14 @@ extension ProducerState {
         return nil
     }
 
-    /// Sequences go in a circle of 2³¹: what is nearer behind than ahead was there before.
+    /// Clients take a duplicate for written: what is known never to have been here must not be called one.
     private func checkOrder(of header: RecordBatchHeader) throws(PartitionRefusal) {
         let expected = nextSequence
         guard header.baseSequence != expected else { return }
-        let behind = expected.sequence(after: -1) &- header.lastSequence
-        guard !kept.isEmpty, behind & .max < Int32.max / 2 else {
-            throw .outOfOrderSequence(expected: expected)
-        }
+        let keepsAll = kept.count < Limits.batchesKeptPerProducer
+        guard let oldest = kept.first, header.lastSequence.precedes(sequence: expected),
+            !keepsAll || !header.baseSequence.precedes(sequence: oldest.baseSequence)
+        else { throw .outOfOrderSequence(expected: expected) }
         throw .duplicateSequence
     }
 

@@ -122,6 +122,9 @@ public struct RecordBatchHeader: Sendable, Equatable {
 }
 
 extension Int32 {
+    /// Sequences go in a circle of 2³¹: what is nearer behind another than ahead of it came before.
+    public func precedes(sequence other: Int32) -> Bool { (other &- 1 &- self) & .max < .max / 2 }
+
     /// The sequence so many records later.
     func sequence(after count: Int32) -> Int32 { (self &+ count) & .max }
 }

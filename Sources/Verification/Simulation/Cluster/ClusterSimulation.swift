@@ -23,7 +23,7 @@ internal import RaftCore
 ///     +Faults             what strikes             +Recovery  the second phase and the verdict
 ///                                                  +Rest      what groups at rest must bear
 ///
-/// Missing: versions side by side.
+/// Missing: the fronts, which need NIO; `TransactionStormTests` attacks what Kafka's remembers.
 public final class ClusterSimulation {
     let options: SimulationOptions
     var queue = EventQueue<SimulationEvent>()

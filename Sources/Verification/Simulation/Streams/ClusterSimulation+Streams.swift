@@ -193,6 +193,7 @@ extension ClusterSimulation {
     /// Carries a request to who is to serve it.
     func ask(_ request: StreamsRequest, _ number: UInt64, for asker: SimulatedStreams.Asker) {
         streams.calls[number] = asker
+        let mayComeTwice = streams.world.unrepeated.remove(number) == nil && request.mayComeTwice
         guard let target = target(of: request), let boot = nodes[target].running?.boot else {
             return answer(number, with: .refused)
         }
@@ -200,7 +201,7 @@ extension ClusterSimulation {
         let event = StreamsEvent.request(request, number, node: target, boot: boot)
         queue.schedule(.streams(event), at: now + delay)
         queue.schedule(.streams(.answer(.unknown, number)), at: now + patience(with: request))
-        guard request.mayComeTwice, phase == .faulty,
+        guard mayComeTwice, phase == .faulty,
             streams.world.random.happens(permille: options.streams.repeatsPermille)
         else { return }
         // The client's connection broke, and what it had sent arrives all the same.

@@ -31,7 +31,7 @@ struct IdempotentProducer: StreamsClient {
         /// Real clients hear answers in the order of their requests: none goes on beyond a lost one.
         var span: Int { open.first.map { batches - $0.number } ?? 0 }
 
-        /// The partition knows the producer; else what comes second might be taken for its beginning.
+        /// Whether a batch was acknowledged; until then only the earliest is sent again.
         var isKnown = false
     }
 
@@ -65,7 +65,8 @@ struct IdempotentProducer: StreamsClient {
         for place in lanes.indices { sendAgain(place, &world) }
         let place = world.random.below(lanes.count)
         let isWanted = world.isCalm ? acknowledgedInCalm < 2 : batchesLeft > 0
-        let room = lanes[place].isKnown ? inflightMax : 1
+        // Where the circle closes, a forgotten producer cannot be told from a new one.
+        let room = lanes[place].isKnown || lanes[place].sequence != 0 ? inflightMax : 1
         guard isWanted, lanes[place].span < room else { return }
         batchesLeft -= 1
         write(place, identity, &world)
@@ -79,6 +80,7 @@ struct IdempotentProducer: StreamsClient {
 
     private mutating func sendAgain(_ place: Int, _ world: inout StreamsWorld) {
         for number in lanes[place].open.indices where lanes[place].open[number].request == nil {
+            guard number == 0 || lanes[place].isKnown else { return }
             lanes[place].open[number].isNext = number == 0
             lanes[place].open[number].request = world.ask(
                 .append(partition: place, lanes[place].open[number].bytes)
@@ -108,6 +110,7 @@ struct IdempotentProducer: StreamsClient {
         lanes[place].written += UInt64(count)
         lanes[place].batches += 1
         let request = world.ask(.append(partition: place, bytes))
+        if !lane.isKnown, !lane.open.isEmpty { world.unrepeated.insert(request) }
         lanes[place].open.append(
             Batch(
                 number: lane.batches,

@@ -95,6 +95,9 @@ struct StreamsWorld {
     /// What clients want sent, in this order.
     private(set) var requests: [(number: UInt64, request: StreamsRequest)] = []
 
+    /// Those of them that their clients would not send again by themselves, and which so never come twice.
+    var unrepeated: Set<UInt64> = []
+
     /// Numbers of requests, of sources of records and of commits: none is used twice.
     private var lastNumber: UInt64 = 0
 

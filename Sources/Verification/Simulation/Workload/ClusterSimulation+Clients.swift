@@ -235,7 +235,7 @@ extension ClusterSimulation {
         case .timedOut: try conclude(place, .unknown)
         case .unknownGroup, .malformedCommand, .commandTooLarge, .notLeader, .notVoter,
             .notTransferred,
-            .learnerNotReady, .olderNodes:
+            .learnerNotReady, .olderNodes, .unknownProducer:
             throw Violation(.orderlyStop, "a sound request was refused: \(refusal)")
         }
     }

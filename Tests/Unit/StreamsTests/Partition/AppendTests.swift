@@ -62,10 +62,15 @@ struct AppendTests {
         #expect(partition.refusal(of: sequenced(4_713)) == .outOfOrderSequence(expected: 4_712))
     }
 
+    @Test mutating func whatLiesBeforeAProducersBeginningIsNoDuplicate() throws {
+        try partition.take(sequenced(1))
+        #expect(partition.refusal(of: sequenced(0)) == .outOfOrderSequence(expected: 2))
+    }
+
     @Test mutating func sequencesBeginAnewAfterTheLargest() throws {
         try partition.take(sequenced(.max - 1, count: 2))
         #expect(partition.refusal(of: sequenced(1)) == .outOfOrderSequence(expected: 0))
-        #expect(partition.refusal(of: sequenced(.max - 3)) == .duplicateSequence)
+        #expect(partition.refusal(of: sequenced(.max - 1)) == .duplicateSequence)
         #expect(try partition.take(sequenced(0)) == 2)
         // One batch across the end.
         var other = Partition()
