@@ -87,6 +87,11 @@ extension Mutant {
             options.muffles = true
             options.faults = [.sieges, .transfers]
             options.network = .calm
+        case .raft(.repairedBeforeSync), .journal(.damageForgottenAtRoll):
+            // Many repairs, on disks that are slow and under nodes that die, while the journal rolls.
+            options.faults = [.bitRot, .slowDisk, .crashLoops, .quickRestart]
+            options.network = .calm
+            options.journalFileBytes = 4_096
         case .groups(.snapshotHasLatestConfiguration):
             // Snapshots that are taken while a change of members is under way.
             options.shard.snapshotEntries = 1
