@@ -7,11 +7,14 @@ VENV := .build-venv
 PYTHON := $(VENV)/bin/python
 FORMATTED := Package.swift Sources Tests Tools
 
+# Nobody debugs what CI builds, and its hour is short.
+SYMBOLS := $(if $(CI),-debug-info-format none)
+
 # One set of flags for everything that is measured or shipped: release and bench must be the same.
 # Cross-module optimization stands in for @inlinable; exclusivity is proven by tests in debug. The
 # linker folds functions that are alike, and packs what is relocated at start where glibc knows that.
 PACKED := $(shell ldd --version | awk 'NR == 1 && $$NF >= 2.36 {print "-Xlinker -z -Xlinker pack-relative-relocs"}')
-RELEASE := -c release --scratch-path .build-release --static-swift-stdlib \
+RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(SYMBOLS) \
 	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked \
 	-Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
 BUILT := .build-release/release
@@ -21,20 +24,24 @@ BUILT := .build-release/release
 # so that both kinds of build are looked at.
 LIBFUZZER = $(shell swiftc -print-target-info | sed -nE 's/.*"runtimeResourcePath": "(.*)".*/\1/p')
 ADDRESS = -c release --scratch-path .build-address --sanitize=address -Xswiftc -enable-testing \
-	-Xswiftc -Xfrontend -Xswiftc -sanitize=fuzzer -Xlinker -L$(LIBFUZZER)/clang/lib/linux
-THREAD := --scratch-path .build-thread --sanitize=thread
+	-Xswiftc -Xfrontend -Xswiftc -sanitize=fuzzer -Xlinker -L$(LIBFUZZER)/clang/lib/linux $(SYMBOLS)
+THREAD := --scratch-path .build-thread --sanitize=thread $(SYMBOLS)
 FUZZ := .build-address/release/Fuzz
 
-# The modules that are built with the thread sanitizer; all, if none is named.
-THREAD_MODULES ?=
-THREAD_BUILD = $(if $(THREAD_MODULES),MARTLET_MODULES=$(THREAD_MODULES))
+# With SHORT=1 the sanitizers get what CI has time to build: Raft's scenarios, the units that have threads
+# or call the system, and some seeds of the simulation; the address sanitizer the fuzzer's corpus, too.
+SHORT_MODULES := Journal,RaftCore,Simulation,SystemEnvironment
+SHORT_TESTS := ScenarioTests|JournalTests|GroupsTests|SystemEnvironmentTests|ReplaysExactly|FuzzReplay
+ADDRESS_BUILD = MARTLET_FUZZ=1 $(if $(SHORT),MARTLET_MODULES=$(SHORT_MODULES)$(COMMA)FuzzTargets)
+THREAD_BUILD = $(if $(SHORT),MARTLET_MODULES=$(SHORT_MODULES)$(COMMA)Groups)
+COMMA := ,
 
 # Sizes of a run; those of CI are in .ci/run.
 SECONDS ?= 600
 AUDIT_SEEDS ?= 1000
 PROBE_SEEDS ?= 500
 LEAK_SEEDS ?= 20
-FILTER ?=
+FILTER ?= $(if $(SHORT),$(SHORT_TESTS))
 TARGET ?=
 
 COUNT ?= 60000
@@ -77,7 +84,7 @@ run: build ## one node on loopback, no configuration: etcd API on 2379
 	bin/martlet start --dev
 
 test: check ## the one command before every push: format, generated code, Tidy, every test
-	swift test --parallel $(if $(CI),-debug-info-format none)
+	swift test --parallel $(SYMBOLS)
 
 check: ## the formatter in strict mode, and generated code against its generator
 	swift format lint --strict --parallel --recursive $(FORMATTED)
@@ -110,10 +117,10 @@ mutants: ## plant each known bug and show by which seed it is found: for docs/ve
 		--product Simulator
 	.build-mutants/release/Simulator --mutants --seeds $(MUTANT_SEEDS)
 
-sanitize: sanitize-address sanitize-thread ## all tests under both sanitizers, in builds of their own
+sanitize: sanitize-address sanitize-thread ## all tests under both sanitizers, in builds of their own; SHORT=1
 
 sanitize-address: ## all tests, optimized, under the address sanitizer; FILTER=Journal for some
-	MARTLET_FUZZ=1 Tools/sanitized-test $(ADDRESS) $(if $(FILTER),--filter '$(FILTER)')
+	$(ADDRESS_BUILD) Tools/sanitized-test $(ADDRESS) $(if $(FILTER),--filter '$(FILTER)')
 
 sanitize-thread: ## all tests under the thread sanitizer; FILTER=Transport for some
 	$(THREAD_BUILD) Tools/sanitized-test $(THREAD) $(if $(FILTER),--filter '$(FILTER)')
@@ -127,7 +134,7 @@ fuzz: fuzz-build ## every decoder under libFuzzer: SECONDS=600 in all; TARGET=hp
 	Tools/fuzz $(FUZZ) $(SECONDS) $(TARGET)
 
 fuzz-build:
-	MARTLET_FUZZ=1 swift build $(ADDRESS) --product Fuzz
+	$(ADDRESS_BUILD) swift build $(ADDRESS) --product Fuzz
 
 fuzz-samples: ## write the targets' own samples into the corpus
 	CORPUS_REWRITE=1 swift test --filter theCorpusHoldsTheSamples
