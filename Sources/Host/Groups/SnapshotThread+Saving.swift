@@ -67,6 +67,10 @@ extension SnapshotThread {
             if snapshots.torn.contains(group) {
                 try partitions.settle(group, on: replica.segments)
             }
+            // The start had no snapshot to go by, or has set it aside: files of before may be left.
+            if replica.segments.isEmpty, partitions.manifest(of: group) == nil {
+                mistrusted.insert(group)
+            }
         }
         try partitions.write(replicas)
         try partitions.sync(replicas.map(\.group))

@@ -23,7 +23,8 @@ public final class SnapshotThread<Storage: Disk> {
 
     var receivers: [GroupID: Receiving] = [:]
 
-    /// Partitions whose own segments were not what they seemed: all of a peer's are taken.
+    /// Partitions whose own segments may not be what they seem: all of a peer's are taken, and what the next
+    /// snapshot does not name goes.
     var mistrusted: Set<GroupID> = []
 
     struct Receiving {

@@ -55,18 +55,24 @@ extension SegmentReader {
     ///
     /// A piece is read at a time, into memory that stays in the processor's cache.
     public func left(_ range: SegmentRange) throws(StorageError) -> FileBytes? {
-        guard (Limits.bytesLeftMin...FileBytes.leftMax).contains(range.byteCount),
-            let (_, index) = try segment(holding: range.offsets.lowerBound)
-        else { return nil }
+        guard (Limits.bytesLeftMin...FileBytes.leftMax).contains(range.byteCount) else {
+            return nil
+        }
         let file = try open(range.path)
         defer { disk.close(file) }
         guard let shared = disk.share(file) else { return nil }
+        for block in try uncheckedBlocks(of: range) { try check(block, in: file, at: range.path) }
+        return FileBytes(leaving: range.byteCount, at: range.position, of: shared)
+    }
+
+    /// Those behind its first, which it has whole.
+    private func uncheckedBlocks(
+        of range: SegmentRange
+    ) throws(StorageError) -> ArraySlice<SegmentIndex.Block> {
+        guard let (_, index) = try segment(holding: range.offsets.lowerBound) else { return [] }
         let end = range.position + range.byteCount
         let first = index.block(of: range.offsets.lowerBound)
-        for block in index.blocks[first...].dropFirst().prefix(while: { $0.end <= end }) {
-            try check(block, in: file, at: range.path)
-        }
-        return FileBytes(leaving: range.byteCount, at: range.position, of: shared)
+        return index.blocks[first...].dropFirst().prefix { $0.end <= end }
     }
 
     private func check(
@@ -81,12 +87,12 @@ extension SegmentReader {
             checksum.add(try read(file, at: position, count: count))
             position += count
         }
-        guard checksum == block.checksum else {
-            throw .damaged(path: path, offset: block.position, reason: "a block's checksum")
-        }
+        guard checksum == block.checksum else { throw block.damage(in: path) }
     }
 
     /// The bytes of such a range: stamped batches, each checked.
+    ///
+    /// Only a block's checksum covers their offsets and epochs.
     public func bytes(in range: SegmentRange) throws(StorageError) -> ByteSlice {
         let file = try open(range.path)
         defer { disk.close(file) }
@@ -100,6 +106,12 @@ extension SegmentReader {
         }
         guard position == range.position + range.byteCount else {
             throw .damaged(path: range.path, offset: position, reason: "no record batch")
+        }
+        for block in try uncheckedBlocks(of: range) {
+            let part = bytes[block.position - range.position..<block.end - range.position]
+            guard CRC32C.of(part) == block.checksum.value else {
+                throw block.damage(in: range.path)
+            }
         }
         return bytes
     }

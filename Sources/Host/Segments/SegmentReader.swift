@@ -129,7 +129,7 @@ public final class SegmentReader<Storage: Disk> {
         defer { disk.close(file) }
         let bytes = try read(file, at: block.position, count: block.byteCount)
         guard bytes.count == block.byteCount, CRC32C.of(bytes) == block.checksum.value else {
-            throw .damaged(path: path, offset: block.position, reason: "a block's checksum")
+            throw block.damage(in: path)
         }
         return Self.batches(in: bytes)
     }
@@ -180,5 +180,11 @@ public final class SegmentReader<Storage: Disk> {
         } catch {
             throw .failed(error)
         }
+    }
+}
+
+extension SegmentIndex.Block {
+    func damage(in path: String) -> StorageError {
+        .damaged(path: path, offset: position, reason: "a block's checksum")
     }
 }

@@ -178,14 +178,15 @@ import Testing
     }
 
     /// What it had is not named by anything any more, and has no other's name if it was compacted.
-    @Test func whatAReplicaHadBeforeItBeganAnewGoesWithItsNextSnapshot() throws {
+    @Test(arguments: [false, true])
+    func whatAReplicaHadBeforeItBeganAnewGoesWithItsNextSnapshot(isRestarted: Bool) throws {
         var builder = BatchBuilder()
         let value = ByteSlice(String(repeating: "-", count: 9_000))
         builder.add(key: nil, value: value, timestamp: 1)
         var partition = Partition()
         _ = try partition.append(builder.batch, epoch: LeaderEpoch(1), at: .zero).get()
         let source = SnapshotSource.partition(PartitionReplica(partition))
-        let thread = SnapshotThread(try store("groups"))
+        var thread = SnapshotThread(try store("groups"))
         _ = thread.run([.save(group, mark(1), source)])
         let disk = SystemDisk(root: folder.path)
         let segments = "groups/\(group)/segments"
@@ -193,6 +194,7 @@ import Testing
         #expect(!own.isEmpty)
         disk.close(try disk.open("\(segments)/0000000000000000-1.log", .create))
         _ = thread.run([.distrust(group)])
+        if isRestarted { thread = SnapshotThread(try store("groups")) }
         _ = thread.run([.save(group, mark(2), source)])
         #expect(try disk.list(segments) == own)
     }

@@ -97,6 +97,17 @@ struct DamageTests {
         }
     }
 
+    /// A batch's own checksum leaves out its offset, whose last byte is at 7, and its epoch, at 15.
+    @Test(arguments: [7, 15])
+    mutating func aRottenStampBehindTheFirstBlockIsNotServed(place: Int) throws {
+        let segments = try opened(on: disk, .small(1 << 20))
+        for _ in 0..<3 { _ = try source.next(size: 70_000) }
+        let manifest = try segments.flush(source.partition)
+        let second = 64 + source.batches[0].byteCount
+        disk.change(path(manifest.segments[0])) { $0[second + place] ^= 1 }
+        #expect(throws: StorageError.self) { try segments.all(from: 0, bytesMax: 1 << 20) }
+    }
+
     @Test mutating func missingAndShortFilesAreDamage() throws {
         let manifest = try written()
         for number in [0, 3] {

@@ -6,7 +6,7 @@ import Streams
 
 /// A partition's batches, as they come to be flushed.
 struct BatchSource {
-    private var partition = Partition()
+    private(set) var partition = Partition()
     private(set) var batches: [StoredBatch] = []
 
     /// Appends a batch and gives it back; values of `size` bytes.
