@@ -90,6 +90,9 @@ public protocol Disk: AnyObject {
     func rename(_ source: String, to target: String) throws(DiskError)
 
     func delete(_ path: String) throws(DiskError)
+
+    /// No error if there is something in it, or if it does not exist.
+    func deleteDirectoryIfEmpty(_ path: String) throws(DiskError)
 }
 
 extension Disk {
@@ -97,6 +100,9 @@ extension Disk {
     public func share(_ file: FileID) -> SharedFile? { nil }
 
     public func beginWriting(_ file: FileID) throws(DiskError) {}
+
+    /// Where directories are only parts of paths, they go with their last file.
+    public func deleteDirectoryIfEmpty(_ path: String) throws(DiskError) {}
 
     /// Where nothing is written, the two are the same.
     public func reserve(_ file: FileID, to size: Int) throws(DiskError) {

@@ -150,7 +150,7 @@ extension PartitionStorage {
         }
     }
 
-    /// Deletes the groups' files, snapshots among them, with a few syncs for all.
+    /// Deletes the groups' files and folders, snapshots among them, with a few syncs for all.
     func drop(
         _ groups: [GroupID],
         with snapshots: SnapshotStore<Storage>
@@ -158,18 +158,29 @@ extension PartitionStorage {
         for group in groups { try close(group) }
         let signed = try sign(groups)
         for group in groups { try snapshots.drop(group) }
-        guard !signed.isEmpty else { return }
         try onDisk { (disk) throws(DiskError) in
             // No snapshot may come back when the sign is gone.
-            let saved = signed.map { "\(directory)/\($0.group)/snapshots" }
-            try disk.makeDirectories(saved)
-            try disk.sync([], saved)
+            try syncExisting(signed.map { snapshots.folder(of: $0.group) })
             for (group, names) in signed {
                 for name in names where name != Self.signOfDropping {
                     try disk.delete("\(folder(group))/\(name)")
                 }
                 try disk.delete("\(folder(group))/\(Self.signOfDropping)")
             }
+            for group in groups {
+                try disk.deleteDirectoryIfEmpty(snapshots.folder(of: group))
+                try disk.deleteDirectoryIfEmpty(folder(group))
+                try disk.deleteDirectoryIfEmpty("\(directory)/\(group)")
+            }
+        }
+    }
+
+    /// A disk that filled up may have a partition's segments, and no room for the folder of its snapshots.
+    private func syncExisting(_ folders: [String]) throws(DiskError) {
+        do throws(DiskError) {
+            try disk.sync([], folders)
+        } catch .notFound(let missing) where folders.contains(missing) {
+            try syncExisting(folders.filter { $0 != missing })
         }
     }
 

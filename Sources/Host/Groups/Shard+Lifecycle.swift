@@ -161,8 +161,21 @@ extension Shard {
         dropsDue = []
     }
 
+    /// The journal knows that these were dropped.
+    func deleteFiles(of groups: [GroupID]) {
+        deletions.add(groups)
+        deleteNextFiles()
+    }
+
+    private func deleteNextFiles() {
+        let groups = deletions.take(atMost: settings.groupsDeletedTogether)
+        effects.snapshotJobs += groups.map { .drop($0) }
+    }
+
     /// Nothing of the group is left on the disk; it may be wanted here again by now.
     func hasDeparted(_ id: GroupID) {
+        deletions.completeOne()
+        deleteNextFiles()
         guard let change = departures.removeValue(forKey: id), change < .max,
             metadata?.replicatedGroup(id)?.holders.contains(node) == true,
             let place = place(of: .control)

@@ -191,7 +191,7 @@ extension Shard {
             journal.retryLater(at: tick + settings.storageRetryTicks)
         case .failed(let reason): stop(reason)
         case .pinned(let groups, let bytes): wantSnapshots(of: groups, pinning: bytes)
-        case .groupsDropped(let groups): effects.snapshotJobs += groups.map { .drop($0) }
+        case .groupsDropped(let groups): deleteFiles(of: groups)
         case .groupsNotDropped(let groups): dropsDue += groups
         case .coldFiles(let files): beginScrub(of: files)
         case .scrubbed(let report): accept(report)

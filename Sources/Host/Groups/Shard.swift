@@ -38,6 +38,8 @@ public final class Shard {
     /// which they left this node.
     var departures: [GroupID: UInt64] = [:]
 
+    var deletions = DeletionQueue()
+
     /// Who was offered the lead of which group.
     var returns = LeadershipReturns()
 

@@ -35,6 +35,9 @@ public struct ShardSettings: Sendable {
     /// What all partitions together may have of their records in memory.
     public var recordMemoryBytes = Limits.recordMemoryBytes
 
+    /// Of how many dropped groups the files are deleted before snapshots and segments have their turn again.
+    public var groupsDeletedTogether = 16
+
     /// Bytes of cold data that are read again in a second, to find what has rotted; zero: none.
     public var scrubBytesPerSecond = Limits.scrubBytesPerSecond
 

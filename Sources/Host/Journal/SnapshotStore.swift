@@ -256,7 +256,8 @@ public final class SnapshotStore<Storage: Disk> {
         }
     }
 
-    func folder(of group: GroupID) -> String { "\(directory)/\(group)/snapshots" }
+    /// Where the group's snapshots are; made with the first of them.
+    public func folder(of group: GroupID) -> String { "\(directory)/\(group)/snapshots" }
 
     /// What the head says of the file's only snapshot; its foot is checked too, as far as that goes
     /// without reading all between.

@@ -251,6 +251,12 @@ public final class SystemDisk: Disk {
         guard unlink(absolute(path)) == 0 else { throw failure(path) }
     }
 
+    public func deleteDirectoryIfEmpty(_ path: String) throws(DiskError) {
+        guard rmdir(absolute(path)) == 0 || errno == ENOENT || errno == ENOTEMPTY else {
+            throw failure(path)
+        }
+    }
+
     private func absolute(_ path: String) -> String { path.isEmpty ? root : "\(root)/\(path)" }
 
     private func name(_ file: FileID) -> String { names[file.number] ?? "a closed file" }

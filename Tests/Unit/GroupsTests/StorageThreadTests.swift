@@ -170,11 +170,15 @@ import Testing
         let drops = (0..<20 as Range<UInt64>).map { SnapshotJob.drop(GroupID(100 + $0)) }
         #expect(SnapshotJob.parted(drops + jobs).map(\.count) == [20, 20])
         #expect(thread.run(drops).count == drops.count)
+        #expect(try store("groups").groups() == [])
+    }
+
+    @Test func segmentsThatNeverGotASnapshotAreDroppedToo() throws {
         let disk = SystemDisk(root: folder.path)
-        for group in 100..<120 {
-            #expect(try disk.list("groups/\(group)/segments") == [])
-            #expect(try disk.list("groups/\(group)/snapshots") == [])
-        }
+        try disk.makeDirectory("groups/100/segments")
+        disk.close(try disk.open("groups/100/segments/0000000000000000.log", .create))
+        _ = SnapshotThread(try store("groups")).run(.drop(GroupID(100)))
+        #expect(try disk.list("groups") == [])
     }
 
     /// What it had is not named by anything any more, and has no other's name if it was compacted.

@@ -235,7 +235,7 @@ final class TestCluster {
     }
 
     /// Founds the cluster, and has a node create the topic `orders` with one partition.
-    func createTopic(replicas: Int, at node: UInt64) {
+    func createTopic(partitions: Int = 1, replicas: Int, at node: UInt64) {
         let leader = electLeader()
         let members = nodes.map {
             MemberRecord(id: $0, peerURLs: ["http://127.0.0.1:\(2380 + $0.number)"])
@@ -245,7 +245,7 @@ final class TestCluster {
         let topic = TopicCreation(
             name: "orders",
             id: TopicID(high: 1, low: 1),
-            partitionCount: 1,
+            partitionCount: partitions,
             replicationFactor: replicas
         )
         self[node].shard.propose(.topicCreated(topic))
