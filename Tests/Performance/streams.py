@@ -8,9 +8,11 @@ CPU is that of all servers. `--quick` is a short look and writes nothing; `--onl
 
 import argparse
 import json
+import os
 import re
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -39,7 +41,7 @@ class Amounts:
         self.seconds = 1 if is_quick else 5
         self.peer_seconds = 1 if is_quick else 3
         # By rdkafka_performance, which counts: written in about the time that the others take.
-        self.written_bytes = 20_000_000 if is_quick else 300_000_000
+        self.written_bytes = 20_000_000 if is_quick else 500_000_000
         # More than a node keeps in memory.
         self.read_bytes = 20_000_000 if is_quick else 600_000_000
         self.idle_partitions = 500 if is_quick else 10_000
@@ -76,6 +78,8 @@ class Topic:
 
     def __exit__(self, *_):
         martlet(self.cluster, "topic", "delete", "bench", "--yes")
+        # Or the next run would pay for the deleting.
+        settle(self.cluster)
 
 
 def measured(cluster, body):
@@ -104,14 +108,18 @@ def by_martlet(cluster, size, seconds, op="produce"):
 
 
 def by_rdkafka(cluster, size, total, partitions, is_consumer=False):
-    """librdkafka's own tool, with its defaults but for acks=all."""
+    """librdkafka's own tool, with the library's defaults: the tool's would have the last batch linger a second.
+
+    The producer of 2.0.2 sends nothing for a second after it has found the leaders, so its time counts from the
+    last report in which nothing had been delivered.
+    """
     count = total // size
     words = [str(RDKAFKA), "-t", "bench", "-b", ",".join(node.kafka for node in cluster.nodes),
-             "-c", str(count), "-q"]
+             "-c", str(count)]
     if is_consumer:
-        words += ["-C", "-o", "beginning", *(word for p in range(partitions) for word in ("-p", str(p)))]
+        words += ["-C", "-q", "-o", "beginning", *(word for p in range(partitions) for word in ("-p", str(p)))]
     else:
-        words += ["-P", "-s", str(size), "-a", "-1"]
+        words += ["-P", "-s", str(size), "-a", "-1", "-X", "linger.ms=5", "-i", "20"]
     done, cpu = measured(cluster, lambda: subprocess.run(words, capture_output=True, text=True, timeout=600))
     said = done.stdout + done.stderr
     # "Produced" are also those that failed.
@@ -119,11 +127,28 @@ def by_rdkafka(cluster, size, total, partitions, is_consumer=False):
     found = re.findall(rf"(\d+) {what}\b.*? in (\d+)ms", said)
     if not found or int(found[-1][0]) < count:
         raise RuntimeError(f"{' '.join(words)}:\n{said[-2000:]}")
-    return Result(count, size, int(found[-1][1]) / 1000, cpu)
+    idle = max((int(at) for done, at in found if done == "0"), default=0)
+    return Result(count, size, (int(found[-1][1]) - idle) / 1000, cpu)
 
 
 def show(*cells):
     print("  ".join(str(cell) for cell in cells), flush=True)
+
+
+def disk(amounts):
+    """What bounds all that is synced: each replica writes a record twice, to the journal and to a segment."""
+    piece = os.urandom(1 << 20)
+    count = 2 * amounts.written_bytes // len(piece)
+    runs = []
+    for _ in range(amounts.rounds):
+        with tempfile.TemporaryFile(buffering=0) as file:
+            began, cpu = time.monotonic(), time.process_time()
+            for _ in range(count):
+                file.write(piece)
+                os.fdatasync(file.fileno())
+            runs.append(Result(count, len(piece), time.monotonic() - began, time.process_time() - cpu))
+    return [f"The disk by itself, a new file that is synced after each MiB: {median(runs, 'megabytes'):.0f} MB/s"
+            f" at {median(runs, 'cpu'):.2f} CPU-s/GB."]
 
 
 def produce(amounts):
@@ -319,7 +344,8 @@ def memory(amounts):
     return lines
 
 
-PARTS = {"produce": produce, "consume": consume, "peers": beside_peers, "rest": at_rest, "memory": memory}
+PARTS = {"disk": disk, "produce": produce, "consume": consume, "peers": beside_peers, "rest": at_rest,
+         "memory": memory}
 
 
 def main():
