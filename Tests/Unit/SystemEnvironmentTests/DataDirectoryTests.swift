@@ -3,9 +3,13 @@ import Model
 import SystemEnvironment
 import Testing
 
-@Suite struct DataDirectoryTests {
-    private let path = FileManager.default.temporaryDirectory
-        .appendingPathComponent("martlet-data-\(UUID().uuidString)/deep").path
+@Suite final class DataDirectoryTests: Sendable {
+    private let root = FileManager.default.temporaryDirectory
+        .appendingPathComponent("martlet-data-\(UUID().uuidString)").path
+
+    private var path: String { root + "/deep" }
+
+    deinit { try? FileManager.default.removeItem(atPath: root) }
 
     private func open(
         cluster: UInt64 = 1,
@@ -160,8 +164,7 @@ import Testing
     }
 
     @Test func aPathThatIsAFileIsRefused() throws {
-        let file = FileManager.default.temporaryDirectory
-            .appendingPathComponent("martlet-file-\(UUID().uuidString)").path
+        let file = root
         #expect(FileManager.default.createFile(atPath: file, contents: nil))
         #expect(throws: DataDirectoryError.self) {
             try DataDirectory.open(file, cluster: { _ in ClusterID(1) }, node: NodeID(1), name: "n")
