@@ -120,10 +120,10 @@ mutants: ## plant each known bug and show by which seed it is found: for docs/ve
 sanitize: sanitize-address sanitize-thread ## all tests under both sanitizers, in builds of their own; SHORT=1
 
 sanitize-address: ## all tests, optimized, under the address sanitizer; FILTER=Journal for some
-	$(ADDRESS_BUILD) Tools/sanitized-test $(ADDRESS) $(if $(FILTER),--filter '$(FILTER)')
+	$(ADDRESS_BUILD) Tools/sanitized-test '$(FILTER)' $(ADDRESS)
 
 sanitize-thread: ## all tests under the thread sanitizer; FILTER=Transport for some
-	$(THREAD_BUILD) Tools/sanitized-test $(THREAD) $(if $(FILTER),--filter '$(FILTER)')
+	$(THREAD_BUILD) Tools/sanitized-test '$(FILTER)' $(THREAD)
 
 leaks: ## memory that nobody reaches any more, of the simulation and of a node that serves: LEAK_SEEDS=20
 	MARTLET_FUZZ=1 swift build $(ADDRESS) --product Simulator
