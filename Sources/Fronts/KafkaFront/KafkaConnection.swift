@@ -249,13 +249,22 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
     /// memory serves again.
     private func writeReplies(to context: ChannelHandlerContext) {
         isWriting = true
-        defer { isWriting = false }
+        var isCorked = false
+        defer {
+            isWriting = false
+            if isCorked { context.cork(false) }
+        }
         while context.channel.isWritable {
             var byteCount = 0
             repeat {
                 while byteCount < Limits.bytesPerBufferMax, context.channel.isWritable,
                     let part = replies.takePart(context.channel.allocator)
                 {
+                    // What stands between files would be packets of its own, each waking the client.
+                    if part.file != nil, !isCorked {
+                        isCorked = true
+                        context.cork(true)
+                    }
                     write(part, to: context)
                     byteCount += part.byteCount
                 }

@@ -14,39 +14,55 @@ public struct SegmentRange: Sendable, Equatable {
     public let offsets: Range<Offset>
 }
 
+/// Between two batches: where in the file, and the offset that comes next.
+private typealias Boundary = (position: Int, offset: Offset)
+
+extension SegmentRange {
+    fileprivate init(in path: String, from start: Boundary, to end: Boundary) {
+        self.init(
+            path: path,
+            position: start.position,
+            byteCount: end.position - start.position,
+            offsets: start.offset..<end.offset
+        )
+    }
+}
+
 extension SegmentReader {
     /// Where batches lie from the one that holds `offset` on, or the first one behind it.
     ///
     /// Whole batches that end before `end`: at least one, and no more than fit into `bytesMax`; a
     /// range ends with its segment, and may end early. Nil if no such batch is in the segments. Of what
-    /// is in the range only the first block has been checked.
+    /// is in the range only a block that it has in part has been checked.
     public func range(
         from offset: Offset,
         bytesMax: Int,
         before end: Offset
     ) throws(StorageError) -> SegmentRange? {
         guard let (state, index) = try segment(holding: offset) else { return nil }
-        var number = index.block(of: offset)
-        while number < index.blocks.count {
+        let path = files.path(of: state)
+        for number in index.blocks.indices[index.block(of: offset)...] {
             let block = index.blocks[number]
+            func wholeBlocks(behind start: Boundary) -> Boundary? {
+                Self.wholeBlocks(from: number, of: index, state, before: end) {
+                    $0 - start.position <= bytesMax
+                }
+            }
+            // Whoever reads on from his last range begins with a block: the index knows enough.
+            var start = (position: block.position, offset: block.firstOffset)
+            if offset <= start.offset, let last = wholeBlocks(behind: start) {
+                return SegmentRange(in: path, from: start, to: last)
+            }
             let batches = try batches(of: block, in: state)
             guard let first = batches.firstIndex(where: { $0.lastOffset >= offset }) else {
-                number += 1
                 continue
             }
-            let position = batches[..<first].reduce(block.position) { $0 + $1.byteCount }
-            let whole = Self.wholeBlocks(from: number, of: index, state, before: end) {
-                $0 - position <= bytesMax
-            }
-            let last = whole ?? Self.part(of: batches[first...], position, bytesMax, before: end)
-            return last.map { last in
-                SegmentRange(
-                    path: files.path(of: state),
-                    position: position,
-                    byteCount: last.position - position,
-                    offsets: batches[first].baseOffset..<last.offset
-                )
-            }
+            start.position += batches[..<first].reduce(0) { $0 + $1.byteCount }
+            start.offset = batches[first].baseOffset
+            let last =
+                wholeBlocks(behind: start)
+                ?? Self.part(of: batches[first...], start.position, bytesMax, before: end)
+            return last.map { SegmentRange(in: path, from: start, to: $0) }
         }
         return nil
     }
@@ -65,14 +81,14 @@ extension SegmentReader {
         return FileBytes(leaving: range.byteCount, at: range.position, of: shared)
     }
 
-    /// Those behind its first, which it has whole.
+    /// Those that it has whole.
     private func uncheckedBlocks(
         of range: SegmentRange
     ) throws(StorageError) -> ArraySlice<SegmentIndex.Block> {
         guard let (_, index) = try segment(holding: range.offsets.lowerBound) else { return [] }
         let end = range.position + range.byteCount
         let first = index.block(of: range.offsets.lowerBound)
-        return index.blocks[first...].dropFirst().prefix { $0.end <= end }
+        return index.blocks[first...].drop { $0.position < range.position }.prefix { $0.end <= end }
     }
 
     private func check(
@@ -167,8 +183,8 @@ extension SegmentReader {
         _ state: SegmentState,
         before end: Offset,
         _ fits: (Int) -> Bool
-    ) -> (position: Int, offset: Offset)? {
-        var last: (position: Int, offset: Offset)?
+    ) -> Boundary? {
+        var last: Boundary?
         for number in first..<index.blocks.count {
             let isLast = number + 1 == index.blocks.count
             let offset = isLast ? state.endOffset : index.blocks[number + 1].firstOffset
@@ -184,8 +200,8 @@ extension SegmentReader {
         _ start: Int,
         _ bytesMax: Int,
         before end: Offset
-    ) -> (position: Int, offset: Offset)? {
-        var last: (position: Int, offset: Offset)?
+    ) -> Boundary? {
+        var last: Boundary?
         var position = start
         for batch in batches {
             position += batch.byteCount

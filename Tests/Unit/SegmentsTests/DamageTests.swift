@@ -85,11 +85,12 @@ struct DamageTests {
             #expect(isDamage { () throws(StorageError) in _ = try segments.verify(number) })
             #expect(
                 isDamage { () throws(StorageError) in
-                    _ = try segments.reader.range(
+                    let range = try segments.reader.range(
                         from: sealed.baseOffset,
                         bytesMax: 9_000,
                         before: sealed.endOffset
                     )
+                    if let range { _ = try segments.reader.bytes(in: range) }
                 },
                 "byte \(place)"
             )
@@ -106,6 +107,24 @@ struct DamageTests {
         let second = 64 + source.batches[0].byteCount
         disk.change(path(manifest.segments[0])) { $0[second + place] ^= 1 }
         #expect(throws: StorageError.self) { try segments.all(from: 0, bytesMax: 1 << 20) }
+    }
+
+    /// Three blocks of two batches each, read from a block's beginning and from its middle.
+    @Test(arguments: [0, 1], 1..<6)
+    mutating func nothingRottenIsLeftForTheSystemToSend(first: Int, rotten: Int) throws {
+        let segments = try opened(on: disk, .small(1 << 20))
+        for _ in 0..<6 { _ = try source.next(size: 40_000) }
+        let state = try segments.flush(source.partition).segments[0]
+        let offset = source.batches[first].baseOffset
+        func left() throws -> FileBytes? {
+            let reader = segments.reader
+            return try reader.range(from: offset, bytesMax: 1 << 20, before: state.endOffset)
+                .flatMap(reader.left)
+        }
+        let sizes = source.batches.map(\.byteCount)
+        #expect(try left()?.bytes.count == sizes[first...].reduce(0, +))
+        disk.change(path(state)) { $0[sizes[..<rotten].reduce(64, +) + 15] ^= 1 }
+        #expect(throws: StorageError.self) { try left() }
     }
 
     @Test mutating func missingAndShortFilesAreDamage() throws {

@@ -45,6 +45,9 @@ final class MemoryDisk: Disk {
         return FileID(nextNumber)
     }
 
+    /// Nothing can be sent from it; a reader checks all the same what it would leave there.
+    func share(_ file: FileID) -> SharedFile? { SharedFile(descriptor: -1) { _ in } }
+
     func close(_ file: FileID) { open[file.number] = nil }
 
     func size(of file: FileID) throws(DiskError) -> Int { try opened(file).bytes.count }
