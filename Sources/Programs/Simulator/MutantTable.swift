@@ -22,6 +22,9 @@ struct MutantTable {
 
         /// How many seeds it took, this one included.
         var seeds: UInt64
+
+        /// Whether the seed fails without the mutant, too: then it has found something else.
+        var isSpurious: Bool
     }
 
     /// What the ten ranges of one mutant came to; nil where it was not found.
@@ -29,10 +32,13 @@ struct MutantTable {
         var place: Int
         var findings: [Finding?]
 
-        var killed: [Finding] { findings.compactMap { $0 } }
+        var killed: [Finding] { findings.compactMap { $0 }.filter { !$0.isSpurious } }
+        var isSound: Bool { !killed.isEmpty && !findings.contains { $0?.isSpurious == true } }
 
         /// Of all ranges, the best first; one without a finding is worse than any other.
-        var seeds: [UInt64] { findings.map { $0?.seeds ?? .max }.sorted() }
+        var seeds: [UInt64] {
+            killed.map(\.seeds).sorted() + repeatElement(.max, count: findings.count - killed.count)
+        }
         var median: UInt64 { seeds[seeds.count / 2] }
         var worst: UInt64 { seeds[seeds.count - 1] }
 
@@ -46,7 +52,8 @@ struct MutantTable {
         }
     }
 
-    func run() async throws {
+    /// Whether each was found, and only by seeds that pass without it.
+    func run() async -> Bool {
         print("| mutant | found by | seeds until found, median | worst of \(Self.ranges) ranges |")
         print("|---|---|---|---|")
         var rows: [Row] = []
@@ -70,6 +77,7 @@ struct MutantTable {
         rows.sort { $0.place < $1.place }
         tellInvariants(rows)
         summarize(rows)
+        return rows.allSatisfy(\.isSound)
     }
 
     private func line(_ row: Row) -> String {
@@ -114,7 +122,15 @@ struct MutantTable {
         for offset in 0..<seedsMax {
             let options = mutant.options(seed: first + offset)
             guard let violation = ClusterSimulation.run(options).violation else { continue }
-            return Finding(invariant: violation.invariant, seeds: offset + 1)
+            let other = ClusterSimulation.run(mutant.control(seed: first + offset)).violation
+            if let other {
+                print("FAILED without \(mutant.name), seed \(first + offset): \(other)")
+            }
+            return Finding(
+                invariant: violation.invariant,
+                seeds: offset + 1,
+                isSpurious: other != nil
+            )
         }
         return nil
     }

@@ -53,6 +53,9 @@ struct Simulator: AsyncParsableCommand {
     @Option(help: "Plant the mutant of this number.")
     var mutant: Int?
 
+    @Flag(help: "Run what --mutant would, but do not plant it.")
+    var control = false
+
     @Flag(help: "Plant every mutant in turn, or that of --mutant, and print how soon it is found.")
     var mutants = false
 
@@ -76,10 +79,13 @@ struct Simulator: AsyncParsableCommand {
                 jobs: campaign.jobs,
                 places: mutant.map { [$0] } ?? Array(Mutant.all.indices)
             )
-            return try await table.run()
+            guard await table.run() else { throw ExitCode.failure }
+            return
         }
         if let mutant = try mutant.map(Self.mutant) {
-            campaign.options = { mutant.options(seed: $0) }
+            campaign.options = { [control] in
+                control ? mutant.control(seed: $0) : mutant.options(seed: $0)
+            }
         }
         #else
         guard !mutants, mutant == nil else {

@@ -60,8 +60,13 @@ public enum Mutant: Sendable {
 }
 
 extension Mutant {
-    /// A run in which it can show: what breaks a change of members takes changes of members.
+    /// A run with it, in which it can show.
     public func options(seed: UInt64) -> SimulationOptions {
+        control(seed: seed).infected(by: self)
+    }
+
+    /// The same run without it: what breaks a change of members takes changes of members.
+    public func control(seed: UInt64) -> SimulationOptions {
         var options =
             if isOfMembership {
                 SimulationOptions(membershipSeed: seed)
@@ -76,7 +81,7 @@ extension Mutant {
             }
         if compaction != nil { options.streams.addKeys(seed: seed) }
         provoke(&options)
-        return options.infected(by: self)
+        return options
     }
 
     /// What seldom comes about by itself.
