@@ -7,6 +7,7 @@ CPU is that of all servers. `--quick` is a short look and writes nothing; `--onl
 """
 
 import argparse
+import contextlib
 import json
 import os
 import re
@@ -195,6 +196,32 @@ def produce_table(nodes, results):
     return lines
 
 
+def sustained(amounts):
+    """Runs of several times what memory holds, so that segments have to keep up and the journal to let go."""
+    lines = ["### Records written for longer", "", "Synced records of 1 KiB by rdkafka_performance.", "",
+             "| nodes | partitions | GB | MB/s | CPU-s/GB | the longest journal at the end, MiB |",
+             "|---|---|---|---|---|---|"]
+    for nodes, total in ((1, 4 * amounts.written_bytes), (3, 2 * amounts.written_bytes)):
+        results, journals = {1: [], 1000: []}, {1: [], 1000: []}
+        with Cluster("martlet", nodes) as cluster:
+            for partitions in list(results) * amounts.rounds:
+                with Topic(cluster, partitions):
+                    results[partitions].append(by_rdkafka(cluster, 1024, total, partitions))
+                    journals[partitions] += map(journal_bytes, cluster.nodes)
+        for partitions, runs in results.items():
+            lines.append(f"| {nodes} | {partitions:,} | {total / 1e9:g} | {median(runs, 'megabytes'):.0f}"
+                         f" | {median(runs, 'cpu'):.2f} | {max(journals[partitions]) >> 20} |")
+    return lines
+
+
+def journal_bytes(node):
+    total = 0
+    for file in node.data.glob("shard-*/journal/journal-*"):
+        with contextlib.suppress(FileNotFoundError):
+            total += file.stat().st_size
+    return total
+
+
 def consume(amounts):
     """Everything of a topic that was just written, by both tools: all in memory, or most of it on disk only."""
     lines = ["### Records read", "",
@@ -334,18 +361,22 @@ def at_rest(amounts):
 def memory(amounts):
     """Of new nodes, so that the most that a process ever had is of this load."""
     lines = ["### Memory while records are written", "",
-             "The most that the largest node had, MiB; records of 1 KiB by `martlet bench stream`.", "",
-             "| nodes | partitions | MiB |", "|---|---|---|"]
+             "The most that the largest node had, MiB; records of 1 KiB.", "",
+             "| nodes | partitions | `martlet bench stream` | rdkafka_performance |", "|---|---|---|---|"]
+    loads = (lambda cluster: by_martlet(cluster, 1024, 2 * amounts.seconds),
+             lambda cluster: by_rdkafka(cluster, 1024, 2 * amounts.written_bytes, 1000))
     for nodes in (1, 3):
-        with Cluster("martlet", nodes) as cluster, Topic(cluster, 1000):
-            by_martlet(cluster, 1024, 2 * amounts.seconds)
-            most = max(node.most_resident_bytes for node in cluster.nodes)
-        lines.append(f"| {nodes} | 1,000 | {most / (1 << 20):.0f} |")
+        most = []
+        for load in loads:
+            with Cluster("martlet", nodes) as cluster, Topic(cluster, 1000):
+                load(cluster)
+                most.append(max(node.most_resident_bytes for node in cluster.nodes) >> 20)
+        lines.append(f"| {nodes} | 1,000 | {most[0]} | {most[1]} |")
     return lines
 
 
-PARTS = {"disk": disk, "produce": produce, "consume": consume, "peers": beside_peers, "rest": at_rest,
-         "memory": memory}
+PARTS = {"disk": disk, "produce": produce, "sustained": sustained, "consume": consume, "peers": beside_peers,
+         "rest": at_rest, "memory": memory}
 
 
 def main():

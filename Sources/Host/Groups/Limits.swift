@@ -26,6 +26,10 @@ public enum Limits {
     /// more, as its followers may commit without its disk.
     static let gatheredBytesMax = 64 << 20
 
+    /// Files of a journal, 1 GiB, beyond which snapshots are taken though none is due: thousands of
+    /// groups may fill a disk together before one of them has logged enough by itself.
+    static let journalFilesUnreleasedMax = 16
+
     /// Bytes that wait for a node's disk, or of a partition for the disks of a majority, beyond which nobody
     /// is answered before they are there: some 10 ms of a fast disk's work.
     public static let unsyncedBytesMax = 4 << 20
@@ -114,6 +118,10 @@ public enum Limits {
 
     /// Partitions that are saved at once, each with two files open meanwhile; or dropped.
     static let snapshotsSavedTogetherMax = 128
+
+    /// Records of these, after which no further one joins them: the memory of all is free only when the
+    /// last is written.
+    static let recordBytesSavedTogether = 32 << 20
 
     /// Partitions whose last segment is kept open to be written to; of others it is opened anew.
     static let segmentsOpenMax = 256

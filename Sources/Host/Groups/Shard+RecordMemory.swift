@@ -14,10 +14,11 @@ extension Shard {
 
     /// Whether records come faster than the disk takes them: whoever brings more should wait.
     ///
-    /// Not if there is no space for them, which he should rather hear.
+    /// Not if there is no space for them, which he should rather hear. The last sixth is for what is
+    /// under way, which is counted only once it is applied.
     public var isRecordMemoryShort: Bool {
         !journal.isFull
-            && (recordMemoryUsed > settings.recordMemoryBytes
+            && (recordMemoryUsed > settings.recordMemoryBytes / 6 * 5
                 || journal.gatheredBytes > Limits.gatheredBytesMax / 2)
     }
 

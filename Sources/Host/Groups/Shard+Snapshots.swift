@@ -85,9 +85,10 @@ extension Shard {
         for id in ids {
             withGroup(id) { group in
                 if case .partition = group.machine, !isLong { return }
-                group.snapshots.isWanted =
+                guard !group.snapshots.isSaving, group.snapshots.lastBytes <= bytes,
                     group.raft.appliedIndex > group.raft.snapshot.index
-                    && group.snapshots.lastBytes <= bytes
+                else { return }
+                group.snapshots.isWanted = true
             }
         }
     }

@@ -3,6 +3,7 @@ internal import Journal
 internal import Model
 internal import RaftCore
 internal import Segments
+internal import Streams
 
 /// A snapshot that is to be saved.
 struct SnapshotToSave {
@@ -137,13 +138,19 @@ extension SnapshotJob {
     /// The jobs in their order, in parts each of which is to be run at once.
     public static func parted(_ jobs: [SnapshotJob]) -> [[SnapshotJob]] {
         var parts: [[SnapshotJob]] = []
+        var recordBytes = 0
         for job in jobs {
             if let last = parts.last, last[0].sharesSyncs(with: job),
-                last.count < Limits.snapshotsSavedTogetherMax
+                last.count < Limits.snapshotsSavedTogetherMax,
+                recordBytes < Limits.recordBytesSavedTogether
             {
                 parts[parts.count - 1].append(job)
             } else {
                 parts.append([job])
+                recordBytes = 0
+            }
+            if case .save(_, _, .partition(let replica)) = job {
+                recordBytes += replica.partition.byteCount
             }
         }
         return parts

@@ -7,7 +7,11 @@ internal import RaftCore
 /// Carries out the journal's jobs, on the journal's thread or in the simulator.
 public final class JournalThread<Storage: Disk> {
     private let journal: Journal<Storage>
+
+    /// Who keeps old files is told again when as many have been released as were told of, or the files
+    /// are more or fewer: each of thousands of groups would else tell of all the others.
     private var releasesBeforeTold = 0
+    private var fileCountTold = 0
 
     public init(_ journal: Journal<Storage>) { self.journal = journal }
 
@@ -45,7 +49,9 @@ public final class JournalThread<Storage: Disk> {
                 return .appended(upTo: journal.durableBatchNumber)
             case .release(let group, let index):
                 try journal.release(group, upTo: index)
-                return pinned(but: group)
+                releasesBeforeTold -= 1
+                let isDue = releasesBeforeTold <= 0 || journal.fileCount != fileCountTold
+                return isDue ? pinned(but: group) : nil
             case .drop(let groups):
                 let ids = groups.map(\.group)
                 return try journal.drop(groups) ? .groupsDropped(ids) : .groupsNotDropped(ids)
@@ -56,13 +62,10 @@ public final class JournalThread<Storage: Disk> {
         }
     }
 
-    /// Told again only when as many have been released as were told of: each of thousands of groups
-    /// would else tell of all the others.
-    private func pinned(but group: GroupID) -> StorageCompletion? {
-        releasesBeforeTold -= 1
-        guard releasesBeforeTold <= 0 else { return nil }
+    private func pinned(but group: GroupID? = nil) -> StorageCompletion? {
         let pinning = journal.oldestPinning.filter { $0 != group }
         releasesBeforeTold = pinning.count
+        fileCountTold = journal.fileCount
         return pinning.isEmpty ? nil : .pinned(pinning, bytes: journal.byteCount)
     }
 
@@ -73,13 +76,13 @@ public final class JournalThread<Storage: Disk> {
     public func rest() -> StorageCompletion? {
         do throws(StorageError) {
             try journal.prepareNextFile()
-            return nil
         } catch .full {
             // The next append will say so, if there is still no space by then.
-            return nil
         } catch {
             return completion(for: error)
         }
+        let isLong = journal.fileCount > Limits.journalFilesUnreleasedMax
+        return isLong && journal.fileCount != fileCountTold ? pinned() : nil
     }
 
     /// Says on disk that all so far is durable; for a quiet moment and for the end.

@@ -112,10 +112,15 @@ public final class Journal<Storage: Disk> {
 
     public var byteCount: Int { files.reduce(0) { $0 + $1.size } }
 
-    /// The groups whose entries keep the oldest file; empty if it is the only one.
+    /// The groups whose entries keep the older half of the files; empty if there is only one.
+    ///
+    /// Not the oldest alone: while snapshots free one file, several may be written.
     public var oldestPinning: [GroupID] {
-        guard files.count > 1, let oldest = files.first else { return [] }
-        return oldest.lastIndexes.filter { $0.value > released[$0.key] ?? .zero }.keys.sorted()
+        var pinning: Set<GroupID> = []
+        for file in files.prefix(files.count / 2) {
+            pinning.formUnion(file.lastIndexes.filter { $0.value > released[$0.key] ?? .zero }.keys)
+        }
+        return pinning.sorted()
     }
 
     /// Writes a batch behind the last; durable only after `sync`.

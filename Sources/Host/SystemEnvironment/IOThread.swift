@@ -22,8 +22,10 @@ public final class IOThread<State>: Sendable {
         thread = Mutex(
             SystemThread(name, isQuick ? .prompt : .normal) {
                 var state = makeState()
-                while let batch = queue.takeAll() {
-                    for job in batch { job(&state) }
+                while var batch = queue.takeAll() {
+                    // What a job holds goes with it, not with the last of its batch.
+                    batch.reverse()
+                    while let job = batch.popLast() { job(&state) }
                 }
             }
         )

@@ -52,43 +52,53 @@ import Testing
         return try Recovery.snapshots(of: [seed], in: store(name), hasPeers: true).loaded
     }
 
-    @Test func aGroupThatWritesLittleIsNamedWhenItKeepsTheJournal() throws {
+    /// With files of eight entries.
+    private func journalThread() throws -> JournalThread<SystemDisk> {
         var settings = JournalSettings()
         settings.fileBytes = 64 << 10
-        let (journal, _) = try Journal.open(
-            on: SystemDisk(root: folder.path),
-            in: "journal",
-            settings: settings
-        )
-        let thread = JournalThread(journal)
-        func append(_ group: GroupID, _ index: UInt64) {
-            var batch = JournalBatch()
-            batch.entries = [
-                JournalEntry(
-                    group: group,
-                    index: LogIndex(index),
-                    term: Term(1),
-                    kind: 1,
-                    payload: ByteSlice([UInt8](repeating: 1, count: 8_000))
-                )
-            ]
-            guard case .appended? = thread.run(.append(batch)) else {
-                Issue.record("not appended")
-                return
-            }
-        }
-        append(.control, 1)
-        for index: UInt64 in 1...400 { append(group, index) }
-        guard
-            case .pinned(let groups, let bytes)? =
-                thread.run(.release(group, upTo: LogIndex(400)))
-        else {
-            Issue.record("nobody is said to keep the journal")
-            return
-        }
-        #expect(groups == [.control])
-        #expect(bytes > 400 * 8_000)
+        let disk = SystemDisk(root: folder.path)
+        return JournalThread(try Journal.open(on: disk, in: "journal", settings: settings).0)
+    }
+
+    @Test func aGroupThatWritesLittleIsNamedWhenItKeepsTheJournal() throws {
+        let thread = try journalThread()
+        thread.append(1...1, of: .control)
+        thread.append(1...400, of: group)
+        let pinned = try #require(thread.run(.release(group, upTo: LogIndex(400)))?.pinning)
+        #expect(pinned.groups == [.control])
+        #expect(pinned.bytes > 400 * 8_000)
         #expect(thread.run(.release(.control, upTo: LogIndex(1))) == nil)
+    }
+
+    @Test func idleGroupsAreNamedAgainOnceTheJournalHasGrown() throws {
+        let thread = try journalThread()
+        let idle = (100..<120).map { GroupID($0) }
+        for one in idle { thread.append(1...1, of: one) }
+        thread.append(1...60, of: group)
+        #expect(thread.run(.release(group, upTo: LogIndex(59)))?.pinning?.groups == idle)
+        #expect(thread.run(.release(group, upTo: LogIndex(60))) == nil)
+        thread.append(61...80, of: group)
+        #expect(thread.run(.release(group, upTo: LogIndex(80)))?.pinning?.groups == idle)
+    }
+
+    @Test func aLongJournalNamesWhoKeepsItThoughNobodyTookASnapshot() throws {
+        let thread = try journalThread()
+        thread.append(1...40, of: group)
+        #expect(thread.rest() == nil)
+        thread.append(41...200, of: group)
+        #expect(thread.rest()?.pinning?.groups == [group])
+        #expect(thread.rest() == nil)
+    }
+
+    @Test func fewPartitionsWithManyRecordsAreSavedTogether() throws {
+        var builder = BatchBuilder()
+        let value = [UInt8](repeating: 1, count: Limits.recordBytesSavedTogether / 32)
+        builder.add(key: nil, value: ByteSlice(value), timestamp: 0)
+        var partition = Partition()
+        _ = try partition.append(builder.batch, epoch: LeaderEpoch(1), at: .zero).get()
+        let source = SnapshotSource.partition(PartitionReplica(partition))
+        let jobs = (100..<170).map { SnapshotJob.save(GroupID($0), mark(1), source) }
+        #expect(SnapshotJob.parted(jobs).map(\.count) == [32, 32, 6])
     }
 
     @Test func aSnapshotOfManyLargeValuesIsSavedInChunksThatFitInMemory() throws {
@@ -229,5 +239,33 @@ import Testing
         }
         #expect(reason.contains("kind 99"))
         #expect(try loaded("groups").isEmpty)
+    }
+}
+
+extension JournalThread {
+    fileprivate func append(_ indexes: ClosedRange<UInt64>, of group: GroupID) {
+        let payload = ByteSlice([UInt8](repeating: 1, count: 8_000))
+        for index in indexes {
+            var batch = JournalBatch()
+            batch.entries = [
+                JournalEntry(
+                    group: group,
+                    index: LogIndex(index),
+                    term: Term(1),
+                    kind: 1,
+                    payload: payload
+                )
+            ]
+            guard case .appended? = run(.append(batch)) else {
+                Issue.record("not appended")
+                return
+            }
+        }
+    }
+}
+
+extension StorageCompletion {
+    fileprivate var pinning: (groups: [GroupID], bytes: Int)? {
+        if case .pinned(let groups, let bytes) = self { (groups, bytes) } else { nil }
     }
 }

@@ -113,6 +113,26 @@ private func withDisk(_ body: (SystemDisk) throws -> Void) throws {
 }
 
 @Suite struct IOThreadTests {
+    @Test func whatAJobHoldsIsLetGoBeforeTheNextRuns() {
+        final class Held: Sendable {}
+        struct State { weak var last: Held? }
+        let gate = Mutex(())
+        let kept = Mutex(0)
+        // All wait before the first is run.
+        let thread = gate.withLock { _ in
+            let thread = IOThread(name: "test") { gate.withLock { _ in State() } }
+            for _ in 0..<3 {
+                thread.submit { [held = Held()] state in
+                    if state.last != nil { kept.withLock { $0 += 1 } }
+                    state.last = held
+                }
+            }
+            return thread
+        }
+        thread.stop()
+        #expect(kept.withLock { $0 } == 0)
+    }
+
     @Test func jobsRunInOrderOnTheStateAndStopWaitsForThem() {
         let seen = Mutex<[Int]>([])
         let thread = IOThread(name: "test") { 0 }
