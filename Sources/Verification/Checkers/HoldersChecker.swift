@@ -14,12 +14,16 @@ public struct HoldersChecker: Sendable {
     public init() {}
 
     /// A member was told at `time` what it may consume; the group must believe it alive until `until`.
+    ///
+    /// An answer that comes later than that promises nothing: the member may be out by now, which its
+    /// next request will be told.
     public mutating func holds(
         _ partitions: [Int32],
         _ member: UInt64,
         at time: UInt64,
         until: UInt64
     ) throws(Violation) {
+        guard until > time else { return }
         for partition in partitions {
             if let other = holders[partition], other.member != member, other.until > time {
                 throw Violation(

@@ -176,6 +176,13 @@ extension ConsumerMember {
             letGo(held, &world)
             return epoch = ConsumerEpoch.joining
         }
+        // The answer whose loss matters most: it goes on with what it is to let go.
+        if let assignment = answer.assignment, !held.allSatisfy(assignment.contains), !world.isCalm,
+            world.random.happens(permille: 250)
+        {
+            deafUntil = world.now + Self.session / 2
+            return hasNews = true
+        }
         epoch = answer.epoch
         if let assignment = answer.assignment {
             let revoked = held.filter { !assignment.contains($0) }
