@@ -39,12 +39,16 @@ extension ClusterSimulation {
 
     /// All whose majorities decide, or are to, as a node knows them.
     ///
-    /// Learners that are lost count: they may be voters before anybody notices.
+    /// Learners that are lost count, and those that are being added: they may be voters before anybody
+    /// notices.
     private func electorates(of place: Int, joinedBy lost: [NodeID]) -> [[NodeID]] {
         guard let shard = nodes[place].running?.shard else { return [] }
         var found: [[NodeID]] = []
         if let image = shard.metadata, image.isFounded {
-            found.append(image.votingMembers + image.learningMembers.filter { lost.contains($0) })
+            let coming = lost.filter {
+                image.member($0)?.isLearner ?? (askedToVote.contains($0) && !image.isRemoved($0))
+            }
+            found.append(image.votingMembers + coming)
         }
         for group in groupIDs {
             guard let members = shard.members(group) else { continue }

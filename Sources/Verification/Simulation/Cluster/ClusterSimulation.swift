@@ -61,6 +61,9 @@ public final class ClusterSimulation {
     /// Whom the operator has ever asked to remove.
     var askedToLeave: [NodeID] = []
 
+    /// And to add as a voter: that may be committed much later.
+    var askedToVote: [NodeID] = []
+
     /// Entries that say who votes, as often as a journal was given one.
     var configurationsSeen = 0
 

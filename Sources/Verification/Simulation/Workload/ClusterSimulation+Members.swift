@@ -33,6 +33,9 @@ extension ClusterSimulation {
     private func ask(for record: ClusterRecord, _ place: Int, _ shard: Shard) {
         trace.tell(now, "node \(nodes[place].id) is asked for \(record)")
         shard.propose(record)
+        if case .memberAdded(let member) = record, !member.isLearner {
+            askedToVote.append(member.id)
+        }
         guard case .memberRemoved(let member) = record else { return }
         askedToLeave.append(member)
         estrange(besides: member)
