@@ -16,9 +16,6 @@ public enum Limits {
     /// Bytes read from a peer at once: what stays in a processor's cache until it is copied.
     static let readBytesMax = 256 << 10
 
-    /// Room that a frame gets before its bytes have come, if its peer has sent no longer one.
-    static let promisedBytesMax = 64 << 10
-
     /// Connections accepted and not yet closed: peers, their predecessors that time out, strangers
     /// who have not said hello.
     static let acceptedConnectionsMax = 4_096

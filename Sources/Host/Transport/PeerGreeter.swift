@@ -50,11 +50,10 @@ final class PeerGreeter: ChannelInboundHandler {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        var bytes = unwrapInboundIn(data)
         switch state {
         case .awaitingAnswer(let deadline):
-            assembler.append(&bytes)
-            receiveAnswer(context, deadline)
+            var bytes = unwrapInboundIn(data).readableBytesView
+            receiveAnswer(in: &bytes, context, deadline)
         case .open:
             lastHeard = .now()
             if let pingedAt { link.pinged(lastHeard - pingedAt) }
@@ -82,9 +81,13 @@ final class PeerGreeter: ChannelInboundHandler {
         context.fireChannelInactive()
     }
 
-    private func receiveAnswer(_ context: ChannelHandlerContext, _ deadline: Scheduled<Void>) {
+    private func receiveAnswer(
+        in bytes: inout ByteBufferView,
+        _ context: ChannelHandlerContext,
+        _ deadline: Scheduled<Void>
+    ) {
         do throws(PeerRefusal) {
-            guard let answer = try assembler.hello() else { return }
+            guard let answer = try assembler.hello(from: &bytes) else { return }
             try answer.check(cluster: hello.cluster, own: hello.source, dialled: hello.target)
         } catch {
             if case .removedNode(_, let peer) = error { link.removed(by: peer) }
@@ -109,7 +112,7 @@ final class PeerGreeter: ChannelInboundHandler {
             return close(context, "the peer is silent")
         }
         pingedAt = pingedAt ?? .now()
-        context.writeAndFlush(wrapOutboundOut(FrameAssembler.ping), promise: nil)
+        context.writeAndFlush(wrapOutboundOut(.ping), promise: nil)
     }
 
     /// The first reason stays the reason.

@@ -164,7 +164,7 @@ extension PeerLink {
             guard !frames.isEmpty else { return }
             let byteCount = frames.reduce(0) { $0 + 4 + $1.count }
             var buffer = channel.allocator.buffer(capacity: byteCount)
-            for frame in frames { FrameAssembler.write(frame, to: &buffer) }
+            for frame in frames { buffer.writeFrame(frame) }
             channel.writeAndFlush(buffer, promise: nil)
         }
     }

@@ -45,19 +45,18 @@ final class PeerReceiver: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         if case .closed = state { return }
-        var bytes = unwrapInboundIn(data)
-        assembler.append(&bytes)
-        if case .awaitingHello = state { receiveHello(context) }
-        if case .receiving(let node) = state { receiveFrames(from: node, context) }
+        var bytes = unwrapInboundIn(data).readableBytesView
+        if case .awaitingHello = state { receiveHello(in: &bytes, context) }
+        if case .receiving(let node) = state { receiveFrames(in: &bytes, from: node, context) }
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         close(context, "\(error)")
     }
 
-    private func receiveHello(_ context: ChannelHandlerContext) {
+    private func receiveHello(in bytes: inout ByteBufferView, _ context: ChannelHandlerContext) {
         do throws(PeerRefusal) {
-            guard let hello = try assembler.hello() else { return }
+            guard let hello = try assembler.hello(from: &bytes) else { return }
             let verdict = office.verdict(on: hello.source)
             answer(hello, verdict, context)
             try hello.check(cluster: office.cluster, own: office.own, dialled: nil)
@@ -88,11 +87,15 @@ final class PeerReceiver: ChannelInboundHandler {
         context.writeAndFlush(wrapOutboundOut(bytes), promise: nil)
     }
 
-    private func receiveFrames(from node: NodeID, _ context: ChannelHandlerContext) {
+    private func receiveFrames(
+        in bytes: inout ByteBufferView,
+        from node: NodeID,
+        _ context: ChannelHandlerContext
+    ) {
         lastHeard = .now()
         var isPinged = false
         do throws(FrameTooLarge) {
-            while let item = try assembler.next() {
+            while let item = try assembler.next(from: &bytes) {
                 switch item {
                 case .ping: isPinged = true
                 case .frame(let frame):
@@ -102,8 +105,7 @@ final class PeerReceiver: ChannelInboundHandler {
         } catch {
             return close(context, "node \(node) announced \(error)")
         }
-        assembler.compact()
-        if isPinged { context.writeAndFlush(wrapOutboundOut(FrameAssembler.ping), promise: nil) }
+        if isPinged { context.writeAndFlush(wrapOutboundOut(.ping), promise: nil) }
     }
 
     /// False if it is no frame of that node: what follows on the connection can mean anything.

@@ -12,6 +12,9 @@ public enum Limits {
     /// (`sharedPayloadShare`).
     public static let frameBytesGoal = 64 << 10
 
+    /// Room that a frame gets before its bytes have come, if its peer has sent no longer one.
+    static let promisedBytesMax = 64 << 10
+
     /// Entries of one append: an entry takes 40 bytes of memory for 3 on the line.
     public static let entriesPerAppendMax = 1 << 20
 

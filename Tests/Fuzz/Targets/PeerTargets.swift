@@ -111,8 +111,8 @@ extension FuzzTarget {
 
 extension FuzzTarget {
     private static func peerStreamSamples() -> [ByteSlice] {
-        var buffer = FrameAssembler.ping
-        FrameAssembler.write(ByteSlices("a frame"), to: &buffer)
+        var buffer = ByteBuffer.ping
+        buffer.writeFrame(ByteSlices("a frame"))
         return [.joined([hello, ByteSlice(Array(buffer.readableBytesView))])]
     }
 
@@ -135,13 +135,11 @@ extension FuzzTarget {
 
         mutating func hear(_ bytes: ByteSlice) {
             guard !isRefused else { return }
-            var buffer = ByteBuffer(bytes: bytes.array)
-            assembler.append(&buffer)
+            var arrived = ByteBuffer(bytes: bytes.array).readableBytesView
             do {
-                if hello == nil { hello = try assembler.hello() }
+                if hello == nil { hello = try assembler.hello(from: &arrived) }
                 guard hello != nil else { return }
-                while let item = try assembler.next() { items.append(item) }
-                assembler.compact()
+                while let item = try assembler.next(from: &arrived) { items.append(item) }
             } catch {
                 isRefused = true
             }

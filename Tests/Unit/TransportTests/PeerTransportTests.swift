@@ -218,7 +218,7 @@ import Testing
         var bytes = frame(of: first, number: 1, payloadBytes: 30).array
         bytes[20] ^= 1
         var buffer = ByteBuffer()
-        FrameAssembler.write(ByteSlices(ByteSlice(bytes)), to: &buffer)
+        buffer.writeFrame(ByteSlices(ByteSlice(bytes)))
         try await refusal(of: buffer, containing: "damaged")
     }
 
@@ -229,10 +229,7 @@ import Testing
             let client = try await client(of: receiver.port)
             try await client.writeAndFlush(hello(from: first, to: second))
             var frames = ByteBuffer()
-            FrameAssembler.write(
-                ByteSlices(frame(of: first, number: 1, payloadBytes: 1)),
-                to: &frames
-            )
+            frames.writeFrame(ByteSlices(frame(of: first, number: 1, payloadBytes: 1)))
             try await client.writeAndFlush(frames)
             #expect(await receiver.inbox.frame() != nil)
             clients.append(client)
@@ -245,10 +242,7 @@ import Testing
 
     @Test func aFrameInTheNameOfAnotherNodeCloses() async throws {
         var buffer = ByteBuffer()
-        FrameAssembler.write(
-            ByteSlices(frame(of: NodeID(9), number: 1, payloadBytes: 3)),
-            to: &buffer
-        )
+        buffer.writeFrame(ByteSlices(frame(of: NodeID(9), number: 1, payloadBytes: 3)))
         try await refusal(of: buffer, containing: "in the name of node 9")
     }
 }

@@ -1,18 +1,15 @@
 import Bytes
-import NIOCore
+import PeerWire
 import Testing
-
-@testable import Transport
 
 @Suite struct FrameAssemblerTests {
     private func assembled(_ chunks: [[UInt8]]) throws -> [FrameAssembler.Item] {
         var assembler = FrameAssembler()
         var items: [FrameAssembler.Item] = []
         for chunk in chunks {
-            var bytes = ByteBuffer(bytes: chunk)
-            assembler.append(&bytes)
-            while let item = try assembler.next() { items.append(item) }
-            assembler.compact()
+            var bytes = chunk[...]
+            while let item = try assembler.next(from: &bytes) { items.append(item) }
+            #expect(bytes.isEmpty)
         }
         return items
     }
@@ -30,9 +27,9 @@ import Testing
         let frames = [200_000, 3, 70_000, 1].map { count in
             ByteSlice((0..<count).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ count) })
         }
-        var stream = ByteBuffer()
-        for frame in frames { FrameAssembler.write(ByteSlices(frame), to: &stream) }
-        let bytes = Array(stream.readableBytesView)
+        let bytes = frames.flatMap { frame in
+            (0..<4).map { UInt8(truncatingIfNeeded: frame.count >> (8 * $0)) } + frame.array
+        }
         for step in [1 << 20, 65_536, 4_099] {
             let chunks = stride(from: 0, to: bytes.count, by: step).map {
                 Array(bytes[$0..<min($0 + step, bytes.count)])
