@@ -84,6 +84,8 @@ public final class SegmentIntake<Storage: Disk> {
     private func finish(_ state: SegmentState, _ file: FileID) throws(StorageError) {
         try segments.mortal { (disk) throws(DiskError) in try disk.sync(file) }
         abandon()
+        // The head is under a checksum of its own.
+        _ = try segments.check(state)
         let index = try segments.reader.scan(state)
         let isActive = wanted.isLastActive && taken.count + 1 == wanted.segments.count
         if !isActive { try segments.write(index, of: state) }

@@ -106,6 +106,24 @@ struct IntakeTests {
         try test.expectSame(manifest, on: own)
     }
 
+    /// In the head's name, format, group, offset and checksum; in a stamp, and in a record.
+    @Test(arguments: [0, 8, 16, 24, 32, 71, 150])
+    func aBitThatChangedOnTheWayIsFound(at position: Int) throws {
+        var test = IntakeTests()
+        let peer = try opened(on: test.disk)
+        try test.write(5, to: peer)
+        let intake = try SegmentIntake(
+            on: MemoryDisk(),
+            in: "groups",
+            of: GroupID(2_000),
+            wanted: try peer.sync(),
+            held: SegmentManifest()
+        )
+        var bytes = try peer.reader.file(of: 0, at: 0, count: 1 << 20).array
+        bytes[position] ^= 4
+        #expect(throws: StorageError.self) { try intake.append(ByteSlice(bytes)) }
+    }
+
     /// Another history under the same offsets, as after damage: its prefix does not fit.
     @Test mutating func whatDoesNotFitTogetherIsRefusedAndTakenWhole() throws {
         let (peer, own) = (try opened(on: disk), MemoryDisk())
