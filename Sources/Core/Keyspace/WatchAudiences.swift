@@ -14,8 +14,8 @@ struct WatchAudiences: Sendable {
     /// Audiences with pending events, in the order of their first.
     private var touched: [Int] = []
 
-    /// Whether an audience's pending events are enough for a delivery.
-    private(set) var hasLargePending = false
+    /// Of the audience that has the most pending events.
+    private(set) var largestPendingBytes = 0
 
     /// Memory for `gather`.
     private var found: [Int] = []
@@ -72,7 +72,7 @@ struct WatchAudiences: Sendable {
     /// The audiences whose events are to be delivered, each with pending events; none is touched
     /// then.
     mutating func takeTouched() -> [Int] {
-        hasLargePending = false
+        largestPendingBytes = 0
         defer { touched.removeAll(keepingCapacity: true) }
         return touched
     }
@@ -85,7 +85,7 @@ struct WatchAudiences: Sendable {
     private mutating func append(_ event: Event, at revision: Revision, to audience: Int) {
         if slots.elements[audience]?.pending.isEmpty == true { touched.append(audience) }
         let bytes = slots.elements[audience]?.append(event, at: revision) ?? 0
-        if bytes >= WatchLimits.bytesPerDeliveryMax { hasLargePending = true }
+        largestPendingBytes = max(largestPendingBytes, bytes)
     }
 
     private mutating func open(_ key: WatchAudience.Key) -> Int {

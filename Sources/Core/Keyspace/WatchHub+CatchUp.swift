@@ -42,7 +42,10 @@ extension WatchHub {
     }
 
     mutating func catchUp(from keyspace: Keyspace, into deliveries: inout [WatchDelivery]) {
-        var budget = WatchBudget()
+        var budget = WatchBudget(
+            comparisons: pace.comparisonsPerCollectMax,
+            bytes: pace.bytesPerCollectMax
+        )
         for _ in 0..<queue.count {
             guard !budget.isSpent, let ticket = queue.popFirst() else { return }
             guard let next = next(of: ticket), let stream = watches.elements[ticket.watch]?.stream
@@ -57,8 +60,7 @@ extension WatchHub {
     /// Whether the stream is writable, and its share of this collect is not used up.
     private func isServable(_ stream: Int) -> Bool {
         guard let stream = streams.elements[stream], stream.isWritable else { return false }
-        return stream.servedIn != collectNumber
-            || stream.servedBytes < WatchLimits.bytesPerStreamMax
+        return stream.servedIn != collectNumber || stream.servedBytes < pace.bytesPerStreamMax
     }
 
     private mutating func serve(
@@ -68,15 +70,15 @@ extension WatchHub {
         _ budget: inout WatchBudget,
         into deliveries: inout [WatchDelivery]
     ) {
-        guard
-            let changes = try? keyspace.changes(
-                from: next,
-                limit: WatchLimits.eventsPerPassMax
-            )
+        guard let changes = try? keyspace.changes(from: next, limit: pace.eventsPerPassMax)
         else { return end(ticket, in: keyspace, into: &deliveries) }
-        let pass = WatchPass(changes: changes, end: changes.last?.revision ?? position)
+        let pass = WatchPass(
+            changes: changes,
+            end: changes.last?.revision ?? position,
+            bytesMax: pace.bytesPerDeliveryMax
+        )
         advance(ticket, through: pass, in: keyspace, &budget, into: &deliveries)
-        for rider in queue.prefix(WatchLimits.ridersPerPassMax) {
+        for rider in queue.prefix(pace.ridersPerPassMax) {
             guard !budget.isSpent else { return }
             guard let needed = self.next(of: rider), needed >= next, needed <= pass.end,
                 let stream = watches.elements[rider.watch]?.stream, isServable(stream)
@@ -163,8 +165,8 @@ extension WatchHub {
 
 /// What one collect may still spend on those who lag.
 struct WatchBudget: Sendable {
-    var comparisons = WatchLimits.comparisonsPerCollectMax
-    var bytes = WatchLimits.bytesPerCollectMax
+    var comparisons: Int
+    var bytes: Int
 
     var isSpent: Bool { comparisons <= 0 || bytes <= 0 }
 }
@@ -175,6 +177,9 @@ struct WatchPass: Sendable {
 
     /// The last revision that it covers.
     let end: Revision
+
+    /// What one watch gets ends with the revision by which it is as much.
+    let bytesMax: Int
 
     /// What one watch gets of it.
     struct Found: Sendable {
@@ -205,7 +210,7 @@ struct WatchPass: Sendable {
                 found.events.append(event)
                 found.bytes += event.watchedBytes
             }
-            if found.bytes >= WatchLimits.bytesPerDeliveryMax {
+            if found.bytes >= bytesMax {
                 found.end = change.revision
                 break
             }

@@ -13,11 +13,8 @@ extension WatchHub {
 
     private mutating func tell(from keyspace: Keyspace, into deliveries: inout [WatchDelivery]) {
         while position < keyspace.revision {
-            guard
-                let changes = try? keyspace.changes(
-                    from: position.next,
-                    limit: WatchLimits.eventsPerPassMax
-                )
+            let limit = pace.eventsPerPassMax
+            guard let changes = try? keyspace.changes(from: position.next, limit: limit)
             else {
                 // A compaction overtook us; whoever lags learns of it when it is served.
                 deliverPending(upTo: position, into: &deliveries)
@@ -38,7 +35,7 @@ extension WatchHub {
         upTo revision: Revision,
         into deliveries: inout [WatchDelivery]
     ) {
-        guard audiences.hasLargePending else { return }
+        guard audiences.largestPendingBytes >= pace.bytesPerDeliveryMax else { return }
         deliverPending(upTo: revision, into: &deliveries)
     }
 

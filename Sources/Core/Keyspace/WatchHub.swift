@@ -25,6 +25,8 @@ internal import Model
 
 /// All watches of a keyspace's clients on this node.
 public struct WatchHub: Sendable {
+    public var pace = WatchPace()
+
     /// Live watches have everything up to here.
     var position = Revision.zero
 

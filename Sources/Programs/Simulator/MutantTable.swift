@@ -17,6 +17,9 @@ struct MutantTable {
     private static let ranges: UInt64 = 10
     private static let rangePause: UInt64 = 100_000
 
+    /// Seeds after which a mutant is to be found in more than half of the ranges.
+    private static let medianMax: UInt64 = 200
+
     private struct Finding: Sendable {
         var invariant: Invariant
 
@@ -33,7 +36,7 @@ struct MutantTable {
         var findings: [Finding?]
 
         var killed: [Finding] { findings.compactMap { $0 }.filter { !$0.isSpurious } }
-        var isSound: Bool { !killed.isEmpty && !findings.contains { $0?.isSpurious == true } }
+        var isSound: Bool { median <= medianMax && !findings.contains { $0?.isSpurious == true } }
 
         /// Of all ranges, the best first; one without a finding is worse than any other.
         var seeds: [UInt64] {
@@ -52,7 +55,7 @@ struct MutantTable {
         }
     }
 
-    /// Whether each was found, and only by seeds that pass without it.
+    /// Whether each was found soon enough, and only by seeds that pass without it.
     func run() async -> Bool {
         print("| mutant | found by | seeds until found, median | worst of \(Self.ranges) ranges |")
         print("|---|---|---|---|")

@@ -42,6 +42,7 @@ public struct LeaseChecker {
             guard let (lease, time) = deniedLease(operation) else { continue }
             let moment = Moment(time: time, revision: operation.response?.revision)
             try checkNotEarly(lease, at: moment, operation.line)
+            try checkNotRenewed(lease, after: operation, answeredAt: time)
         }
     }
 
@@ -108,6 +109,29 @@ public struct LeaseChecker {
                     "lease \(lease) ended at revision \(revision), but \(change.revision) has it"
                 )
             }
+        }
+    }
+
+    /// Answers are monotone: who was told that a lease which had been granted is gone, is the last to
+    /// hear of it.
+    private func checkNotRenewed(
+        _ lease: Int64,
+        after denial: Operation,
+        answeredAt time: UInt64
+    ) throws(Violation) {
+        let operations = (operationsOfLease[lease] ?? []).map { history.operations[$0] }
+        let wasGranted = operations.contains { operation in
+            guard case .succeeded(.leaseGrant, let answered) = operation.outcome else {
+                return false
+            }
+            return answered < denial.invoked
+        }
+        guard wasGranted else { return }
+        for operation in operations where operation.invoked > time {
+            guard case .leaseKeepAlive(let response) = operation.response, response.ttl > 0 else {
+                continue
+            }
+            throw Violation(.leaseEnd, "\(operation.line), after \(denial.line)")
         }
     }
 

@@ -1,3 +1,5 @@
+internal import Bytes
+
 /// Chance from a seed: xoshiro256** (Blackman, Vigna 2018), filled by SplitMix64.
 ///
 /// Each subsystem has its own, split off the run's seed by name, so that one fault class can be
@@ -54,6 +56,13 @@ struct SeededGenerator: RandomNumberGenerator, Sendable {
     mutating func happens(permille: Int) -> Bool { below(1000) < permille }
 
     mutating func pick<Element>(_ choices: [Element]) -> Element { choices[below(choices.count)] }
+
+    /// Of at least one byte.
+    mutating func flippingOneBit(of bytes: ByteSlice) -> ByteSlice {
+        var changed = bytes.array
+        changed[below(changed.count)] ^= 1 << UInt8(below(8))
+        return ByteSlice(changed)
+    }
 
     /// Around `typical`, now and then many times that, without floating point.
     mutating func heavyTailed(_ typical: UInt64) -> UInt64 {

@@ -52,6 +52,26 @@ import Testing
         try check(history(endingAt: end), clockFastestPermille: 1100)
     }
 
+    @Test(arguments: [0, 2] as [Int64])
+    func aLeaseThatWasSaidToBeGoneIsNotRenewed(secondAnswer: Int64) throws {
+        var history = history(endingAt: 12 * second)
+        for (time, ttl) in [(13 * second, 0), (14 * second, secondAnswer)] {
+            let header = ResponseHeader(revision: 4)
+            let response = LeaseKeepAliveResponse(header: header, id: 5, ttl: ttl)
+            history.operations.append(
+                Operation(
+                    client: 1,
+                    request: .leaseKeepAlive(LeaseKeepAliveRequest(id: 5)),
+                    invoked: time,
+                    outcome: .succeeded(.leaseKeepAlive(response), at: time + 1)
+                )
+            )
+        }
+        guard secondAnswer > 0 else { return try check(history) }
+        let violation = #expect(throws: Violation.self) { try check(history) }
+        #expect(violation?.invariant == .leaseEnd)
+    }
+
     @Test func aRenewalProlongsALease() throws {
         var history = history(endingAt: 12 * second)
         let response = LeaseKeepAliveResponse(

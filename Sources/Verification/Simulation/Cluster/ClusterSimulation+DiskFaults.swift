@@ -83,16 +83,15 @@ extension ClusterSimulation {
 
     /// Bytes change while the node is down, on a minority of the disks.
     ///
-    /// Not in the two newest files of the journal: see `hurtJournalEnd`.
+    /// Not at the journal's end: see `hurtJournalEnd`.
     private func rot(_ place: Int) {
         let node = nodes[place]
         guard mayDamage(place), node.running != nil else { return }
         if options.streams.isOn, faultRandom.happens(permille: 400) { return wearRecords(place) }
         if faultRandom.happens(permille: 400) { return wear(place) }
-        let journal = node.disk.files.filter { $0.path.hasPrefix("journal/journal-") }
         let snapshots = node.disk.files.filter { $0.path.hasSuffix(".snap") }
         // Mostly there are snapshots only: it waits for sealed files.
-        let candidates = faultRandom.happens(permille: 700) ? Array(journal.dropLast(2)) : snapshots
+        let candidates = faultRandom.happens(permille: 700) ? node.disk.coldJournalFiles : snapshots
         guard !candidates.isEmpty else { return }
         damage(faultRandom.pick(candidates).path, place, by: faultRandom.pick(Damage.allCases))
     }
@@ -147,9 +146,9 @@ extension ClusterSimulation {
             return
         }
         let files = node.disk.files.filter { !node.rottenPaths.contains($0.path) }.map(\.path)
-        let cold = files.filter { $0.hasPrefix("journal/journal-") }.dropLast(2)
+        let cold = node.disk.coldJournalFiles.map(\.path).filter { !node.rottenPaths.contains($0) }
         let snapshots = files.filter { $0.hasSuffix(".snap") }
-        let candidates = faultRandom.happens(permille: 700) ? Array(cold) : snapshots
+        let candidates = faultRandom.happens(permille: 700) ? cold : snapshots
         guard !candidates.isEmpty else { return }
         let path = faultRandom.pick(candidates)
         guard let file = node.disk.file(at: path) else { return }

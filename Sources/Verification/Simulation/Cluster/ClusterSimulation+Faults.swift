@@ -31,7 +31,8 @@ extension ClusterSimulation {
 
     private static let strikes: [FaultClass] = [
         .kill, .powerLoss, .powerLossWithinWrite, .everybodyDies, .pause, .crashLoops, .faultPoints,
-        .faultPoints, .partitions, .flapping, .clogging, .diskFull, .spaceErrors, .readOnlyDisk,
+        .faultPoints, .partitions, .flapping, .clogging, .halfOpenConnections, .diskFull,
+        .spaceErrors, .readOnlyDisk,
         .slowDisk, .diskStalls, .syncError, .readError, .bitRot, .bitRot, .clockDrift, .clockLeaps,
         .clockStops, .quota, .alarms, .versions,
     ]
@@ -118,6 +119,7 @@ extension ClusterSimulation {
 
     func endAllFaults() {
         network.reset()
+        connections.heal()
         network.conditions = .calm
         for node in nodes {
             node.disk.faults = DiskFaults()

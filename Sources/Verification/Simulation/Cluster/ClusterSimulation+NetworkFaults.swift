@@ -9,6 +9,7 @@ extension ClusterSimulation {
         case .partitions: cutLinks(for: faultRandom.heavyTailed(1_000_000_000))
         case .flapping: cutLinks(for: faultRandom.between(UInt64(10_000_000)...200_000_000))
         case .clogging: clog()
+        case .halfOpenConnections: leaveHalfOpen(from: faultRandom.below(nodes.count), to: place)
         default: return false
         }
         return true

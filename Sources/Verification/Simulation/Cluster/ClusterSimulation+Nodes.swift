@@ -9,7 +9,7 @@ internal import Model
 internal import PeerWire
 internal import RaftCore
 
-// What production's driver does for a shard: ticks, turns, frames, and what comes of a turn.
+// What production's driver does for a shard: ticks, turns, and what comes of a turn.
 extension ClusterSimulation {
     func running(_ place: Int, _ boot: UInt64) -> RunningNode? {
         guard let running = nodes[place].running, running.boot == boot else { return nil }
@@ -41,18 +41,6 @@ extension ClusterSimulation {
         running.shard.turn(into: &running.effects)
         try carryOutEffects(place, running)
         if nodes[place].running === running, running.shard.hasWork { requestTurn(place) }
-    }
-
-    func receive(_ bytes: ByteSlice, from source: Int, at target: Int) {
-        guard network.isOpen(from: source, to: target), let running = nodes[target].running else {
-            return
-        }
-        trace.mix(bytes)
-        let (frame, isGarbled) = network.carry(bytes)
-        if isGarbled { mark(.frameGarbled) }
-        running.shard.receive(frame, from: nodes[source].id, isSound: !isGarbled)
-        // Most frames are greetings.
-        if running.shard.hasWork { requestTurn(target) }
     }
 
     private func carryOutEffects(_ place: Int, _ running: RunningNode) throws(Violation) {
@@ -291,6 +279,7 @@ extension ClusterSimulation {
         nodes[place].worn = []
         nodes[place].pausedUntil = 0
         if losesPower { nodes[place].disk.losePower() } else { nodes[place].disk.restart() }
+        endConnections(to: place, silently: losesPower)
         disconnectClients(from: place)
         disconnectWatchers(from: place)
         openTransfers.removeAll { $0.place == place }

@@ -67,13 +67,24 @@ extension ClusterSimulation {
     }
 
     func submit(_ job: SnapshotJob, _ place: Int, _ running: RunningNode) {
-        running.snapshotJobs.append(job)
+        running.snapshotJobs.append(garbling(job))
         if running.snapshotJobs.count > 2 { mark(.snapshotsCrossed) }
         guard running.snapshotJobs.count == 1 else { return }
         queue.schedule(
             .snapshotJobs(place, boot: running.boot),
             at: now + 2 * diskLatency(place)
         )
+    }
+
+    /// A bit of a chunk changes where no frame's checksum covers it, in either node's memory.
+    private func garbling(_ job: SnapshotJob) -> SnapshotJob {
+        guard phase == .faulty, options.has(.garbledChunks),
+            case .receive(let group, let mark, let offset, let total, let bytes) = job,
+            !bytes.isEmpty, faultRandom.happens(permille: 150)
+        else { return job }
+        self.mark(.chunkGarbled)
+        let garbled = faultRandom.flippingOneBit(of: bytes)
+        return .receive(group, mark, offset: offset, totalBytes: total, bytes: garbled)
     }
 
     func runSnapshotJobs(_ place: Int, _ boot: UInt64) throws(Violation) {

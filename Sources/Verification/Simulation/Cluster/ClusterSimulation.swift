@@ -30,6 +30,7 @@ public final class ClusterSimulation {
     var now: UInt64 = 0
     var trace: Trace
     var network: SimulatedNetwork
+    var connections: SimulatedConnections
     var nodes: [SimulatedNode] = []
     var observer: RaftObserver
     var keyspaces: [ObservedKeyspace]
@@ -112,6 +113,7 @@ public final class ClusterSimulation {
             conditions: options.network,
             random: SeededGenerator(seed: options.seed, subsystem: "network")
         )
+        connections = SimulatedConnections(options)
         faultRandom = SeededGenerator(seed: options.seed, subsystem: "faults")
         delayRandom = SeededGenerator(seed: options.seed, subsystem: "delays")
         keyspaces = (0..<options.keyspaces).map { ObservedKeyspace(group: GroupID(UInt64($0) + 2)) }
@@ -194,7 +196,8 @@ public final class ClusterSimulation {
         switch event {
         case .tick(let place, let boot): try tick(place, boot)
         case .turn(let place, let boot): try turn(place, boot)
-        case .frame(let bytes, let source, let target): receive(bytes, from: source, at: target)
+        case .frame(let bytes, let source, let target): try receive(bytes, from: source, at: target)
+        case .read(let source, let target): try read(from: source, at: target)
         case .journalBegins(let place, let boot): try beginJournalJob(place, boot)
         case .journalEnds(let place, let boot): try endJournalJob(place, boot)
         case .snapshotJobs(let place, let boot): try runSnapshotJobs(place, boot)

@@ -2,6 +2,7 @@
 public enum FaultClass: String, CaseIterable, Sendable {
     case loss, duplicates, replays, disorder, slowNetwork
     case heavyTails, narrowLinks, garbledFrames, clogging
+    case shortReads, resets, halfOpenConnections, garbledChunks
     case partitions, flapping, sieges
     case kill, powerLoss, powerLossWithinWrite, powerLossBeforeSync, everybodyDies, pause,
         quickRestart, crashLoops, faultPoints

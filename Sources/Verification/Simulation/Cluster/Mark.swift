@@ -15,7 +15,8 @@ public enum Mark: Int, CaseIterable, Sendable {
     // What strikes links.
     case partitioned, besieged, clogged
     case frameLost, frameDuplicated, frameReplayedLate, frameDelayedLong, frameOverflowed
-    case frameGarbled
+    case frameGarbled, chunkGarbled
+    case frameReadByteByByte, frameStalled, framesCoalesced, resetWithinFrame, leftHalfOpen
 
     // What strikes disks and clocks.
     case diskFilled, diskSlowed, diskStalled, spaceRanShort, diskTurnedReadOnly
@@ -74,9 +75,6 @@ public enum Mark: Int, CaseIterable, Sendable {
     case recordsPromised, promisedRecordsLost
 
     public var isFault: Bool { rawValue < Mark.transferAsked.rawValue }
-
-    /// What no seed reaches, as no seed has its class of faults.
-    public var isOff: Bool { false }
 }
 
 extension FaultPoint {

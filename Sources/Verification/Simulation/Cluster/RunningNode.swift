@@ -123,6 +123,7 @@ final class RunningNode {
             chunkBytes: options.snapshotChunkBytes,
             segments: options.streams.segments
         )
+        for group in shard.groupIDs { shard.keyspace(group)?.watches.pace = options.watchPace }
         #if MARTLET_MUTANTS
         Self.plant(options.mutant, in: shard)
         #endif
@@ -132,6 +133,7 @@ final class RunningNode {
         var settings = JournalSettings()
         settings.fileBytes = options.journalFileBytes
         settings.slotBytesMax = options.snapshotSlotBytesMax
+        settings.sparesMax = options.journalSparesMax
         settings.isRepairable = peers > 1
         #if MARTLET_MUTANTS
         settings.mutant = options.mutant?.journal

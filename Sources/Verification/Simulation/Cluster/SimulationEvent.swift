@@ -11,6 +11,7 @@ enum SimulationEvent {
     case tick(Int, boot: UInt64)
     case turn(Int, boot: UInt64)
     case frame(ByteSlice, from: Int, to: Int)
+    case read(from: Int, to: Int)
     case journalBegins(Int, boot: UInt64)
     case journalEnds(Int, boot: UInt64)
     case snapshotJobs(Int, boot: UInt64)
@@ -39,7 +40,7 @@ enum SimulationEvent {
     /// The node that must be awake for it.
     var node: Int? {
         switch self {
-        case .tick(let node, _), .turn(let node, _), .frame(_, _, let node),
+        case .tick(let node, _), .turn(let node, _), .frame(_, _, let node), .read(_, let node),
             .journalBegins(let node, _), .journalEnds(let node, _), .snapshotJobs(let node, _),
             .completed(_, let node, _), .call(_, let node):
             node

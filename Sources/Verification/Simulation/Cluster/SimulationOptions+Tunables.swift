@@ -1,4 +1,5 @@
 internal import Groups
+internal import Keyspace
 internal import RaftCore
 
 // Tunables that are drawn each by a generator of its own: a new one leaves the rest of a seed as it was.
@@ -19,6 +20,20 @@ extension SimulationOptions {
         ])
         var slots = SeededGenerator(seed: seed, subsystem: "snapshots' slots")
         snapshotSlotBytesMax = slots.pick([snapshotSlotBytesMax, snapshotSlotBytesMax, 4_096, 0])
+        var spares = SeededGenerator(seed: seed, subsystem: "spare files")
+        journalSparesMax = spares.pick([journalSparesMax, journalSparesMax, 1, 0])
+        drawWatchPace()
+    }
+
+    private mutating func drawWatchPace() {
+        var random = SeededGenerator(seed: seed, subsystem: "watches' pace")
+        let usual = WatchPace()
+        watchPace.eventsPerPassMax = random.pick([usual.eventsPerPassMax, 20, 1])
+        watchPace.ridersPerPassMax = random.pick([usual.ridersPerPassMax, 1])
+        watchPace.comparisonsPerCollectMax = random.pick([usual.comparisonsPerCollectMax, 50, 1])
+        watchPace.bytesPerCollectMax = random.pick([usual.bytesPerCollectMax, 500])
+        watchPace.bytesPerStreamMax = random.pick([usual.bytesPerStreamMax, 500])
+        watchPace.bytesPerDeliveryMax = random.pick([usual.bytesPerDeliveryMax, 500, 1])
     }
 
     /// By which some chunks leave a node in a tick, or one in two: a snapshot takes long, but not longer

@@ -1,6 +1,7 @@
 internal import Controller
 public import Groups
 internal import Journal
+internal import Keyspace
 internal import RaftCore
 
 /// Everything that a run varies, drawn from its seed, extremes included.
@@ -48,6 +49,8 @@ public struct SimulationOptions: Sendable {
     public var journalFileBytes: Int
     public var snapshotChunkBytes: Int
     var snapshotSlotBytesMax = JournalSettings().slotBytesMax
+    var journalSparesMax = JournalSettings().sparesMax
+    var watchPace = WatchPace()
     var network: SimulatedNetwork.Conditions
     var diskLatency: UInt64
 

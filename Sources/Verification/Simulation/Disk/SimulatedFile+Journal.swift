@@ -13,15 +13,20 @@ extension SimulatedFile {
         return content.isEmpty ? [] : [0..<content.count]
     }
 
+    /// Of a journal file; one that is used again has batches of its earlier number, which do not count.
+    fileprivate var holdsBatches: Bool { Self.isBatch(at: 64, in: content) }
+
+    private static func isBatch(at position: Int, in content: [UInt8]) -> Bool {
+        position + 56 <= content.count
+            && content[position..<position + 4].elementsEqual("RMTB".utf8)
+            && content[position + 8..<position + 16] == content[16..<24]
+    }
+
     private static func provenBatches(in content: [UInt8]) -> [Range<Int>] {
-        let number = integer(content, at: 16, byteCount: 8)
         var batches: [(number: UInt64, range: Range<Int>)] = []
         var proven: UInt64 = 0
         var position = 64
-        while position + 56 <= content.count,
-            content[position..<position + 4].elementsEqual("RMTB".utf8),
-            integer(content, at: position + 8, byteCount: 8) == number
-        {
+        while isBatch(at: position, in: content) {
             let end = position + 56 + Int(integer(content, at: position + 44, byteCount: 4))
             // Four bytes of zeros end a batch's header, and are in its checksum.
             batches.append((integer(content, at: position + 16, byteCount: 8), position..<end))
@@ -48,5 +53,15 @@ extension SimulatedFile {
     /// Little-endian.
     private static func integer(_ content: [UInt8], at offset: Int, byteCount: Int) -> UInt64 {
         content[offset..<offset + byteCount].reversed().reduce(0) { $0 << 8 | UInt64($1) }
+    }
+}
+
+extension SimulatedDisk {
+    /// Those before the last two that hold batches: a node that dies time and again leaves empty ones
+    /// behind the journal's end.
+    var coldJournalFiles: [(path: String, size: Int)] {
+        let journal = files.filter { $0.path.hasPrefix("journal/journal-") }
+        let last = journal.lastIndex { file(at: $0.path)?.holdsBatches ?? false } ?? 0
+        return Array(journal[..<last].dropLast())
     }
 }

@@ -120,9 +120,7 @@ struct SimulatedNetwork {
         guard random.happens(permille: conditions.garbledPermille), !frame.isEmpty else {
             return (frame, false)
         }
-        var bytes = frame.withUnsafeBytes { [UInt8]($0) }
-        bytes[random.below(bytes.count)] ^= 1 << UInt8(random.below(8))
-        return (ByteSlice(bytes), true)
+        return (random.flippingOneBit(of: frame), true)
     }
 
     /// Frames that are sent from now on arrive no sooner, and none is lost by it.
