@@ -222,10 +222,10 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Bytes", "Compression", "Controller", "Environment", "EtcdFront", "EtcdWire", "Groups",
-    "HTTP2Wire", "Journal",
-    "KafkaWire", "Keyspace", "KeyspaceModel", "Model", "PeerWire", "RaftCore", "Segments",
-    "Streams", "SystemEnvironment", "Telemetry", "Transport",
+    "Bytes", "Compression", "Controller", "Coordinators", "Credentials", "Environment", "EtcdFront",
+    "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
+    "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
+    "Transport",
 ]
 
 func closure(of names: [String]) -> Set<String> {

@@ -50,7 +50,7 @@ extension FuzzTarget {
         family("etcd-watch", watches), family("etcd-leases", leases),
         family("etcd-cluster", cluster), family("etcd-maintenance", maintenance),
         family("etcd-recipes", recipes), family("etcd-services", services),
-        family("etcd-auth", users),
+        family("etcd-auth", users), family("etcd-tenants", tenants),
         FuzzTarget("json", bytesPerByte: 64, samples: { jsonSamples }, json),
     ]
 
@@ -238,6 +238,32 @@ extension FuzzTarget {
             )
         ),
         Codec(AccessRecord(record: .role(AccessRole(name: "r", permissions: [permission])))),
+        Codec(AuthUserListRequest()), Codec(AuthRoleListRequest()),
+        Codec(AuthUserListResponse(header: header, users: ["ann"])),
+        Codec(AuthRoleListResponse(header: header, roles: ["r"])),
+        Codec(AuthEnableResponse(header: header)), Codec(AuthDisableResponse(header: header)),
+        Codec(AuthUserAddResponse(header: header)), Codec(AuthUserDeleteResponse(header: header)),
+        Codec(AuthUserChangePasswordResponse(header: header)),
+        Codec(AuthUserGrantRoleResponse(header: header)),
+        Codec(AuthUserRevokeRoleResponse(header: header)),
+        Codec(AuthRoleAddResponse(header: header)), Codec(AuthRoleDeleteResponse(header: header)),
+        Codec(AuthRoleGrantPermissionResponse(header: header)),
+        Codec(AuthRoleRevokePermissionResponse(header: header)),
+    ]
+
+    private static let keyspace = KeyspaceSummary(name: "orders", group: 3, leader: 7, revision: 42)
+    private static let credential = UserCredential(mechanism: 1, iterations: 4_096, salt: "salt")
+
+    /// Martlet's own services: keyspaces, and the users of Kafka's side.
+    private static let tenants: [Codec] = [
+        Codec(CreateKeyspaceRequest(name: "orders")), Codec(ListKeyspacesRequest()),
+        Codec(DropKeyspaceRequest(name: "orders")),
+        Codec(CreateKeyspaceResponse(keyspace: keyspace)),
+        Codec(ListKeyspacesResponse(keyspaces: [keyspace])), Codec(DropKeyspaceResponse()),
+        Codec(SetUserRequest(name: "ann", credentials: [credential], isNew: true)),
+        Codec(ListUsersRequest()), Codec(DeleteUserRequest(name: "ann")), Codec(SetUserResponse()),
+        Codec(ListUsersResponse(users: [UserSummary(name: "ann", credentials: [credential])])),
+        Codec(DeleteUserResponse()),
     ]
 
     private static let place = LeaderKey(name: "e", key: "e/4d", rev: 9, lease: 77)

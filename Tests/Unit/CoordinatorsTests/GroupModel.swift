@@ -280,7 +280,7 @@ extension GroupModel {
     private mutating func replaceFollower() {
         var assembler = CoordinatorAssembler()
         do {
-            for chunk in CoordinatorStateTests.chunks(of: test.state) {
+            for chunk in CoordinatorSamples.chunks(of: test.state) {
                 try assembler.receive(chunk)
             }
         } catch {

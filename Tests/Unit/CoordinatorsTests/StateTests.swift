@@ -5,80 +5,6 @@ import Testing
 @testable import Coordinators
 
 @Suite struct CoordinatorStateTests {
-    static let place = TopicPartition(topic: "t", partition: 3)
-
-    static let commands: [CoordinatorCommand] = [
-        .commitOffsets(
-            group: "g",
-            [
-                OffsetCommit(
-                    place: place,
-                    offset: Offset(1 << 40),
-                    leaderEpoch: LeaderEpoch(4),
-                    metadata: "note"
-                ),
-                OffsetCommit(
-                    place: TopicPartition(topic: .empty, partition: -1),
-                    offset: Offset(-1)
-                ),
-            ]
-        ),
-        .storeGroup("g", record(members: 3)),
-        .storeGroup("h", record(members: 0)),
-        .deleteOffsets(group: "g", [place]),
-        .expireOffsets(group: "g", [place], retention: 7 * 86_400_000),
-        .deleteGroups(["g", .empty]),
-        .pendOffsets(
-            group: "g",
-            OffsetsInTransaction(
-                producer: ProducerID(9),
-                epoch: ProducerEpoch(2),
-                commits: [OffsetCommit(place: place, offset: Offset(3), metadata: "pending")],
-                stamp: TransactionStamp(4)
-            )
-        ),
-        .endOffsets(
-            group: "h",
-            OffsetsMarker(
-                producer: ProducerID(8),
-                epoch: ProducerEpoch(1),
-                isCommitted: true,
-                stamp: TransactionStamp(5)
-            )
-        ),
-        .changeConsumers(group: "consumers", consumers),
-        .takeProducers(count: 1_000),
-        .storeTransaction("x", transaction),
-        .forgetTransaction("x", retention: 5), .forgetProducers([ProducerID(8)], retention: 5),
-        .advanceTime,
-        .changeConsumers(
-            group: "consumers",
-            ConsumerGroupChange(epoch: 6, assignmentEpoch: 6, changed: [], removed: ["b"])
-        ),
-    ]
-
-    static var consumers: ConsumerGroupChange {
-        var member = ConsumerMember(id: "a")
-        member.instance = "i"
-        member.rack = "r"
-        member.clientID = "client"
-        member.rebalanceTimeout = 30_000
-        member.subscription = ["t", "u"]
-        member.assignor = "range"
-        member.epoch = 4
-        member.formerEpoch = 3
-        member.assigned = [place]
-        member.revoked = [place]
-        member.target = [place, place]
-        return ConsumerGroupChange(
-            epoch: 5,
-            assignmentEpoch: 4,
-            topics: [CatalogTopic(name: "t", id: "T", partitionCount: 4)],
-            changed: [member, ConsumerMember(id: "b")],
-            removed: ["c"]
-        )
-    }
-
     /// As each step was written before one could leave the topics out.
     @Test func anOldStepSaysItsTopics() throws {
         var topics = ByteWriter()
@@ -94,7 +20,10 @@ import Testing
         writer.list(["b" as ByteSlice]) { $0.lengthPrefixed($1) }
         writer.list([] as [ByteSlice]) { $0.lengthPrefixed($1) }
         var state = CoordinatorState()
-        state.apply(.changeConsumers(group: "consumers", Self.consumers), at: GroupTime(1))
+        state.apply(
+            .changeConsumers(group: "consumers", CoordinatorSamples.consumers),
+            at: GroupTime(1)
+        )
         state.apply(try CoordinatorCommand(decoding: writer.slice), at: GroupTime(2))
         let record = try #require(state.group("consumers")?.consumers)
         #expect(record.epoch == 7)
@@ -102,50 +31,12 @@ import Testing
         #expect(record.memberIDs == ["a"])
     }
 
-    static var transaction: TransactionRecord {
-        var record = TransactionRecord(producer: ProducerID(9), timeout: 60_000)
-        record.version = 1
-        record.epoch = ProducerEpoch(2)
-        record.formerProducer = ProducerID(7)
-        record.formerEpoch = ProducerEpoch(1)
-        record.nextProducer = ProducerID(10)
-        record.phase = .prepareCommit
-        record.raisesEpoch = true
-        record.partitions = [place]
-        record.groups = ["g"]
-        record.startedAt = 1_700_000_000_000
-        record.startTime = GroupTime(3)
-        record.time = GroupTime(4)
-        return record
-    }
-
-    static func record(members count: Int) -> GroupRecord {
-        GroupRecord(
-            protocolType: "consumer",
-            generation: GroupGeneration(7),
-            protocolName: count == 0 ? nil : "range",
-            leader: count == 0 ? nil : "m0",
-            members: (0..<count).map { number in
-                GroupMemberRecord(
-                    id: ByteSlice("m\(number)"),
-                    instance: number == 1 ? "i1" : nil,
-                    clientID: "client",
-                    clientHost: "/127.0.0.1",
-                    sessionTimeout: 45_000,
-                    rebalanceTimeout: 300_000,
-                    subscription: ByteSlice([UInt8](repeating: 7, count: 300)),
-                    assignment: "a"
-                )
-            }
-        )
-    }
-
-    @Test(arguments: commands)
+    @Test(arguments: CoordinatorSamples.commands)
     func aCommandComesBackFromItsBytes(_ command: CoordinatorCommand) throws {
         #expect(try CoordinatorCommand(decoding: command.bytes) == command)
     }
 
-    @Test(arguments: commands)
+    @Test(arguments: CoordinatorSamples.commands)
     func aCommandThatIsCutShortIsRefused(_ command: CoordinatorCommand) {
         let bytes = command.bytes
         for count in 0..<bytes.count {
@@ -165,7 +56,8 @@ import Testing
         let filled = Self.filledState()
         var taken = 0
         for round in 0..<20_000 {
-            var bytes = Self.commands[round % Self.commands.count].bytes.array
+            var bytes = CoordinatorSamples.commands[round % CoordinatorSamples.commands.count].bytes
+                .array
             for _ in 0...(round % 3) where !bytes.isEmpty {
                 bytes[Int(random.next() % UInt64(bytes.count))] = UInt8(random.next() & 0xff)
             }
@@ -191,6 +83,7 @@ import Testing
 
     static func filledState() -> CoordinatorState {
         var state = CoordinatorState()
+        let commands = CoordinatorSamples.commands
         for command in commands.prefix(3) { state.apply(command, at: GroupTime(5)) }
         for command in commands[6..<11] { state.apply(command, at: GroupTime(6)) }
         for partition in 0..<100 as Range<Int32> {
@@ -204,21 +97,14 @@ import Testing
         return state
     }
 
-    static func chunks(of state: CoordinatorState) -> [ByteSlice] {
-        var chunks = CoordinatorChunks(state)
-        var all: [ByteSlice] = []
-        while let chunk = chunks.next() { all.append(chunk) }
-        return all
-    }
-
     @Test func aStateComesBackFromItsChunks() throws {
         let state = Self.filledState()
         var assembler = CoordinatorAssembler()
         #expect(assembler.state == nil)
-        for chunk in Self.chunks(of: state) { try assembler.receive(chunk) }
+        for chunk in CoordinatorSamples.chunks(of: state) { try assembler.receive(chunk) }
         #expect(assembler.state == state)
         var empty = CoordinatorAssembler()
-        for chunk in Self.chunks(of: CoordinatorState()) { try empty.receive(chunk) }
+        for chunk in CoordinatorSamples.chunks(of: CoordinatorState()) { try empty.receive(chunk) }
         #expect(empty.state == CoordinatorState())
     }
 
@@ -229,7 +115,7 @@ import Testing
         #expect(state.ended(ProducerID(8)) != nil)
         #expect(state.group("g")?.pendingProducers == [ProducerID(9)])
         #expect(state.groupCount == 4)
-        #expect(Set(Self.chunks(of: state).map { $0[0] }) == [1, 2, 4, 5, 6, 7])
+        #expect(Set(CoordinatorSamples.chunks(of: state).map { $0[0] }) == [1, 2, 4, 5, 6, 7])
     }
 
     @Test func aLargeGroupIsCutIntoChunks() throws {
@@ -240,7 +126,7 @@ import Testing
             let commit = OffsetCommit(place: place, offset: Offset(1), metadata: note)
             state.apply(.commitOffsets(group: "g", [commit]), at: GroupTime(1))
         }
-        let chunks = Self.chunks(of: state)
+        let chunks = CoordinatorSamples.chunks(of: state)
         #expect(chunks.count > 4)
         #expect(chunks.allSatisfy { $0.count < Limits.snapshotChunkBytesWanted + 8_192 })
         var assembler = CoordinatorAssembler()
@@ -249,7 +135,7 @@ import Testing
     }
 
     @Test func chunksOutOfOrderAreRefused() throws {
-        let chunks = Self.chunks(of: Self.filledState())
+        let chunks = CoordinatorSamples.chunks(of: Self.filledState())
         var headless = CoordinatorAssembler()
         #expect(throws: DecodeError.self) { try headless.receive(chunks[1]) }
         var twice = CoordinatorAssembler()
@@ -261,7 +147,7 @@ import Testing
 
     @Test func chunksOfGarbageAreRefusedOrTaken() {
         var random = SplitMix(seed: 6)
-        let chunks = Self.chunks(of: Self.filledState())
+        let chunks = CoordinatorSamples.chunks(of: Self.filledState())
         for round in 0..<3_000 {
             var assembler = CoordinatorAssembler()
             for (place, chunk) in chunks.enumerated() {

@@ -1,0 +1,1 @@
+../../../../Sources/Fronts/KafkaFront/TransactionNote.swift
