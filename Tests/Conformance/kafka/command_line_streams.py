@@ -50,6 +50,11 @@ def _topics(checks, martlet, refused, equal):
           b"topic x could be created\n")
     equal("a topic is changed", martlet("topic", "set", "orders", "retention.ms=", "--partitions", "4"),
           b"changed topic orders\n")
+    equal("a change is told as YAML", martlet("topic", "alter", "orders", "retention.ms=", "-o", "yaml"),
+          b"name: orders\nchanged: true\n")
+    checks.equal("command line, a deletion is told as JSON",
+                 json.loads(martlet("topic", "delete", "orders", "--dry-run", "-o", "json")[0]),
+                 {"name": "orders", "deleted": False, "partitions": 4, "records": 0})
     listed = json.loads(martlet("topic", "list", "-o", "json")[0])
     checks.equal("command line, topics are listed",
                  [(each["name"], each["partitions"]) for each in listed], [("orders", 4)])

@@ -53,6 +53,9 @@ struct ConsumerGroups: AsyncParsableCommand {
         @Argument(help: "Its name.")
         var name: String
 
+        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
+        var output = OutputFormat.table
+
         @OptionGroup var deletion: Deletion
         @OptionGroup var brokers: Brokers
 
@@ -60,14 +63,19 @@ struct ConsumerGroups: AsyncParsableCommand {
             try await brokers.withClient { client in
                 guard !deletion.dryRun else {
                     let offsets = try await client.committedOffsets(of: name)
-                    return print(
-                        "would delete group \(name): committed in"
-                            + " \(Count.of(offsets.count, "partition"))"
-                    )
+                    let value: OutputValue = [
+                        "name": .text(name), "deleted": .flag(false),
+                        "partitions": .number(Int64(offsets.count)),
+                    ]
+                    return value.show(as: output) {
+                        let partitions = Count.of(offsets.count, "partition")
+                        print("would delete group \(name): committed in \(partitions)")
+                    }
                 }
                 try deletion.confirm("group", name)
                 try await client.deleteGroup(name)
-                print("deleted group \(name)")
+                let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
+                value.show(as: output) { print("deleted group \(name)") }
             }
         }
     }

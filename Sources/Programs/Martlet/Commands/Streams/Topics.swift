@@ -100,6 +100,9 @@ struct Topics: AsyncParsableCommand {
         @Argument(help: "Its name.")
         var name: String
 
+        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
+        var output = OutputFormat.table
+
         @OptionGroup var deletion: Deletion
         @OptionGroup var brokers: Brokers
 
@@ -110,14 +113,21 @@ struct Topics: AsyncParsableCommand {
                     let ends = try await client.offsets(of: .end, in: name)
                     let starts = try await client.offsets(of: .start, in: name)
                     let records = ends.reduce(0) { $0 + $1.value - (starts[$1.key] ?? 0) }
-                    return print(
-                        "would delete topic \(name): \(Count.of(partitions.count, "partition")),"
-                            + " \(Count.of(Int(records), "record"))"
-                    )
+                    let value: OutputValue = [
+                        "name": .text(name), "deleted": .flag(false),
+                        "partitions": .number(Int64(partitions.count)), "records": .number(records),
+                    ]
+                    return value.show(as: output) {
+                        print(
+                            "would delete topic \(name): \(Count.of(partitions.count, "partition")),"
+                                + " \(Count.of(Int(records), "record"))"
+                        )
+                    }
                 }
                 try deletion.confirm("topic", name)
                 try await client.deleteTopic(name)
-                print("deleted topic \(name)")
+                let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
+                value.show(as: output) { print("deleted topic \(name)") }
             }
         }
     }
@@ -141,6 +151,9 @@ struct Topics: AsyncParsableCommand {
         @Flag(help: "Only say whether it could be.")
         var dryRun = false
 
+        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
+        var output = OutputFormat.table
+
         @OptionGroup var brokers: Brokers
 
         func validate() throws {
@@ -160,7 +173,10 @@ struct Topics: AsyncParsableCommand {
                 if let partitions {
                     try await client.growTopic(name, to: partitions, isDryRun: dryRun)
                 }
-                print(dryRun ? "topic \(name) could be changed" : "changed topic \(name)")
+                let value: OutputValue = ["name": .text(name), "changed": .flag(!dryRun)]
+                value.show(as: output) {
+                    print(dryRun ? "topic \(name) could be changed" : "changed topic \(name)")
+                }
             }
         }
     }
