@@ -99,9 +99,10 @@ extension MessageEmitter {
             return
         }
         lines.add("let tagCount = try reader.tagCount()")
+        lines.add("var lastTag = -1")
         let versions = max(flexible, structure.versions.lowerBound)...structure.versions.upperBound
         lines.block("for _ in 0..<tagCount") { lines in
-            lines.add("let tag = try reader.enterTag()")
+            lines.add("let tag = try reader.enterTag(after: &lastTag)")
             lines.add("switch tag.number {")
             for field in tagged {
                 let range = condition(field.versions, among: versions)

@@ -18,6 +18,9 @@ final class FetchSession {
     let id: Int32
     let namesTopicsByID: Bool
 
+    /// Who had logged in when it was opened; for others it is not there.
+    let user: String?
+
     /// What the next request is to have.
     private(set) var nextEpoch: Int32 = 1
     var usedAt: Instant
@@ -39,8 +42,9 @@ final class FetchSession {
     /// In the order in which they are looked at; whoever was served goes behind the others.
     private(set) var due: [FetchedName] = []
 
-    init(_ id: Int32, namesTopicsByID: Bool, now: Instant) {
+    init(_ id: Int32, of user: String?, namesTopicsByID: Bool, now: Instant) {
         self.id = id
+        self.user = user
         self.namesTopicsByID = namesTopicsByID
         usedAt = now
     }
@@ -134,7 +138,9 @@ struct FetchSessions {
 
     var count: Int { sessions.count }
 
-    subscript(id: Int32) -> FetchSession? { sessions[id] }
+    subscript(id: Int32, of user: String?) -> FetchSession? {
+        sessions[id].flatMap { $0.user == user ? $0 : nil }
+    }
 
     func watchers(of group: GroupID) -> [Watcher] { watchers[group] ?? [] }
 
@@ -142,6 +148,7 @@ struct FetchSessions {
     /// harm: the consumer then says everything each time.
     mutating func open(
         _ id: Int32,
+        of user: String?,
         namesTopicsByID: Bool,
         partitions: Int,
         now: Instant
@@ -151,7 +158,7 @@ struct FetchSessions {
             sessions.count < Limits.fetchSessionsMax,
             partitionCount + partitions <= Limits.fetchSessionPartitionsMax
         else { return nil }
-        let session = FetchSession(id, namesTopicsByID: namesTopicsByID, now: now)
+        let session = FetchSession(id, of: user, namesTopicsByID: namesTopicsByID, now: now)
         sessions[id] = session
         return session
     }

@@ -114,6 +114,19 @@ extension KafkaFront {
         return .success(TopicSetting(name: name, value: value))
     }
 
+    /// What a topic with so many replicas cannot keep of its settings.
+    func objection(to settings: [TopicSetting], on replicas: Int) -> TopicRefusal? {
+        let majority = replicas / 2 + 1
+        guard let setting = settings.last(where: { $0.name == "min.insync.replicas" }),
+            Int(setting.value) ?? 0 > majority
+        else { return nil }
+        return TopicRefusal(
+            .invalidConfig,
+            "\(setting.name)=\(setting.value): records are acknowledged by a majority, \(majority) of "
+                + "\(replicas) replicas; ask for no more, or for more replicas"
+        )
+    }
+
     /// All settings at once: those that are not named have their defaults again.
     func alterConfigs(_ request: AlterConfigsRequest, _ call: Call) {
         refreshIndexes()
@@ -227,6 +240,8 @@ extension KafkaFront {
         }
         do throws(TopicRefusal) {
             let change = try make(entry.topic)
+            let replicas = entry.topic.partitions.map(\.replicas.count).min() ?? 1
+            if let refusal = objection(to: change.settings, on: replicas) { throw refusal }
             guard !isDryRun else { return .success(nil) }
             return .success(
                 .topicConfigured(

@@ -13,12 +13,15 @@ extension KafkaFront {
         _ call: Call
     ) throws(FetchFault) -> FetchSession? {
         let namesTopicsByID = call.version >= 13
+        let user = connection(call.key.connection)?.login.session?.user
+        let former = fetchSessions[request.sessionID, of: user]
         guard request.sessionEpoch > 0 else {
             // Whoever begins anew, or ends, needs the last one no more.
-            fetchSessions.close(request.sessionID)
+            if let former { fetchSessions.close(former.id) }
             guard request.sessionEpoch == 0 else { return nil }
             let session = fetchSessions.open(
                 Int32(random.next() >> 33),
+                of: user,
                 namesTopicsByID: namesTopicsByID,
                 partitions: request.topics.reduce(0) { $0 + $1.partitions.count },
                 now: now
@@ -26,9 +29,7 @@ extension KafkaFront {
             if let session { change(session, by: request, call) }
             return session
         }
-        guard let session = fetchSessions[request.sessionID] else {
-            throw .code(.fetchSessionIDNotFound)
-        }
+        guard let session = former else { throw .code(.fetchSessionIDNotFound) }
         guard session.nextEpoch == request.sessionEpoch else {
             throw .code(.invalidFetchSessionEpoch)
         }

@@ -104,15 +104,28 @@ extension KafkaFront {
             case .failure(let refusal): return .failure(refusal)
             }
         }
-        return .success(
-            creation(
-                topic.name,
-                partitions: placement.isEmpty ? Int(topic.numPartitions) : placement.count,
-                replicas: placement.first?.count ?? Int(topic.replicationFactor),
-                at: placement,
-                settings
-            )
+        let creation = creation(
+            topic.name,
+            partitions: placement.isEmpty ? Int(topic.numPartitions) : placement.count,
+            replicas: placement.first?.count ?? Int(topic.replicationFactor),
+            at: placement,
+            settings
         )
+        let refusal =
+            collision(of: topic.name) ?? objection(to: settings, on: creation.replicationFactor)
+        return refusal.map { .failure($0) } ?? .success(creation)
+    }
+
+    /// Kafka takes periods and underscores for the same, so both topics could never be copied to it.
+    ///
+    /// Two that are created at the same time may both pass, which does no harm here.
+    private func collision(of name: ByteSlice) -> TopicRefusal? {
+        topics.collision(with: name).map {
+            TopicRefusal(
+                .invalidTopicException,
+                "'\(name)' collides with topic '\($0.name)': '.' and '_' count as the same"
+            )
+        }
     }
 
     /// Where each partition is to be, from 0 on; empty if the client leaves that to the cluster.
@@ -208,7 +221,7 @@ extension KafkaFront {
         _ call: Call
     ) {
         let parts = names.map { name -> Result<ClusterRecord?, TopicRefusal> in
-            .success(.topicCreated(creation(name)))
+            collision(of: name).map { .failure($0) } ?? .success(.topicCreated(creation(name)))
         }
         propose(parts, call) { front, _ in front.replyMetadata(of: wanted, to: call) }
     }

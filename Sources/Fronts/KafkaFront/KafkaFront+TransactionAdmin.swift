@@ -9,16 +9,29 @@ internal import Streams
 // Transactions as administrators see them: who has one open, where it hangs, and how to end it (KIP-664).
 extension KafkaFront {
     func describeTransactions(_ request: DescribeTransactionsRequest, _ call: Call) {
-        typealias Transaction = DescribeTransactionsResponse.Transaction
-        let transactions = request.transactionalIDs.once.map { id in
-            var answer = Transaction(errorCode: .coordinatorNotAvailable, transactionalID: id)
-            consult(id, .describe(transactionalID: id)) { outcome in
-                answer.errorCode = outcome.error.code
-                if case .success(.describe(nil, let record?)) = outcome { answer.show(record) }
-            }
-            return answer
+        let ids = request.transactionalIDs.once
+        confirmOffices(of: ids) { [weak self] isSure in
+            guard let self else { return }
+            let transactions = ids.map { describe(transaction: $0, isSure: isSure) }
+            reply(DescribeTransactionsResponse(transactions: transactions), to: call)
         }
-        reply(DescribeTransactionsResponse(transactions: transactions), to: call)
+    }
+
+    /// Unless `isSure`, this node may have been replaced as its coordinator.
+    private func describe(
+        transaction id: ByteSlice,
+        isSure: Bool
+    ) -> DescribeTransactionsResponse.Transaction {
+        var answer = DescribeTransactionsResponse.Transaction(
+            errorCode: isSure ? .coordinatorNotAvailable : .notCoordinator,
+            transactionalID: id
+        )
+        guard isSure, let group = coordinatorGroup(of: id) else { return answer }
+        consult(group, .describe(transactionalID: id)) { outcome in
+            answer.errorCode = outcome.error.code
+            if case .success(.describe(nil, let record?)) = outcome { answer.show(record) }
+        }
+        return answer
     }
 
     /// Those that this node coordinates: whoever wants all of them asks every broker.

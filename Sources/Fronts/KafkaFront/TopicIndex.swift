@@ -22,6 +22,9 @@ struct TopicIndex {
     let entries: [Entry]
     private let places: [TopicID: Int]
 
+    /// Of the names with periods or underscores, by how they read with underscores alone.
+    private var lookalikes: [ByteSlice: Int] = [:]
+
     init(_ topics: [TopicRecord] = []) {
         let entries =
             topics
@@ -34,6 +37,9 @@ struct TopicIndex {
             entries.indices.map { (entries[$0].topic.id, $0) },
             uniquingKeysWith: { first, _ in first }
         )
+        for place in entries.indices {
+            if let name = entries[place].name.underscored { lookalikes[name] = place }
+        }
     }
 
     subscript(name: ByteSlice) -> Entry? {
@@ -50,9 +56,24 @@ struct TopicIndex {
 
     subscript(id: TopicID) -> Entry? { places[id].map { entries[$0] } }
 
+    /// Another topic whose name differs from this one in periods and underscores alone.
+    func collision(with name: ByteSlice) -> Entry? {
+        guard self[name] == nil else { return nil }
+        return name.underscored.flatMap { lookalikes[$0] }.map { entries[$0] }
+    }
+
     /// The names of topics that are no more, though there may be others of the same names.
     func gone(since former: TopicIndex) -> [ByteSlice] {
         former.entries.filter { places[$0.topic.id] == nil }.map(\.name)
+    }
+}
+
+extension ByteSlice {
+    /// With an underscore for each period; nil if there is neither.
+    fileprivate var underscored: ByteSlice? {
+        let underscore = UInt8(ascii: "_")
+        let bytes = array.map { $0 == UInt8(ascii: ".") ? underscore : $0 }
+        return bytes.contains(underscore) ? ByteSlice(bytes) : nil
     }
 }
 

@@ -292,8 +292,11 @@ extension KafkaReader {
         return count
     }
 
-    public mutating func enterTag() throws(DecodeError) -> Tag {
+    /// Numbers rise within a structure (KIP-482), so that no field is said twice; `last` begins at −1.
+    public mutating func enterTag(after last: inout Int) throws(DecodeError) -> Tag {
         let number = try unsignedVarint()
+        guard number > last else { throw .malformed("tag \(number) behind tag \(last)") }
+        last = number
         let length = try unsignedVarint()
         guard length <= remaining else { throw .truncated }
         defer { end = position + length }
@@ -311,8 +314,9 @@ extension KafkaReader {
     }
 
     public mutating func skipTags() throws(DecodeError) {
+        var last = -1
         for _ in 0..<(try tagCount()) {
-            let tag = try enterTag()
+            let tag = try enterTag(after: &last)
             skipTag()
             try leave(tag)
         }

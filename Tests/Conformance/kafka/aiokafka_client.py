@@ -6,7 +6,8 @@ import sys
 from aiokafka import (
     AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener, TopicPartition,
 )
-from aiokafka.admin import AIOKafkaAdminClient, NewTopic
+from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic, RecordsToDelete
+from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
 from saying import check, equal
 
 BROKERS = sys.argv[1]
@@ -55,6 +56,24 @@ async def rebalances(consumer):
     await consumer.stop()
 
 
+async def administration(admin):
+    place = TopicPartition("async", 0)
+    offsets = await admin.list_consumer_group_offsets("aio")
+    equal("the group's offsets are listed", offsets[place].offset, 50)
+    equal("records are deleted", await admin.delete_records({place: RecordsToDelete(10)}), {place: 10})
+    await admin.create_partitions({"async": NewPartitions(3)})
+    changed = ConfigResource(ConfigResourceType.TOPIC, "async", {"retention.ms": "3600000"})
+    await admin.alter_configs([changed])
+    # Any node may be asked, and hears of it a moment later.
+    for _ in range(600):
+        (topic,), (described,) = await admin.describe_topics(["async"]), await admin.describe_configs([changed])
+        found = len(topic["partitions"]), described.resources[0][4][0][1]
+        if found == (3, "3600000"):
+            break
+        await asyncio.sleep(0.1)
+    equal("a topic grows, and gets other settings", found, (3, "3600000"))
+
+
 async def main():
     admin = AIOKafkaAdminClient(bootstrap_servers=BROKERS)
     await admin.start()
@@ -87,6 +106,7 @@ async def main():
     await producer.stop()
     equal("and is told of them", (await asyncio.wait_for(late, 60)).value, b"late")
     await rebalances(consumer)
+    await administration(admin)
     await admin.delete_topics(["async"])
     await admin.close()
 

@@ -15,6 +15,7 @@ from cluster import Cluster
 PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_FETCH, API_VERSIONS = 0, 1, 2, 3, 9, 18
 CREATE_TOPICS, CONFIGS, LOG_DIRS, USERS, PRODUCERS = 19, 32, 35, 50, 61
 INVALID_RECORD, MESSAGE_TOO_LARGE = 87, 10
+GZIP, ZSTD = 1, 4
 
 # Of a debug build, which the sanitized ones are larger than.
 MEMORY_MAX = 1 << 30
@@ -46,6 +47,8 @@ def compare(checks, _system):
         noise(subject)
         excess(subject)
         bombs(subject)
+        wide_fetch(subject)
+        twins(subject)
         promises(subject)
         crowds(subject)
 
@@ -150,8 +153,7 @@ def idlers(subject, descriptors):
     subject.checks.check("they cost little memory", grown < IDLE_MEMORY_MAX, f"{grown >> 20} MiB")
     subject.checks.equal("and have no answer yet", waiting.poll(0), [])
     part = compressed_batch(gzip.compress(b"\x0c\0\0\0\1\1\0"), 1)
-    produced = listed([text(b"quiet") + listed([struct.pack(">ii", 0, len(part)) + part])])
-    subject.ask(request(PRODUCE, 3, struct.pack(">hhi", -1, -1, 5000) + produced))
+    produce(subject, b"quiet", part)
     answered = 0
     while ready := waiting.poll(SECONDS * 1000) if polls else []:
         for descriptor, _ in ready:
@@ -169,10 +171,8 @@ def slow_readers(subject):
     topic = new_topic(b"large", [text(b"retention.ms") + text(b"-1")])
     subject.ask(request(CREATE_TOPICS, 2, listed([topic]) + struct.pack(">ib", 5000, 0)))
     batch = compressed_batch(gzip.compress(random.Random(1).randbytes(1_000_000), 0), 1)
-    part = struct.pack(">ii", 0, len(batch)) + batch
-    records = listed([text(b"large") + listed([part])])
     for _ in range(ASKED // 1_000_000):
-        subject.ask(request(PRODUCE, 3, struct.pack(">hhi", -1, -1, 5000) + records))
+        produce(subject, b"large", batch)
     partition = struct.pack(">iqi", 0, 0, ASKED)
     fetch = request(FETCH, 4, struct.pack(">iiiib", -1, 1000, 1, ASKED, 0)
                     + listed([text(b"large") + listed([partition])]))
@@ -206,6 +206,7 @@ def no_requests(subject):
         "an API that is not there": request(999, 0, b""),
         "a version that is not there": request(METADATA, 99, b""),
         "a request that ends early": request(METADATA, 1, b"\0\0"),
+        "a tag twice": request(METADATA, 9, b"\0\1\0\0" + b"\2\5\0\5\0", flexible=True),
     }.items():
         subject.checks.equal(f"{name}: the connection ends", subject.ask(data), b"")
     subject.still_serves("bytes that are no requests")
@@ -252,24 +253,66 @@ def bombs(subject):
     subject.ask(request(CREATE_TOPICS, 2, listed([topic]) + struct.pack(">ib", 5000, 0)))
     # A hundred million zeros; and records without keys, as many as fit into the limit.
     keyless = b"\x0c\0\0\0\1\1\0"
-    for name, payload, count, code in (
-        ("a batch of 100 MB", bytes(100_000_000), 1, MESSAGE_TOO_LARGE),
-        ("a batch without keys", keyless * 1_000_000, 1_000_000, INVALID_RECORD),
+    sound = record(b"\0")
+    # A frame of zstd with one raw block, behind what its head says of window and dictionary.
+    magic, block = b"\x28\xb5\x2f\xfd", struct.pack("<I", len(sound) << 3 | 1)[:3] + sound
+    for name, batch, code in (
+        ("a batch of 100 MB", compressed_batch(gzip.compress(bytes(100_000_000)), 1), MESSAGE_TOO_LARGE),
+        ("a batch without keys", compressed_batch(gzip.compress(keyless * 1_000_000), 1_000_000), INVALID_RECORD),
+        ("a batch compressed twice", compressed_batch(gzip.compress(gzip.compress(sound)), 1), INVALID_RECORD),
+        ("a million headers that are not there",
+         compressed_batch(gzip.compress(record(varint(2_000_000))), 1), INVALID_RECORD),
+        ("a dictionary", compressed_batch(magic + b"\1\0\7" + block, 1, ZSTD), INVALID_RECORD),
     ):
-        batch = compressed_batch(gzip.compress(payload), count)
-        part = struct.pack(">ii", 0, len(batch)) + batch
-        batches = listed([text(b"latest") + listed([part])])
-        answer = subject.ask(request(PRODUCE, 3, struct.pack(">hhi", -1, -1, 5000) + batches))
+        answer = produce(subject, b"latest", batch)
         subject.checks.equal(f"{name} is refused", answer[20:22], struct.pack(">h", code))
         # Who wants no answer hears of it by the end of the connection, as from Kafka.
-        answer = subject.ask(request(PRODUCE, 3, struct.pack(">hhi", -1, 0, 5000) + batches))
+        answer = produce(subject, b"latest", batch, acks=0)
         subject.checks.equal(f"{name} with acks=0: the connection ends", answer, b"")
+        subject.still_serves(name)
+    for name, batch in (
+        ("a million headers", compressed_batch(gzip.compress(record(varint(2_000_000) + b"\0\1" * 1_000_000)), 1)),
+        ("a window of 2 GiB", compressed_batch(magic + b"\0\xa8" + block, 1, ZSTD)),
+    ):
+        subject.checks.equal(f"a record with {name} is taken", produce(subject, b"latest", batch)[20:22], b"\0\0")
         subject.still_serves(name)
 
 
-def compressed_batch(payload, count):
-    """A record batch of version 2, by gzip."""
-    body = struct.pack(">hiqqqhii", 1, count - 1, 0, 0, -1, -1, -1, count) + payload
+def wide_fetch(subject):
+    """All that a number can ask for, of each of 10,000 partitions: the same 50 MB each time."""
+    most = 2**31 - 1
+    partitions = listed([struct.pack(">iqi", 0, 0, most)] * 10_000)
+    fetch = struct.pack(">iiiib", -1, 1000, most, most, 0) + listed([text(b"large") + partitions])
+    answer = subject.ask(request(FETCH, 4, fetch))
+    subject.checks.check("a fetch of 10,000 times 2 GiB gets some", 1_000_000 < len(answer) < 100 << 20, len(answer))
+    subject.still_serves("that fetch")
+
+
+def twins(subject):
+    """Requests that all have one number are answered in their order."""
+    with subject.connect() as connection:
+        connection.sendall((request(API_VERSIONS, 0, b"") + request(METADATA, 1, listed([]))) * 50)
+        stream = connection.makefile("rb")
+        answers = [stream.read(struct.unpack(">i", stream.read(4))[0]) for _ in range(100)]
+    subject.checks.check("one correlation number for 100 requests",
+                         answers[0] != answers[1] and answers == answers[:2] * 50)
+
+
+def produce(subject, topic, batch, acks=-1):
+    """To the first partition; the error's code is at bytes 20 and 21 of the answer for a name of six."""
+    batches = listed([text(topic) + listed([struct.pack(">ii", 0, len(batch)) + batch])])
+    return subject.ask(request(PRODUCE, 7, struct.pack(">hhi", -1, acks, 5000) + batches))
+
+
+def record(headers):
+    """The first of its batch, with a key and without a value."""
+    body = b"\0\0\0\2k\1" + headers
+    return varint(2 * len(body)) + body
+
+
+def compressed_batch(payload, count, codec=GZIP):
+    """A record batch of version 2."""
+    body = struct.pack(">hiqqqhii", codec, count - 1, 0, 0, -1, -1, -1, count) + payload
     head = struct.pack(">ibI", -1, 2, crc32c(body))
     return struct.pack(">qi", 0, len(head) + len(body)) + head + body
 

@@ -14,6 +14,7 @@ CLIENTS = {
     "consumer protocol": HERE / "consumer_protocol_client.py",
     "kafka-python": HERE / "kafka_python_client.py",
     "aiokafka": HERE / "aiokafka_client.py",
+    "administrator": HERE / "admin_client.py",
     "codecs": HERE / "codecs_client.py",
     "compaction": HERE / "compaction_client.py",
 }

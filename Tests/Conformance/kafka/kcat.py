@@ -1,4 +1,4 @@
-"""kcat, which is librdkafka 2.0.2 of Debian: records in and out, by each codec, and in a group."""
+"""kcat, which is librdkafka 2.0.2 of Debian: records in and out, by each codec, in groups and in transactions."""
 
 import json
 import subprocess
@@ -66,15 +66,16 @@ def groups(checks, title, brokers):
         kcat(brokers, "-P", "-t", "grouped", stdin=b"%d" % number)
         code, out, err = kcat(brokers, *static)
         checks.equal(f"{title}: a static member reads record {number}", (code, out.split()), (0, [str(number)]))
-        had.append([each["instance"] for each in members(brokers, "kcat-group")])
+        had.append([each["instance"] for each in described(brokers, "kcat-group")["members"]])
     checks.equal(f"{title}: and stays a member while it is away", had, [["i1"], ["i1"]])
 
 
-def members(brokers, group):
-    described = subprocess.run(
+def described(brokers, group):
+    """Empty if there is no such group yet."""
+    done = subprocess.run(
         [str(MARTLET), "group", "describe", group, "-o", "json", "--endpoints", brokers],
         capture_output=True, timeout=SECONDS)
-    return json.loads(described.stdout)["members"]
+    return json.loads(done.stdout or "{}")
 
 
 def producers(checks, title, brokers):
@@ -86,14 +87,62 @@ def producers(checks, title, brokers):
                  (0, "", sent))
 
 
+def transactions(checks, title, brokers):
+    """kcat commits at the end of its input; one that is killed leaves its transaction to the next to abort."""
+    arguments = ("-P", "-t", "transacted", "-X", "transactional.id=kcat")
+    checks.equal(f"{title}: a transaction", kcat(brokers, *arguments, stdin=b"first\n")[0], 0)
+    with subprocess.Popen(["kcat", "-b", brokers, *arguments], stdin=subprocess.PIPE,
+                          stderr=subprocess.DEVNULL) as doomed:
+        # More than kcat gathers before it looks for lines.
+        doomed.stdin.write(b"lost\n" * 2_000)
+        doomed.stdin.flush()
+        is_written = soon(lambda: len(consume(brokers, "transacted", "-X", "isolation.level=read_uncommitted")) > 1)
+        doomed.kill()
+    checks.check(f"{title}: one that is not ended has written", is_written)
+    checks.equal(f"{title}: the next one", kcat(brokers, *arguments, stdin=b"last\n")[0], 0)
+    checks.check(f"{title}: what is committed is read, and nothing else", soon(
+        lambda: [one["payload"] for one in consume(brokers, "transacted")] == ["first", "last"]))
+
+
+def rebalances(checks, title, brokers):
+    subprocess.run([str(MARTLET), "topic", "create", "shared", "--partitions", "4", "--endpoints", brokers],
+                   check=True, capture_output=True, timeout=SECONDS)
+
+    def join():
+        words = ["kcat", "-b", brokers, "-G", "sharing", "-q", "-X", "heartbeat.interval.ms=200", "shared"]
+        return subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+    def share(*counts):
+        def shares():
+            owners = [each["member"] for each in described(brokers, "sharing").get("partitions", [])]
+            return [owners.count(one) for one in set(owners) if one]
+
+        return soon(lambda: shares() == list(counts))
+
+    first, second = join(), join()
+    try:
+        checks.check(f"{title}: two members share the partitions", share(2, 2))
+        second.terminate()
+        checks.check(f"{title}: who is left has all", share(4))
+    finally:
+        for member in (first, second):
+            member.kill()
+            member.wait()
+
+
+def soon(condition):
+    deadline = time.monotonic() + SECONDS
+    while not condition():
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(0.2)
+    return True
+
+
 def listing(brokers, wanted):
     """What kcat lists, once it has what is wanted: nodes tell of themselves after they are ready."""
-    deadline = time.monotonic() + SECONDS
-    while True:
-        _, out, _ = kcat(brokers, "-L")
-        if wanted in out or time.monotonic() > deadline:
-            return out
-        time.sleep(0.2)
+    soon(lambda: wanted in kcat(brokers, "-L")[1])
+    return kcat(brokers, "-L")[1]
 
 
 def compare(checks, _system):
@@ -106,4 +155,6 @@ def compare(checks, _system):
             records(checks, title, brokers)
             offsets(checks, title, brokers)
             groups(checks, title, brokers)
+            rebalances(checks, title, brokers)
             producers(checks, title, brokers)
+            transactions(checks, title, brokers)

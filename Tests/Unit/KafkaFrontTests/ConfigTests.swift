@@ -63,6 +63,19 @@ import Testing
         return response.resources.first?.errorCode
     }
 
+    @Test func noMoreReplicasArePromisedThanAcknowledge() throws {
+        #expect(try created("a", ["min.insync.replicas": "2"]) == .invalidConfig)
+        #expect(try created("a", ["min.insync.replicas": "1"]) == KafkaErrorCode.none)
+        #expect(try alter(.topic, "a", [("min.insync.replicas", 0, "2")]) == .invalidConfig)
+    }
+
+    @Test func periodsAndUnderscoresCollide() throws {
+        #expect(try created("a.b_c", [:]) == KafkaErrorCode.none)
+        #expect(try created("a_b.c", [:]) == .invalidTopicException)
+        #expect(try created("a.b_c", [:]) == .topicAlreadyExists)
+        #expect(try created("a-b.c", [:]) == KafkaErrorCode.none)
+    }
+
     /// As Kafka Streams makes the topics by which it shares records out anew.
     @Test func whatMeansNothingHereIsKeptAndShown() throws {
         let settings = [

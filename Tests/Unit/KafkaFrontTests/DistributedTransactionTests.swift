@@ -57,6 +57,24 @@ import Testing
         producer.goOn(answer)
     }
 
+    @Test func aTransactionIsDescribedByItsCoordinatorAlone() throws {
+        try cluster.prepareOrders(replicas: 1)
+        var producer = Transactor("x", .new)
+        try begin(&producer)
+        try write(&producer, "open", 0)
+        for broker in try (0..<3).map(leader) {
+            let answer: DescribeTransactionsResponse = try cluster.ask(
+                broker,
+                DescribeTransactionsRequest(transactionalIDs: ["x"]),
+                version: 0
+            )
+            let found = try #require(answer.transactions.first)
+            let isCoordinator = try broker === coordinator("x")
+            #expect(found.errorCode == (isCoordinator ? .none : .notCoordinator))
+            #expect((found.transactionState == "Ongoing") == isCoordinator)
+        }
+    }
+
     @Test(arguments: [Transactor.Age.old, .new])
     func aTransactionIsOverOnAllNodes(age: Transactor.Age) throws {
         try cluster.prepareOrders(replicas: 1)

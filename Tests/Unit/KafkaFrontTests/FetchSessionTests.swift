@@ -1,5 +1,6 @@
 import Bytes
 import Controller
+import Credentials
 import Groups
 import KafkaWire
 import Model
@@ -88,6 +89,19 @@ import Testing
         return response.sessionID
     }
 
+    @Test func aSessionIsNeitherUsedNorEndedByAnotherUser() throws {
+        let thief = Client(broker)
+        for (client, user) in [(consumer, "alice"), (thief, "eve")] {
+            broker.put(user, "pencil")
+            #expect(try client.logIn(user, "pencil", by: .sha256)?.errorCode == KafkaErrorCode.none)
+        }
+        let session = try open()
+        let stolen: FetchResponse = try thief.ask(request(session, 1), version: 13)
+        #expect(stolen.errorCode == .fetchSessionIDNotFound)
+        let _: FetchResponse = try thief.ask(request(session, -1), version: 13)
+        #expect(try fetch(request(session, 1)).errorCode == .none)
+    }
+
     @Test func onlyWhatIsNewIsTold() throws {
         let session = try open()
         #expect(try told(fetch(request(session, 1))).isEmpty)
@@ -96,7 +110,7 @@ import Testing
         // The consumer has not said that it read it.
         #expect(try told(fetch(request(session, 3))) == [7: true])
         #expect(try told(fetch(request(session, 4, [(7, 1)]))).isEmpty)
-        #expect(broker.front.fetchSessions[session]?.due.isEmpty == true)
+        #expect(broker.front.fetchSessions[session, of: nil]?.due.isEmpty == true)
     }
 
     @Test func aFetchOfASessionWaitsForAnyOfItsPartitions() throws {
@@ -165,20 +179,31 @@ import Testing
     @Test func whoHasNoRoomForASessionSaysEverythingEachTime() throws {
         var sessions = FetchSessions()
         for id in 1...Int32(Limits.fetchSessionsMax) {
-            let session = sessions.open(id, namesTopicsByID: true, partitions: 1, now: .zero)
+            let session = sessions.open(
+                id,
+                of: nil,
+                namesTopicsByID: true,
+                partitions: 1,
+                now: .zero
+            )
             #expect(session != nil)
         }
         let soon = Instant(Limits.fetchSessionNanoseconds - 1)
-        #expect(sessions.open(-1, namesTopicsByID: true, partitions: 1, now: soon) == nil)
-        #expect(sessions.open(5_000, namesTopicsByID: true, partitions: 1, now: soon) == nil)
-        sessions[1]?.usedAt = soon
+        #expect(sessions.open(-1, of: nil, namesTopicsByID: true, partitions: 1, now: soon) == nil)
+        #expect(
+            sessions.open(5_000, of: nil, namesTopicsByID: true, partitions: 1, now: soon) == nil
+        )
+        sessions[1, of: nil]?.usedAt = soon
         let later = Instant(Limits.fetchSessionNanoseconds)
-        #expect(sessions.open(5_000, namesTopicsByID: true, partitions: 1, now: later) != nil)
-        #expect(sessions[1] != nil)
-        #expect(sessions[2] == nil)
+        #expect(
+            sessions.open(5_000, of: nil, namesTopicsByID: true, partitions: 1, now: later) != nil
+        )
+        #expect(sessions[1, of: nil] != nil)
+        #expect(sessions[2, of: nil] == nil)
         let tooMany = Limits.fetchSessionPartitionsMax + 1
         #expect(
-            sessions.open(6_000, namesTopicsByID: true, partitions: tooMany, now: .zero) == nil
+            sessions.open(6_000, of: nil, namesTopicsByID: true, partitions: tooMany, now: .zero)
+                == nil
         )
     }
 }

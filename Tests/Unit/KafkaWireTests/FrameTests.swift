@@ -95,6 +95,14 @@ import Testing
         )
     }
 
+    @Test(arguments: [5, 4] as [UInt8])
+    func tagsRise(second: UInt8) {
+        let bytes: [UInt8] = [0, 1, 0, 0, 2, 5, 0, second, 0]
+        #expect(throws: DecodeError.malformed("tag \(second) behind tag 5")) {
+            try MetadataRequest(decoding: ByteSlice(bytes), version: 9)
+        }
+    }
+
     @Test func aTagHoldsWhatItsLengthSays() {
         var bytes: [UInt8] = [0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0]
         bytes += [0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1]
@@ -102,6 +110,10 @@ import Testing
         let tags: [UInt8] = [1, 0, 3, 2, 0x61, 0]
         #expect(throws: DecodeError.malformed("1 bytes too many in tag 0")) {
             try FetchRequest(decoding: ByteSlice(bytes + tags), version: 12)
+        }
+        let twice: [UInt8] = [2, 0, 2, 2, 0x61, 0, 2, 2, 0x62]
+        #expect(throws: DecodeError.malformed("tag 0 behind tag 0")) {
+            try FetchRequest(decoding: ByteSlice(bytes + twice), version: 12)
         }
     }
 

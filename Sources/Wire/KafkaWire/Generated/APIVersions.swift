@@ -72,8 +72,9 @@ public struct APIVersionsResponse: KafkaMessage {
         apiKeys = try reader.structures(version)
         if version >= 1 { throttleTimeMs = try reader.int32() }
         let tagCount = try reader.tagCount()
+        var lastTag = -1
         for _ in 0..<tagCount {
-            let tag = try reader.enterTag()
+            let tag = try reader.enterTag(after: &lastTag)
             switch tag.number {
             case 0: supportedFeatures = try reader.structures(version)
             case 1: finalizedFeaturesEpoch = try reader.int64()

@@ -213,8 +213,9 @@ extension CreateTopicsResponse {
             if version >= 5 { replicationFactor = try reader.int16() }
             if version >= 5 { configs = try reader.optionalStructures(version) }
             let tagCount = try reader.tagCount()
+            var lastTag = -1
             for _ in 0..<tagCount {
-                let tag = try reader.enterTag()
+                let tag = try reader.enterTag(after: &lastTag)
                 switch tag.number {
                 case 0: topicConfigErrorCode = try reader.error()
                 default: reader.skipTag()

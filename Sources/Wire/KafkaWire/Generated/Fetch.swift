@@ -66,8 +66,9 @@ public struct FetchRequest: KafkaMessage {
         if version >= 7 { forgottenTopics = try reader.structures(version) }
         if version >= 11 { rackID = try reader.string() }
         let tagCount = try reader.tagCount()
+        var lastTag = -1
         for _ in 0..<tagCount {
-            let tag = try reader.enterTag()
+            let tag = try reader.enterTag(after: &lastTag)
             switch tag.number {
             case 0: clusterID = try reader.optionalString()
             case 1 where version >= 15:
@@ -211,8 +212,9 @@ extension FetchRequest {
             if version >= 5 { logStartOffset = try reader.int64() }
             partitionMaxBytes = try reader.int32()
             let tagCount = try reader.tagCount()
+            var lastTag = -1
             for _ in 0..<tagCount {
-                let tag = try reader.enterTag()
+                let tag = try reader.enterTag(after: &lastTag)
                 switch tag.number {
                 case 0 where version >= 17: replicaDirectoryID = try reader.uuid()
                 case 1 where version >= 18: highWatermark = try reader.int64()
@@ -314,8 +316,9 @@ public struct FetchResponse: KafkaMessage {
         if version >= 7 { sessionID = try reader.int32() }
         topics = try reader.structures(version)
         let tagCount = try reader.tagCount()
+        var lastTag = -1
         for _ in 0..<tagCount {
-            let tag = try reader.enterTag()
+            let tag = try reader.enterTag(after: &lastTag)
             switch tag.number {
             case 0 where version >= 16: nodeEndpoints = try reader.structures(version)
             default: reader.skipTag()
@@ -433,8 +436,9 @@ extension FetchResponse {
             if version >= 11 { preferredReadReplica = try reader.int32() }
             records = try reader.optionalRecords()
             let tagCount = try reader.tagCount()
+            var lastTag = -1
             for _ in 0..<tagCount {
-                let tag = try reader.enterTag()
+                let tag = try reader.enterTag(after: &lastTag)
                 switch tag.number {
                 case 0: divergingEpoch = try EpochEndOffset(decoding: &reader, version: version)
                 case 1: currentLeader = try CurrentLeader(decoding: &reader, version: version)

@@ -137,8 +137,9 @@ public struct ProduceResponse: KafkaMessage {
         topics = try reader.structures(version)
         throttleTimeMs = try reader.int32()
         let tagCount = try reader.tagCount()
+        var lastTag = -1
         for _ in 0..<tagCount {
-            let tag = try reader.enterTag()
+            let tag = try reader.enterTag(after: &lastTag)
             switch tag.number {
             case 0 where version >= 10: nodeEndpoints = try reader.structures(version)
             default: reader.skipTag()
@@ -243,8 +244,9 @@ extension ProduceResponse {
             if version >= 8 { recordErrors = try reader.structures(version) }
             if version >= 8 { errorMessage = try reader.optionalString() }
             let tagCount = try reader.tagCount()
+            var lastTag = -1
             for _ in 0..<tagCount {
-                let tag = try reader.enterTag()
+                let tag = try reader.enterTag(after: &lastTag)
                 switch tag.number {
                 case 0 where version >= 10:
                     currentLeader = try CurrentLeader(decoding: &reader, version: version)
