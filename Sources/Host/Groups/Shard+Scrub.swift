@@ -51,7 +51,10 @@ extension Shard {
             ? .resting(until: tick + settings.scrubPauseTicks)
             : .pausing(until: tick + ticksPerSecond * secondsWorth(of: report.byteCount))
         counters.scrubbedBytes += UInt64(report.byteCount)
-        guard let finding = report.finding else { return }
+        if let finding = report.finding { mend(finding) }
+    }
+
+    func mend(_ finding: ScrubFinding) {
         counters.scrubDamages += 1
         effects.facts.append(.rotFound(finding.damage))
         #if MARTLET_MUTANTS

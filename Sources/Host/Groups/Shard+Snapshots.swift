@@ -136,7 +136,7 @@ extension Shard {
         case .snapshotChunkRefused(let id, let mark, let reason):
             withGroup(id) { refuseIncoming(mark, in: $0) }
             effects.facts.append(.snapshotFailed(id, reason))
-        case .appended, .full, .failed, .pinned, .coldFiles, .scrubbed, .groupsDropped,
+        case .appended, .full, .failed, .pinned, .coldFiles, .scrubbed, .rotFound, .groupsDropped,
             .groupsNotDropped, .segmentsSwept:
             preconditionFailure("a completion of the journal's")
         }

@@ -195,6 +195,7 @@ extension Shard {
         case .groupsNotDropped(let groups): dropsDue += groups
         case .coldFiles(let files): beginScrub(of: files)
         case .scrubbed(let report): accept(report)
+        case .rotFound(let finding): mend(finding)
         case .segmentsSwept: break
         case .snapshotSaved, .snapshotNotSaved, .snapshotRead, .snapshotUnreadable,
             .snapshotChunkReceived, .snapshotReceived, .snapshotChunkRefused, .snapshotsDropped,

@@ -41,9 +41,12 @@ extension SnapshotThread {
         } catch .full(let path) {
             return refuse(saves, .full(path: path))
         } catch .damaged(let path, let offset, let reason) {
-            // A compaction has read it; the scrubber tells of it, and has it repaired.
-            for save in saves { scrubNext(save.group) }
-            return refuse(saves, .damaged(path: path, offset: offset, reason: reason))
+            // A compaction has read it. The scrubber may be days away from there, or off.
+            let damage = StorageError.damaged(path: path, offset: offset, reason: reason)
+            let owners = saves.map(\.group).filter {
+                path.hasPrefix("\(snapshots.directory)/\($0)/")
+            }
+            return refuse(saves, damage) + owners.map { .rotFound(.segment($0, damage)) }
         } catch {
             return [.failed("\(error)")]
         }

@@ -141,9 +141,6 @@ public final class SnapshotThread<Storage: Disk> {
         }
     }
 
-    /// Somebody has found damage there.
-    func scrubNext(_ group: GroupID) { unscrubbed.append((group, 0)) }
-
     private func sweep(_ group: GroupID, _ manifest: SegmentManifest) -> StorageCompletion {
         do throws(StorageError) {
             try partitions.sweep(group, behind: manifest)

@@ -132,6 +132,9 @@ public enum StorageCompletion: Sendable {
 
     case scrubbed(ScrubReport)
 
+    /// Another job than the scrubber's has come upon it.
+    case rotFound(ScrubFinding)
+
     /// The disk cannot be trusted any longer; the node stops.
     case failed(String)
 }

@@ -73,6 +73,7 @@ public final class Scrubber<Storage: Disk> {
             report.byteCount + ended * Limits.scrubFileOverheadBytes < byteCount,
             let target = targets.popLast()
         {
+            let readBefore = report.byteCount
             switch target {
             case .journal(var scan):
                 guard scrub(&scan, &report, upTo: byteCount) else { break }
@@ -83,7 +84,8 @@ public final class Scrubber<Storage: Disk> {
                 targets.append(.snapshot(group, scan))
                 continue
             }
-            ended += 1
+            // Thousands may have gone since the pass began, and are not to hold up the others.
+            if report.byteCount > readBefore { ended += 1 }
         }
         report.isPassDone = targets.isEmpty
         return report

@@ -82,6 +82,27 @@ extension RaftObserver {
         )
     }
 
+    /// A snapshot says who belonged to its group at its index: what the last committed entry before says.
+    public func snapshotSays(
+        _ configuration: ObservedConfiguration,
+        at index: LogIndex,
+        of group: GroupID
+    ) throws(Violation) {
+        guard let record = groups.first(where: { $0.id == group }),
+            index.number <= record.committed.count
+        else { return }
+        let latest = record.configurations.last {
+            $0.name.index <= index
+                && record.committed[Int($0.name.index.number) - 1].term == $0.name.term
+        }
+        guard let latest, latest.configuration != configuration else { return }
+        throw Violation(
+            .snapshotEquality,
+            "snapshot \(index) of group \(group) has \(configuration), but entry "
+                + "\(latest.name.index) says \(latest.configuration)"
+        )
+    }
+
     /// Somebody has applied that the cluster has removed a node, and that is for good.
     public mutating func removed(_ node: NodeID) {
         if !removed.contains(node) { removed.append(node) }

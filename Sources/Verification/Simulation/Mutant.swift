@@ -97,9 +97,45 @@ extension Mutant {
             options.faults = [.bitRot, .slowDisk, .crashLoops, .quickRestart]
             options.network = .calm
             options.journalFileBytes = 4_096
+        case .raft(.readWithoutQuorum):
+            // A leader that is cut off and still asked, while another has written.
+            options.faults = [.sieges, .pause, .clockDrift]
+            options.network = .calm
         case .groups(.snapshotHasLatestConfiguration):
             // Snapshots that are taken while a change of members is under way.
             options.shard.snapshotEntries = 1
+        case .groups(.snapshotBeyondDurableLog):
+            // The others commit what a slow journal has yet to write.
+            options.shard.snapshotEntries = 3
+            options.faults = [.slowDisk, .diskStalls, .powerLoss, .sieges]
+            options.network = .calm
+        case .groups(.speaksBeforeItIsKnown):
+            // What was sent to the disk that it had comes before the word that would have stopped it.
+            options.faults = options.faults.filter(FaultClass.exchanges.contains)
+            options.faults += [.quickRestart, .transfers]
+            options.network = .calm
+            options.network.replayPermille = 500
+            options.network.replayDelayMax = 2_000_000_000
+            options.network.isOrdered = false
+            options.network.typicalDelay = 10_000_000
+            options.network.delayMax = .max
+        case .groups(.expiryIsProposedOnce), .keyspace(.expiryIgnoresKeepAlive):
+            // Leases end while proposals take long, or are lost.
+            options.faults = [.leases, .slowDisk, .sieges, .transfers]
+            options.network = .calm
+        case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction:
+            provoke(ofStreams: &options)
+        }
+    }
+
+    private func provoke(ofStreams options: inout SimulationOptions) {
+        switch self {
+        case .coordinator(.revocationNeedNotBeSaid):
+            // Consumers take partitions from each other, and nothing else sends them away.
+            options.faults = []
+            options.network = .calm
+            options.streams.consumers = 3
+            options.streams.transactionalProducers = 0
         case .groups(.decisionsOutliveTheirTerm), .coordinator(.heartbeatsDoNotWaitForTheLog):
             // A coordinator that is cut off with what it decided, while members go on elsewhere.
             options.faults = [.sieges]

@@ -65,6 +65,13 @@ import Testing
         return (found, byteCount)
     }
 
+    @Test func filesThatAreGoneTakeNoStep() throws {
+        let (journal, paths) = try filled()
+        let scrubber = try scrubber(of: journal)
+        for path in paths { try disk.delete(path) }
+        #expect(scrubber.advance(byteCount: 1).isPassDone)
+    }
+
     @Test(arguments: [1, 500, 1 << 20]) func whatIsWholeIsReadAndNothingIsFound(step: Int) throws {
         let journal = try filled().journal
         try save(10)

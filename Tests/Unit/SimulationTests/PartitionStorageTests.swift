@@ -152,6 +152,20 @@ import Testing
     }
 
     /// Else a replica would be given up for want of room for another.
+    @Test func damageThatACompactionMeetsIsToldWithoutTheScrubber() throws {
+        var story = try PartitionStory(seed: 1)
+        try story.append(60)
+        try story.expectSaved()
+        let path = try #require(story.disk.files.first { $0.path.hasSuffix(".log") }?.path)
+        story.disk.file(at: path)?.rot(at: 100, bit: 0)
+        try story.compact(before: 45)
+        let job = SnapshotJob.save(story.group, story.mark, .partition(story.replica))
+        let completions = story.thread.run([job])
+        guard case .snapshotNotSaved = completions.first,
+            case .rotFound(.segment(story.group, .damaged(path, _, _))) = completions.last
+        else { throw Unexpected() }
+    }
+
     @Test func aFullDiskIsNoDamage() throws {
         var story = try PartitionStory(seed: 1)
         try story.append(60)
@@ -251,7 +265,7 @@ struct PartitionStory {
         replica.isBeingCompacted = true
     }
 
-    private var mark: SnapshotMark {
+    var mark: SnapshotMark {
         SnapshotMark(
             index: LogIndex(UInt64(replica.partition.highWatermark.number) + 1),
             term: Term(1),

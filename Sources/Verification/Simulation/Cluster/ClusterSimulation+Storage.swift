@@ -99,7 +99,7 @@ extension ClusterSimulation {
         }
         guard !losePowerIfDue(place) else { return }
         for completion in completions {
-            observe(completion, place)
+            try observe(completion, place)
             queue.schedule(.completed(completion, place, boot: boot), at: now + 10_000)
         }
         if !running.snapshotJobs.isEmpty {
@@ -107,14 +107,17 @@ extension ClusterSimulation {
         }
     }
 
-    private func observe(_ completion: StorageCompletion, _ place: Int) {
+    private func observe(_ completion: StorageCompletion, _ place: Int) throws(Violation) {
         switch completion {
         case .snapshotSaved(let group, let mark, _, _), .snapshotReceived(let group, let mark, _):
             guard isObserved(group) else { break }
             observer.coveredDurably(mark.index, mark.term, in: group, on: nodes[place].id)
+            let configuration = ObservedConfiguration(observing: mark.configuration)
+            try observer.snapshotSays(configuration, at: mark.index, of: group)
         case .snapshotUnreadable: self.mark(.snapshotUnreadable)
         case .snapshotChunkRefused: self.mark(.snapshotChunkRefused)
-        case .appended, .full, .pinned, .coldFiles, .scrubbed, .groupsDropped, .groupsNotDropped,
+        case .appended, .full, .pinned, .coldFiles, .scrubbed, .rotFound, .groupsDropped,
+            .groupsNotDropped,
             .snapshotNotSaved, .segmentsSwept, .snapshotRead, .snapshotChunkReceived,
             .snapshotsDropped, .snapshotsDistrusted, .failed:
             break
@@ -129,7 +132,8 @@ extension ClusterSimulation {
             running.isAppendUnderWay = false
             running.isAppendRetried = false
         case .full: running.isAppendRetried = true
-        case .pinned, .coldFiles, .scrubbed, .groupsDropped, .groupsNotDropped, .snapshotSaved,
+        case .pinned, .coldFiles, .scrubbed, .rotFound, .groupsDropped, .groupsNotDropped,
+            .snapshotSaved,
             .snapshotNotSaved, .segmentsSwept, .snapshotRead,
             .snapshotUnreadable, .snapshotChunkReceived, .snapshotReceived,
             .snapshotChunkRefused, .snapshotsDropped, .snapshotsDistrusted, .failed:
@@ -245,6 +249,7 @@ extension StorageCompletion {
         case .appended, .pinned, .snapshotSaved, .snapshotRead, .snapshotChunkReceived,
             .snapshotsDropped, .snapshotsDistrusted, .groupsDropped, .segmentsSwept:
             "ok"
+        case .rotFound(let finding): "\(finding.damage)"
         case .coldFiles(let files): "\(files.count) files"
         case .scrubbed(let report):
             report.finding.map { "\($0.damage)" } ?? "\(report.byteCount) bytes are sound"

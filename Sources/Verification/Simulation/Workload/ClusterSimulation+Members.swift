@@ -81,11 +81,7 @@ extension ClusterSimulation {
         where entry.kind == Entry.Kind.configuration.rawValue && isObserved(entry.group) {
             guard let said = try? GroupConfiguration(decoding: entry.payload) else { continue }
             configurationsSeen += 1
-            let configuration = ObservedConfiguration(
-                voters: said.voters.map { NodeID($0.number) },
-                outgoing: said.outgoingVoters.map { NodeID($0.number) },
-                learners: said.learners.map { NodeID($0.number) }
-            )
+            let configuration = ObservedConfiguration(observing: said)
             try observer.configured(
                 configuration,
                 at: entry.index,
@@ -111,6 +107,16 @@ extension ClusterSimulation {
         var group: GroupID
         var index: LogIndex
         var configuration: ObservedConfiguration
+    }
+}
+
+extension ObservedConfiguration {
+    init(observing said: GroupConfiguration) {
+        self.init(
+            voters: said.voters.map { NodeID($0.number) },
+            outgoing: said.outgoingVoters.map { NodeID($0.number) },
+            learners: said.learners.map { NodeID($0.number) }
+        )
     }
 }
 
