@@ -89,9 +89,9 @@ class Node:
 
     @property
     def cpu_seconds(self):
-        """User and system time of the process until now."""
-        fields = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        """User and system time of the process until now, by its clock (clock_getcpuclockid): /proc counts
+        hundredths of a second, of which a short read takes two."""
+        return time.clock_gettime(~self.process.pid << 3 | 2)
 
     @property
     def resident_bytes(self):
