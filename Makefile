@@ -56,7 +56,7 @@ ROUNDS ?= 1
 SHORT ?=
 KILLS ?= 100
 
-.PHONY: help setup libraries build run test check format scenarios simulate probes mutants conformance demo-load \
+.PHONY: help setup libraries build run test check format scenarios simulate replay probes mutants model-mutants conformance demo-load \
 	demo-streams bench-streams \
 	robustness failover slowness bench hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit history-check
 
@@ -69,7 +69,7 @@ setup: ## install what tests and benches need: other people's clients and server
 libraries: ## install what the server is linked with: the codecs of Kafka's clients
 	@Tools/libraries
 
-build test scenarios simulate mutants sanitize-address sanitize-thread leaks fuzz-build fuzz-samples \
+build test scenarios simulate replay mutants model-mutants sanitize-address sanitize-thread leaks fuzz-build fuzz-samples \
 	audit: libraries
 
 build: ## the release binary, stripped, at bin/martlet
@@ -102,6 +102,10 @@ simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=
 	$(BUILT)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) $(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(FROM) --seeds $(SEEDS) --twice $(TWICE))
 
+replay: ## the seeds that once failed with Kafka's side or changes of members
+	swift build $(RELEASE) --product Simulator
+	Tools/replay $(BUILT)/Simulator Tests/Simulation/seeds.txt
+
 probes: libraries ## which named situations seeds of all kinds reach together: PROBE_SEEDS=500 of each (FROM=1)
 	swift build $(RELEASE) --product Simulator
 	@for kind in seeds streams access membership; do \
@@ -116,6 +120,11 @@ mutants: ## plant each known bug and show by which seed it is found: for docs/ve
 	swift build $(subst .build-release,.build-mutants,$(RELEASE)) -Xswiftc -DMARTLET_MUTANTS \
 		--product Simulator
 	.build-mutants/release/Simulator --mutants --seeds $(MUTANT_SEEDS)
+
+model-mutants: ## the same for the models among the unit tests, which find some that no simulated client meets
+	MARTLET_MODULES=Coordinators,Journal,Keyspace,RaftCore,Streams swift test -c release $(SYMBOLS) \
+		--scratch-path .build-model-mutants -Xswiftc -enable-testing -Xswiftc -DMARTLET_MUTANTS \
+		--filter 'Bug(Of[A-Za-z]+)?IsFound|MutantIsFound'
 
 sanitize: sanitize-address sanitize-thread ## all tests under both sanitizers, in builds of their own; SHORT=1
 

@@ -36,8 +36,14 @@ import Testing
     }
 
     #if MARTLET_MUTANTS
+    /// No story has peers, a scrubber or snapshots that share a file; `make mutants` plants these in the
+    /// whole simulation.
+    private static let leftToSimulation: Set<JournalMutant> = [
+        .damageForgottenAtRoll, .linksNotChecked, .addedSnapshotNotSynced, .coldFileIsReadTooFar,
+    ]
+
     /// Each planted bug is found by one of the stories, so that they can fail.
-    @Test(arguments: JournalMutant.allCases)
+    @Test(arguments: JournalMutant.allCases.filter { !leftToSimulation.contains($0) })
     func everyMutantIsFound(mutant: JournalMutant) {
         var settings = small()
         settings.mutant = mutant

@@ -13,7 +13,14 @@ struct ModelTests {
     }
 
     #if MARTLET_MUTANTS
-    @Test(arguments: KeyspaceMutant.allCases)
+    /// The model has no users, snapshots or watches; `make mutants` plants these in the whole simulation.
+    private static let leftToSimulation: Set<KeyspaceMutant> = [
+        .previousValueIsNew, .snapshotForgetsLastDeletion, .snapshotForgetsUsers,
+        .snapshotLeavesOldUsers, .nestedOperationsAreFree, .endedLoginsMayAll,
+        .revocationTakesOthers,
+    ]
+
+    @Test(arguments: KeyspaceMutant.allCases.filter { !leftToSimulation.contains($0) })
     func everyPlantedBugIsFound(mutant: KeyspaceMutant) {
         let differences = (0..<20).lazy.compactMap { seed in
             var comparison = ModelComparison(seed: UInt64(seed))
