@@ -29,6 +29,28 @@ import Testing
         #expect(broken([1], outgoing: [1, 2, 3]) == nil)
     }
 
+    @Test func aSnapshotHasTheMembersOfItsIndex() throws {
+        var observer = RaftObserver(voters: 1)
+        let (node, term) = (NodeID(1), Term(1))
+        let configurations = [2, 3].map {
+            ObservedConfiguration(voters: [node], learners: [NodeID($0)])
+        }
+        for (place, configuration) in configurations.enumerated() {
+            let index = LogIndex(UInt64(place) + 1)
+            let entries = [ObservedEntry(term: term, payloadHash: index.number)]
+            try observer.configured(configuration, at: index, in: term, of: .control, on: node)
+            try observer.wrote(entries, from: index, in: .control, on: node)
+            observer.synced(entries, from: index, in: .control, on: node)
+            try observer.committed(upTo: index, in: .control, on: node, wroteAll: true)
+            try observer.applied(upTo: index, in: .control, on: node, wroteAll: true)
+        }
+        try observer.snapshotSays(configurations[0], at: LogIndex(1), of: .control)
+        let violation = #expect(throws: Violation.self) {
+            try observer.snapshotSays(configurations[1], at: LogIndex(1), of: .control)
+        }
+        #expect(violation?.invariant == .snapshotEquality)
+    }
+
     /// Who joins writes both entries of a change at once, and may be the first to write the second.
     @Test func aBatchMayHoldBothEntriesOfAChange() throws {
         var observer = RaftObserver(voters: 3)
