@@ -37,7 +37,7 @@ extension Shard {
     private func takeForecast(of machine: PartitionMachine, in group: Group) -> PartitionForecast {
         #if MARTLET_MUTANTS
         if settings.mutant == .forecastsForgetWhatIsUnderWay {
-            let end = group.raft.lastIndex.previous
+            let end = max(group.raft.lastIndex.previous, group.raft.appliedIndex)
             return PartitionForecast(machine.partition, at: end, in: group.raft.term)
         }
         #endif

@@ -148,6 +148,15 @@ extension Mutant {
             options.streams.compaction.dirtyPerMille = 0
             options.streams.producers = 0
             options.streams.transactionalProducers = 4
+        case .groups(.receiptsAreNotAwaited):
+            // A leader that is cut off answers for what nobody else has, and no process dies.
+            options.streams.hastyProducers = 1
+            options.faults = [.sieges, .partitions]
+            options.network = .calm
+        case .partition(.earlierEpochsAreTaken):
+            // Producers fence each other off, with requests still on their way.
+            options.streams.transactionalProducers = 4
+            options.faults.removeAll { $0 == .bitRot }
         case .coordinator(.lateEndDecidesTheNext), .partition(.lateMarkersEndTheNext):
             // Many an end comes again while the producer is in its next transaction.
             options.streams.repeatsPermille = 400

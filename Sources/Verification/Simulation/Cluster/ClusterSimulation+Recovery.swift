@@ -17,7 +17,7 @@ extension ClusterSimulation {
             wear(place)
         }
         trace.tell(now, "the rest is healed")
-        phase = .healing(since: now)
+        phase = .healing(until: now + patience)
         for place in clients.indices { clients[place].successesSinceHeal = 0 }
         for place in nodes.indices where nodes[place].running == nil {
             queue.schedule(.restart(place), at: now + 1_000_000)
@@ -80,11 +80,11 @@ extension ClusterSimulation {
     func poll() throws(Violation) {
         switch phase {
         case .faulty, .finished: return
-        case .healing(let since):
+        case .healing(let end):
             disarmAlarms()
             removeExchanged()
             if let stuck = stuckClient ?? unfinishedStreams {
-                guard now < since + patience else {
+                guard now < end else {
                     throw Violation(.availability, "\(stuck)\n\(overview)")
                 }
             } else {

@@ -85,8 +85,10 @@ public final class ClusterSimulation {
     enum Phase: Equatable {
         case faulty
 
-        /// Everything is whole again since `since`; clients go on until each has succeeded.
-        case healing(since: UInt64)
+        /// Everything is whole again; clients go on until each has succeeded.
+        ///
+        /// The end is fixed, as what they write meanwhile would put it off for ever.
+        case healing(until: UInt64)
 
         /// Clients are done; replicas and watchers are to become equal.
         case settling(since: UInt64)
