@@ -75,7 +75,7 @@ extension ClusterSimulation {
         if running.shard.hasWork { requestTurn(target) }
     }
 
-    /// Of a node that dies. Without power it cannot tell the others so.
+    /// Of a node that dies; without power it cannot tell the others so.
     func endConnections(to target: Int, silently isSilent: Bool) {
         for source in nodes.indices {
             connections[source, target] = .init()
