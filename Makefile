@@ -157,7 +157,7 @@ audit: ## the same trace of each seed in four builds and eight processes: AUDIT_
 	swift build $(THREAD) --product Simulator
 	Tools/audit $(FROM) $(AUDIT_SEEDS) release=$(BUILT)/Simulator debug=.build/debug/Simulator \
 		address=.build-address/release/Simulator \
-		thread=.build-thread/release/Simulator
+		thread=.build-thread/$(if $(SHORT),debug,release)/Simulator
 
 conformance: setup build ## other people's clients, the same script against real etcd and Martlet
 	$(PYTHON) Tests/Conformance/run.py --jobs 3
