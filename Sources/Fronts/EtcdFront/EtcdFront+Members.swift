@@ -9,8 +9,9 @@ internal import Model
 extension EtcdFront {
     private var image: MetadataImage { shard.metadata ?? MetadataImage() }
 
+    /// This node is among them before the cluster has heard of it: unlike etcd's, it serves meanwhile.
     private func startedCount(of members: [NodeID]) -> Int {
-        members.count { image.hasStarted($0) }
+        members.count { $0 == node || image.hasStarted($0) }
     }
 
     private func connectedCount(of members: [NodeID]) -> Int {

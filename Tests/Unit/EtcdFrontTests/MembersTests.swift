@@ -154,8 +154,10 @@ import Testing
         )
     }
 
-    @Test func aVoterIsNotAddedBeforeTheOthersHaveStarted() throws {
-        let client = try client()
+    /// The node that is asked has started, whether or not it has told of itself yet.
+    @Test(arguments: [true, false])
+    func aVoterIsNotAddedBeforeTheOthersHaveStarted(isRegistered: Bool) throws {
+        let client = try client(alsoRegistered: isRegistered)
         let request = MemberAddRequest(peerURLs: ["http://10.0.0.2:2380"])
         let _: MemberAddResponse = try client.call(.memberAdd, request)
         let third = MemberAddRequest(peerURLs: ["http://10.0.0.3:2380"])
