@@ -93,6 +93,12 @@ extension Raft {
         }
     }
 
+    /// Whether it is elected as soon as its disk has its vote.
+    ///
+    /// A new term would need a new sync: where that takes longer than a timeout, which is one tick here,
+    /// it would stand for ever.
+    var awaitsOnlyOwnVote: Bool { campaign != nil && isOnlyVoter && !isStateDurable }
+
     /// Its own vote is on disk: now it counts.
     mutating func countOwnVote() {
         guard let campaign, !campaign.isPreVote, isStateDurable else { return }

@@ -144,7 +144,7 @@ public struct Raft: Sendable {
         ticksElapsed += 1
         if leadership != nil {
             tickLeader()
-        } else if ticksElapsed >= electionTimeoutTicks {
+        } else if ticksElapsed >= electionTimeoutTicks, !awaitsOnlyOwnVote {
             if mayLead { campaign(.preVote) } else if isDamaged { seekLeader() }
         }
     }

@@ -4,6 +4,16 @@ import RaftCore
 import Testing
 
 @Suite struct ElectionTests {
+    @Test func anOnlyVoterWaitsForItsDiskHoweverSlow() throws {
+        var raft = replica(of: [one])
+        raft.tick()
+        let vote = try #require(raft.takeReady().persist)
+        raft.tick(100)
+        #expect(raft.takeReady().persist == nil)
+        raft.persisted(vote.receipt)
+        #expect(raft.role == .leader)
+    }
+
     @Test func aReplicaThatHearsNobodyAsksFirstWhetherItWouldWin() {
         var raft = replica()
         raft.tick(9)
