@@ -35,6 +35,9 @@ DURABILITIES = ("synced", "replicated")
 # Of records that a node still has in memory when they are read.
 RECENT_BYTES = 50_000_000
 
+# How the names of the event loops and of the workers begin.
+SERVING_THREADS = ("NIO-ELT-", "work-")
+
 
 class Amounts:
     def __init__(self, is_quick, rounds):
@@ -155,18 +158,20 @@ def disk(amounts):
             f" at {median(runs, 'cpu'):.2f} CPU-s/GB."]
 
 
-def produce(amounts):
-    """Answered when a majority has synced a batch, and when it has it in memory.
+def warm(cluster, amounts):
+    """Nodes are measured that have worked for a while, so that memory and journal files are used again."""
+    with Topic(cluster, 1):
+        by_rdkafka(cluster, 1024, amounts.written_bytes, 1)
 
-    Nodes are measured that have worked for a while, so that memory and journal files are used again.
-    """
+
+def produce(amounts):
+    """Answered when a majority has synced a batch, and when it has it in memory."""
     lines = []
     for nodes in (1, 3):
         results = {}
         for _ in range(amounts.rounds):
             with Cluster("martlet", nodes) as cluster:
-                with Topic(cluster, 1):
-                    by_rdkafka(cluster, 1024, amounts.written_bytes, 1)
+                warm(cluster, amounts)
                 for durability in DURABILITIES:
                     settings = [f"durability={durability}"]
                     for partitions in PARTITIONS:
@@ -226,25 +231,65 @@ def journal_bytes(node):
     return total
 
 
+def again(amounts):
+    """The first records of a partition make its folder and a segment: what that costs, and what follows."""
+    lines = ["### Records written again", "",
+             f"{amounts.written_bytes / 1e6:.0f} MB three times into one new topic: synced records of 1 KiB by"
+             " rdkafka_performance, MB/s (CPU-s/GB).", "",
+             "| nodes | partitions | first | second | third |", "|---|---|---|---|---|"]
+    for nodes in (1, 3):
+        results = {1: [], 1000: []}
+        with Cluster("martlet", nodes) as cluster:
+            warm(cluster, amounts)
+            for partitions in list(results) * amounts.rounds:
+                with Topic(cluster, partitions):
+                    results[partitions].append(
+                        [by_rdkafka(cluster, 1024, amounts.written_bytes, partitions) for _ in range(3)])
+        for partitions, rounds in results.items():
+            cells = (f"{median(runs, 'megabytes'):.0f} ({median(runs, 'cpu'):.2f})" for runs in zip(*rounds))
+            lines.append(f"| {nodes} | {partitions:,} | {' | '.join(cells)} |")
+    return lines
+
+
+def serving_seconds(cluster):
+    """CPU of the threads that a fetch goes through, on all nodes: the event loops, and the workers that check
+    what is sent. Not among them are those of journal and segments, where the scrubber runs."""
+    threads = [thread for node in cluster.nodes for thread in Path(f"/proc/{node.process.pid}/task").iterdir()]
+    return sum(int((thread / "schedstat").read_text().split()[0]) / 1e9 for thread in threads
+               if (thread / "comm").read_text().startswith(SERVING_THREADS))
+
+
+def read(cluster, total, tool):
+    """A result that has the serving threads' part of its CPU, too."""
+    before = serving_seconds(cluster)
+    result = tool()
+    result.serving = (serving_seconds(cluster) - before) / (total / 1e9)
+    return result
+
+
+def reads(nodes, partitions, total):
+    """Of one new cluster, by each tool in turn; three times, as one takes a fraction of a second."""
+    with Cluster("martlet", nodes) as cluster, Topic(cluster, partitions):
+        by_rdkafka(cluster, 1024, total, partitions)
+        settle(cluster)
+        tools = (lambda: by_martlet(cluster, 1024, 0, "consume"),
+                 lambda: by_rdkafka(cluster, 1024, total, partitions, is_consumer=True))
+        return [[read(cluster, total, tool) for tool in tools] for _ in range(3)]
+
+
 def consume(amounts):
     """Everything of a topic that was just written, by both tools: all in memory, or most of it on disk only."""
     lines = ["### Records read", "",
-             "| nodes | partitions | records | `martlet bench stream` MB/s | CPU-s/GB | rdkafka_performance MB/s"
-             " | CPU-s/GB |", "|---|---|---|---|---|---|---|"]
+             "CPU-s/GB is of all that the servers do meanwhile; beside it, the part of the threads that serve.", "",
+             "| nodes | partitions | records | `martlet bench stream` MB/s | CPU-s/GB | serving"
+             " | rdkafka_performance MB/s | CPU-s/GB | serving |", "|---|---|---|---|---|---|---|---|---|"]
     for nodes in (1, 3):
         for partitions in (1, 100):
             for place, total in (("in memory", RECENT_BYTES), ("on disk", amounts.read_bytes)):
-                runs = []
-                for _ in range(amounts.rounds):
-                    with Cluster("martlet", nodes) as cluster, Topic(cluster, partitions):
-                        by_rdkafka(cluster, 1024, total, partitions)
-                        settle(cluster)
-                        runs.append((by_martlet(cluster, 1024, 0, "consume"),
-                                     by_rdkafka(cluster, 1024, total, partitions, is_consumer=True)))
-                ours, theirs = ([run[tool] for run in runs] for tool in (0, 1))
-                lines.append(f"| {nodes} | {partitions} | {place} | {median(ours, 'megabytes'):.0f}"
-                             f" | {median(ours, 'cpu'):.2f} | {median(theirs, 'megabytes'):.0f}"
-                             f" | {median(theirs, 'cpu'):.2f} |")
+                pairs = [pair for _ in range(amounts.rounds) for pair in reads(nodes, partitions, total)]
+                cells = (f"{median(runs, 'megabytes'):.0f} | {median(runs, 'cpu'):.2f}"
+                         f" | {median(runs, 'serving'):.2f}" for runs in zip(*pairs))
+                lines.append(f"| {nodes} | {partitions} | {place} | {' | '.join(cells)} |")
                 show(lines[-1])
     return lines
 
@@ -379,8 +424,8 @@ def memory(amounts):
     return lines
 
 
-PARTS = {"disk": disk, "produce": produce, "sustained": sustained, "consume": consume, "peers": beside_peers,
-         "rest": at_rest, "memory": memory}
+PARTS = {"disk": disk, "produce": produce, "sustained": sustained, "again": again, "consume": consume,
+         "peers": beside_peers, "rest": at_rest, "memory": memory}
 
 
 def main():
