@@ -145,23 +145,36 @@ def leaders(admin):
             if each.leader in found.brokers}
 
 
+def read_on(settings, offsets, visit, seconds):
+    """By a consumer of its own, from these offsets; of the partitions whose end did not come in time, the
+    offset that it got to and the end that it was last told."""
+    consumer = Consumer(settings)
+    consumer.assign([TopicPartition(TOPIC, partition, offset) for partition, offset in offsets.items()])
+    reached, left = dict(offsets), set(offsets)
+    deadline = time.monotonic() + seconds
+    while left and time.monotonic() < deadline:
+        for message in consumer.consume(5000, 0.5):
+            if message.error() is None:
+                reached[message.partition()] = message.offset() + 1
+                visit(message)
+            elif message.error().code() == KafkaError._PARTITION_EOF:
+                left.discard(message.partition())
+    ends = {each: consumer.get_watermark_offsets(TopicPartition(TOPIC, each), cached=True)[1] for each in left}
+    consumer.close()
+    return {each: (reached[each], ends[each]) for each in left}
+
+
 def stored(brokers, visit, rack=None):
     """Hands over each record as it is now, partition by partition in order; from the replicas of a rack,
     if one is named, as far as it has any."""
     settings = {"bootstrap.servers": brokers, "group.id": "nobody", "enable.auto.commit": False,
                 "auto.offset.reset": "earliest", "enable.partition.eof": True, "log_level": 0}
-    consumer = Consumer(settings | ({"client.rack": rack} if rack else {}))
-    consumer.assign([TopicPartition(TOPIC, partition, 0) for partition in range(PARTITIONS)])
-    left = set(range(PARTITIONS))
-    deadline = time.monotonic() + 120
-    while left and time.monotonic() < deadline:
-        for message in consumer.consume(5000, 0.5):
-            if message.error() is None:
-                visit(message)
-            elif message.error().code() == KafkaError._PARTITION_EOF:
-                left.discard(message.partition())
-    consumer.close()
-    check("each partition is read to its end", not left, left)
+    settings |= {"client.rack": rack} if rack else {}
+    left = read_on(settings, dict.fromkeys(range(PARTITIONS), 0), visit, 120)
+    # It is a failure in any case; whether the next one gets on says if the replica or the consumer stood still.
+    again = left and read_on(settings, {each: at for each, (at, _) in left.items()}, lambda _: None, 20)
+    check("each partition is read to its end", not left,
+          f"(offset, end) by partition: {left}; left by a new consumer: {again}")
 
 
 def checksums(brokers, rack):
