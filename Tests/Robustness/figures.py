@@ -22,6 +22,8 @@ import isolation  # noqa: E402
 
 SLOW = 100
 FREEZE_PERIOD_SECONDS = 0.1
+NOTHING = "nothing"
+OTHERS = "of the others"
 
 
 class Writers:
@@ -134,28 +136,34 @@ class Frozen:
 
 
 def slowness(cluster, folder, seconds, rounds):
-    """The 99th percentile of the latency of clients of the two other nodes, beside a healthy time
-    just before."""
+    """The 99th percentile of the latency of clients, beside a healthy time just before.
+
+    A second in which the machine is busy with something else makes the p99 of a round. So the cases take
+    turns, the median of their rounds counts, and the first, in which nothing is slow, shows the noise.
+    """
     sync = sync_seconds(cluster.nodes[0])
-    print(f"a sync takes {sync * 1000:.2f} ms; a slow one {SLOW} times as long in addition")
-    print("| what is slow | clients | healthy p99 | p99 | ratio | worst |")
-    print("|---|---|---|---|---|---|")
+    print(f"a sync takes {sync * 1000:.2f} ms; a slow one {SLOW} times as long in addition", flush=True)
+    faults = ("a follower's disk", "the leader's disk", "a follower", "the leader")
+    results = {(NOTHING, OTHERS): []}
+    results |= {(what, where): [] for what in faults for where in (OTHERS, "of all nodes")}
+    for _ in range(rounds):
+        for (what, where), runs in results.items():
+            leader = cluster.leader()
+            node = leader if "leader" in what else cluster.others(leader)[0]
+            nodes = cluster.others(node) if where == OTHERS else cluster.nodes
+            runs.append(measure(nodes, node, what, folder, seconds, sync))
+    print("| what is slow | clients | healthy p99 | p99 | ratio | of single rounds | of all together | worst |")
+    print("|---|---|---|---|---|---|---|---|")
     passed = True
-    for what in ("a follower's disk", "the leader's disk", "a follower", "the leader"):
-        for where in ("of the others", "of all nodes"):
-            healthy, slow = [], []
-            for _ in range(rounds):
-                leader = cluster.leader()
-                node = leader if "leader" in what else cluster.others(leader)[0]
-                nodes = cluster.others(node) if where == "of the others" else cluster.nodes
-                one, two = measure(nodes, node, "disk" in what, folder, seconds, sync)
-                healthy += one
-                slow += two
-            ratio = share(slow, 99) / share(healthy, 99)
-            passed = passed and (ratio <= 1.3 or where != "of the others")
-            print(f"| {what} | {where} | {share(healthy, 99) * 1000:.1f} ms | "
-                  f"{share(slow, 99) * 1000:.1f} ms | {ratio:.2f} | {max(slow) * 1000:.0f} ms |",
-                  flush=True)
+    for (what, where), runs in results.items():
+        healthy, slow = ([share(latencies, 99) for latencies in side] for side in zip(*runs))
+        all_healthy, all_slow = (sum(side, []) for side in zip(*runs))
+        ratios = [after / before for before, after in zip(healthy, slow)]
+        ratio = statistics.median(ratios)
+        passed = passed and (ratio <= 1.3 or where != OTHERS)
+        print(f"| {what} | {where} | {statistics.median(healthy) * 1000:.1f} ms"
+              f" | {statistics.median(slow) * 1000:.1f} ms | {ratio:.2f} | {min(ratios):.2f} to {max(ratios):.2f}"
+              f" | {share(all_slow, 99) / share(all_healthy, 99):.2f} | {max(all_slow) * 1000:.0f} ms |")
     return passed
 
 
@@ -168,16 +176,16 @@ class Clients:
         return [node.etcd for node in self.nodes]
 
 
-def measure(nodes, node, is_disk, folder, seconds, sync):
+def measure(nodes, node, what, folder, seconds, sync):
     writers = Writers(Clients(nodes), folder, 6)
     time.sleep(1)
     begin = time.monotonic()
     time.sleep(seconds)
     middle = time.monotonic()
     frozen = None
-    if is_disk:
+    if "disk" in what:
         node.shim.sync_delay_ns = int(SLOW * sync * 1e9)
-    else:
+    elif what != NOTHING:
         frozen = Frozen(node)
     time.sleep(seconds)
     end = time.monotonic()
@@ -193,8 +201,8 @@ def main():
     parser.add_argument("what", choices=["failover", "slow"])
     parser.add_argument("--system", choices=["martlet", "etcd"], default="martlet")
     parser.add_argument("--kills", type=int, default=100)
-    parser.add_argument("--seconds", type=float, default=8)
-    parser.add_argument("--rounds", type=int, default=2)
+    parser.add_argument("--seconds", type=float, default=5)
+    parser.add_argument("--rounds", type=int, default=7)
     options = parser.parse_args()
     folder = isolation.enter()
     tempfile.tempdir = str(folder)
