@@ -139,7 +139,8 @@ def slowness(cluster, folder, seconds, rounds):
     """The 99th percentile of the latency of clients, beside a healthy time just before.
 
     A second in which the machine is busy with something else makes the p99 of a round. So the cases take
-    turns, the median of their rounds counts, and the first, in which nothing is slow, shows the noise.
+    turns, and the first, in which nothing is slow, shows the noise. Beside the median of the rounds all of
+    them together count, as a median would overlook what goes wrong in a few.
     """
     sync = sync_seconds(cluster.nodes[0])
     print(f"a sync takes {sync * 1000:.2f} ms; a slow one {SLOW} times as long in addition", flush=True)
@@ -160,10 +161,11 @@ def slowness(cluster, folder, seconds, rounds):
         all_healthy, all_slow = (sum(side, []) for side in zip(*runs))
         ratios = [after / before for before, after in zip(healthy, slow)]
         ratio = statistics.median(ratios)
-        passed = passed and (ratio <= 1.3 or where != OTHERS)
+        together = share(all_slow, 99) / share(all_healthy, 99)
+        passed = passed and (max(ratio, together) <= 1.3 or where != OTHERS)
         print(f"| {what} | {where} | {statistics.median(healthy) * 1000:.1f} ms"
               f" | {statistics.median(slow) * 1000:.1f} ms | {ratio:.2f} | {min(ratios):.2f} to {max(ratios):.2f}"
-              f" | {share(all_slow, 99) / share(all_healthy, 99):.2f} | {max(all_slow) * 1000:.0f} ms |")
+              f" | {together:.2f} | {max(all_slow) * 1000:.0f} ms |")
     return passed
 
 
