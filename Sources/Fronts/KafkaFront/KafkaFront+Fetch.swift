@@ -246,7 +246,9 @@ extension KafkaFront {
                 call.version >= 13 && entry == nil ? .unknownTopicID : .unknownTopicOrPartition
             )
         }
-        guard let standing = shard.standing(of: group, mayFollow: found.isInRack),
+        // Of whatever rack, as in Kafka: librdkafka may take a former leader for its replica, and stay
+        // with it however often it is refused.
+        guard let standing = shard.standing(of: group, mayFollow: !found.rack.isEmpty),
             let partition = shard.partition(group)
         else { throw .notLeader(group) }
         try check(wanted.currentLeaderEpoch, in: standing.term)

@@ -38,8 +38,14 @@ extension KafkaFront {
     }
 
     /// The replica in a consumer's rack that has the most of the log, if it lacks little (KIP-392).
+    ///
+    /// A follower knows that of its leader only. Nobody is sent to and fro (KAFKA-13778), as a replica
+    /// in the consumer's rack names no other.
     func nearestReplica(to rack: String, of partition: ReplicatedGroup) -> BrokerIndex.Broker? {
         let near = partition.replicas.filter { brokers.broker(of: $0)?.rack == rack }
+        if let leader = shard.leader(of: partition.group)?.node, near.contains(leader) {
+            return brokers.broker(of: leader)
+        }
         guard !near.isEmpty, let commitIndex = shard.status(partition.group)?.commitIndex else {
             return nil
         }

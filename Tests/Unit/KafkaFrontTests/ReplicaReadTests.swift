@@ -99,8 +99,26 @@ import Testing
             #expect(found.preferredReadReplica == -1)
             #expect(found.records?.isEmpty == false)
         }
-        for rack in ["", leader.rack] {
-            #expect(try fetch(from: follower, rack: rack).errorCode == .notLeaderOrFollower)
+        #expect(try fetch(from: follower, rack: "").errorCode == .notLeaderOrFollower)
+    }
+
+    /// librdkafka may be left with the former leader when its own replica has become the next.
+    @Test func aFollowerSendsAConsumerOfTheLeadersRackThere() throws {
+        let sent = try fetch(from: follower, rack: leader.rack)
+        #expect(sent.errorCode == .none)
+        #expect(sent.preferredReadReplica == number(of: leader))
+        #expect(sent.records?.isEmpty == true)
+    }
+
+    @Test func aFollowerServesConsumersOfOtherRacksToThePartitionsEnd() throws {
+        try produceUnheard()
+        let third = try #require(cluster.brokers.first { $0 !== leader && $0 !== follower })
+        for rack in [third.rack, "nowhere"] {
+            let found = try fetch(from: follower, offset: 1, rack: rack)
+            #expect(found.errorCode == .none)
+            #expect(found.preferredReadReplica == -1)
+            #expect(found.records?.isEmpty == false)
+            #expect(found.highWatermark == 2)
         }
     }
 
