@@ -138,7 +138,9 @@ def run(checks, count, seconds, pause, policy="compact", seed=1):
             code = client.process.wait(60)
     print(f"{len(killed)} leaders killed: {' '.join(killed)}")
     print(f"{found['records']} records of {found['packages']} packages written in {written:.0f} s,"
-          f" read once each by a group of 1 to {READERS_MAX}")
+          f" read once each by a group of 1 to {READERS_MAX + 1}")
+    if found["hung"]:
+        print(f"{found['hung']} of the readers hung in their library; the others went on")
     checks.check("streams: leaders were killed", killed)
     checks.check("streams: the client ran to its end", code == 0, code)
 

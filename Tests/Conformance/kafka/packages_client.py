@@ -9,6 +9,7 @@ import json
 import sys
 import threading
 import time
+from contextlib import closing, suppress
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import (
@@ -17,12 +18,7 @@ from confluent_kafka.admin import (
 from saying import check, equal, until
 
 TOPIC, GROUP, PARTITIONS, ROUNDS = "packages", "readers", 12, 2
-
-# A reader's work is lost with its place in the group, and done again by others from what was committed.
-LOST = {
-    KafkaError.ILLEGAL_GENERATION, KafkaError.UNKNOWN_MEMBER_ID, KafkaError.REBALANCE_IN_PROGRESS,
-    KafkaError._STATE, KafkaError._NO_OFFSET,
-}
+COMMIT_SECONDS = 0.2
 
 
 class Index:
@@ -78,64 +74,133 @@ class Writer(threading.Thread):
                 self.producer.poll(0.05)
 
 
+class Tenure:
+    """What a reader was given of a partition, from its assignment until it was revoked."""
+
+    def __init__(self):
+        self.records = []
+        # The offsets that it has tried to commit, and the last of which it has heard that it is committed.
+        self.offered = set()
+        self.acknowledged = 0
+
+    @property
+    def end(self):
+        return self.records[-1][0] + 1
+
+
 class Reader(threading.Thread):
-    """A member of the group: what it reads counts once the group has committed it."""
+    """A member of the group: what it reads counts once the group has committed it.
+
+    It takes a record at a time, so that it is clear which came before a revocation.
+
+    librdkafka can deadlock when a leader changes (confluentinc/librdkafka#5476). For the group that is a member
+    that died, so nobody waits for it for ever.
+    """
 
     def __init__(self, brokers, progress):
-        super().__init__()
+        super().__init__(daemon=True)
         self.progress = progress
+        self.tenures = {}
         self.is_stopping = threading.Event()
         self.consumer = Consumer({
-            "bootstrap.servers": brokers, "log_level": 0, "group.id": GROUP, "auto.offset.reset": "earliest",
+            "bootstrap.servers": brokers, "log_level": 0, "group.id": GROUP, "auto.offset.reset": "error",
             "enable.auto.commit": False, "session.timeout.ms": 10_000,
         })
 
     def run(self):
-        self.consumer.subscribe([TOPIC])
+        self.consumer.subscribe([TOPIC], on_revoke=lambda *_: self.tenures.clear())
         while not self.is_stopping.is_set():
-            spans = {}
-            for message in self.consumer.consume(2000, 0.2):
-                if message.error() is None:
-                    span = spans.setdefault(message.partition(), [])
-                    span.append((message.offset(), message.key(), message.value()[:9]))
-            if spans:
-                self.commit(spans)
+            due = time.monotonic() + COMMIT_SECONDS
+            while time.monotonic() < due:
+                message = self.consumer.poll(COMMIT_SECONDS)
+                if message is not None:
+                    self.take(message)
+            self.commit()
         self.consumer.close()
 
-    def commit(self, spans):
-        offsets = [TopicPartition(TOPIC, place, span[-1][0] + 1) for place, span in spans.items()]
+    def take(self, message):
+        if message.error() is not None:
+            if message.error().code() == KafkaError._AUTO_OFFSET_RESET:
+                check("the group's offsets are in the log", False, message.error())
+            return
+        partition = message.partition()
+        if partition not in self.tenures:
+            self.tenures[partition] = self.progress.begin(partition)
+        self.tenures[partition].records.append((message.offset(), message.key(), message.value()[:9]))
+
+    def commit(self):
+        due = {partition: each for partition, each in self.tenures.items() if each.acknowledged < each.end}
+        if not due:
+            return
+        for tenure in due.values():
+            tenure.offered.add(tenure.end)
+        offsets = [TopicPartition(TOPIC, partition, tenure.end) for partition, tenure in due.items()]
         try:
-            self.consumer.commit(offsets=offsets, asynchronous=False)
-            self.progress.add(spans, is_certain=True)
-        except KafkaException as error:
-            if error.args[0].code() not in LOST:
-                # It may have been committed all the same.
-                self.progress.add(spans, is_certain=False)
+            outcomes = self.consumer.commit(offsets=offsets, asynchronous=False)
+        except KafkaException:
+            # No error says that it was not committed: the library tells what became of its last attempt.
+            return
+        for outcome in outcomes:
+            if outcome.error is None:
+                due[outcome.partition].acknowledged = outcome.offset
 
 
 class Progress:
-    """What readers have read between two commits, by partition."""
+    """All tenures of all readers, by partition."""
 
     def __init__(self):
-        self.lock = threading.Lock()
-        self.spans = {partition: [] for partition in range(PARTITIONS)}
+        self.tenures = {partition: [] for partition in range(PARTITIONS)}
 
-    def add(self, spans, is_certain):
-        with self.lock:
-            for partition, span in spans.items():
-                self.spans[partition].append((span[0][0], not is_certain, span))
+    def begin(self, partition):
+        tenure = Tenure()
+        self.tenures[partition].append(tenure)
+        return tenure
 
-    def read(self, partition):
-        """The records in the order in which the group went through them; those of a commit whose
-        outcome nobody knows only if no other reader was given them again."""
-        records, position, repeated = [], -1, 0
-        for start, is_uncertain, span in sorted(self.spans[partition], key=lambda each: each[:2]):
-            if start > position:
-                records += span
-                position = span[-1][0]
-            elif not is_uncertain:
-                repeated += sum(1 for offset, *_ in span if offset <= position)
-        return records, repeated
+    def read(self, partition, committed):
+        """The records that the group has committed, and how many of them more than once.
+
+        A commit that was not acknowledged counts only if the group has told its offset: to a reader that
+        began there, or at the end as `committed`.
+        """
+        tenures = self.tenures[partition]
+        certain = [record for each in tenures for record in each.records if record[0] < each.acknowledged]
+        records = set(certain)
+        repeated = len(certain) - len(records)
+        told = {committed} | {each.records[0][0] for each in tenures}
+        for tenure in tenures:
+            end = max(tenure.offered & told, default=0)
+            records.update(record for record in tenure.records if record[0] < end)
+        return sorted(records), repeated
+
+    def is_in_order(self):
+        return all(each.records == sorted(each.records) for some in self.tenures.values() for each in some)
+
+
+def outsider(brokers):
+    """Of the group, without being a member."""
+    return closing(Consumer({"bootstrap.servers": brokers, "log_level": 0, "group.id": GROUP,
+                             "enable.auto.commit": False}))
+
+
+def begin(consumer):
+    """Commits offset 0, so that no reader asks where a partition begins: if that question waits for a node that
+    was killed, librdkafka goes back to the beginning when the node returns (docs/reference/kafka.md)."""
+    offsets = [TopicPartition(TOPIC, each, 0) for each in range(PARTITIONS)]
+    with suppress(KafkaException):
+        consumer.commit(offsets=offsets, asynchronous=False)
+    return len(committed(consumer)) == PARTITIONS
+
+
+def committed(consumer):
+    """The group's offset of each partition; none while its coordinator is looked for.
+
+    Not by the admin client, which crashes when a coordinator has moved (confluentinc/librdkafka#5040).
+    """
+    try:
+        found = consumer.committed([TopicPartition(TOPIC, each) for each in range(PARTITIONS)], 10)
+    except KafkaException:
+        return {}
+    return {each.partition: each.offset for each in found if each.offset >= 0}
 
 
 def leaders(admin):
@@ -197,24 +262,23 @@ def settle(index, writer, progress, readers, brokers):
     writer.join()
     equal("every record has an outcome", (writer.left, writer.failed[:3]), (0, []))
     equal("every record is acknowledged", len(writer.places), ROUNDS * len(index.stanzas))
-    wanted = {}
+    ends = {}
     for partition, offset in writer.places.values():
-        wanted[partition] = max(wanted.get(partition, -1), offset)
-
-    def is_read():
-        with progress.lock:
-            return all(any(span[-1][0] >= last for _, _, span in progress.spans[partition])
-                       for partition, last in wanted.items())
-
-    until("the group reads everything", is_read, 180)
+        ends[partition] = max(ends.get(partition, 0), offset + 1)
+    # Those that were there while leaders were killed may all hang.
+    readers.append(Reader(brokers, progress))
+    readers[-1].start()
+    with outsider(brokers) as consumer:
+        until("the group commits everything", lambda: committed(consumer) == ends, 180)
     for reader in readers:
         reader.is_stopping.set()
     for reader in readers:
-        reader.join()
+        reader.join(30)
+    hung = sum(reader.is_alive() for reader in readers)
     expected = {place: key for key, place in writer.places.items()}
     count, repeated, order, misplaced = 0, 0, {}, []
     for partition in range(PARTITIONS):
-        records, again = progress.read(partition)
+        records, again = progress.read(partition, ends[partition])
         repeated += again
         for offset, package, head in records:
             turn = int(head[7:].split(b"\n")[0])
@@ -226,8 +290,8 @@ def settle(index, writer, progress, readers, brokers):
     equal("every acknowledged record is in the group's committed progress", len(expected), 0)
     equal("once", repeated, 0)
     check("records of a package keep their order",
-          all(turns == list(range(1, ROUNDS + 1)) for turns in order.values()))
-    print(json.dumps({"records": count, "packages": len(order)}), flush=True)
+          progress.is_in_order() and all(turns == list(range(1, ROUNDS + 1)) for turns in order.values()))
+    print(json.dumps({"records": count, "packages": len(order), "hung": hung}), flush=True)
     return count
 
 
@@ -261,6 +325,8 @@ def main():
     topic = NewTopic(TOPIC, PARTITIONS, 3, config={"cleanup.policy": policy} | settings)
     admin.create_topics([topic])[TOPIC].result(60)
     until("every partition has a leader", lambda: len(leaders(admin)) == PARTITIONS)
+    with outsider(brokers) as consumer:
+        until("the group has its first offsets", lambda: begin(consumer))
     writer, progress = Writer(brokers, index, float(seconds)), Progress()
     readers = [Reader(brokers, progress)]
     writer.start()
