@@ -17,6 +17,7 @@ extension KafkaFront {
         page.write(.fetchSessions, UInt64(fetchSessions.count))
         page.write(.recordBytes, UInt64(max(0, heldRecordBytes)))
         page.write(.recordMemory, UInt64(max(0, shard.recordBytes)))
+        page.write(.recordAppendsDeclined, shard.counters.appendsDeclined)
         page.write(.recordReads, shard.counters.recordReads)
         page.write(.recordReadBytes, shard.counters.recordBytesRead)
     }

@@ -27,6 +27,9 @@ public struct ShardCounters: Sendable, Equatable {
     /// How often records were damaged on disk that no other node has.
     public var recordsLost: UInt64 = 0
 
+    /// Leaders' messages that were not taken, as there was no memory for their records.
+    public var appendsDeclined: UInt64 = 0
+
     public init() {}
 }
 

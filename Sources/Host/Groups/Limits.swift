@@ -104,13 +104,16 @@ public enum Limits {
     ///
     /// The tails that consumers are reading, and what is not in segments yet; all others are on disk
     /// only.
-    public static let recordMemoryBytes = 192 << 20
+    public static let recordMemoryBytes = 160 << 20
 
     /// The least that a node may be given: some batches, of which each partition keeps its last.
     public static let recordMemoryBytesMin = 8 << 20
 
     /// More than so many times that, and producers are told to try again later.
     static let recordMemoryExcess = 2
+
+    /// What partitions keep in their snapshots rather than in segments may be one part in so many of it.
+    static let recordRestsShare = 8
 
     /// How often a segment that a disk fails to read is read again, a second later each time, before it
     /// is taken for damaged.

@@ -16,6 +16,12 @@ public struct PartitionReplica: Sendable {
     /// Whether somebody is likely to read on this node what goes to its segments.
     var isWorthCaching = true
 
+    /// Whether records that are too few for a segment may stay in its snapshot, and so in memory.
+    var keepsRest = true
+
+    /// Whether all of its records go to segments.
+    var isWrittenWhole: Bool { isBeingCompacted || !keepsRest }
+
     public init(
         _ partition: Partition = Partition(),
         segments: SegmentManifest = SegmentManifest()
@@ -39,6 +45,7 @@ final class PartitionMachine {
     /// Whether its segments were read since its last snapshot was begun.
     var wasRead = false
     private var isWorthCaching = true
+    private var keepsRest = true
 
     /// What the shard counts it for.
     var countedBytes = 0
@@ -59,6 +66,7 @@ final class PartitionMachine {
         var replica = PartitionReplica(partition, segments: segments)
         replica.isBeingCompacted = isBeingCompacted
         replica.isWorthCaching = isWorthCaching
+        replica.keepsRest = keepsRest
         return replica
     }
 
@@ -67,8 +75,9 @@ final class PartitionMachine {
     /// Consumers read from the leader, but for those who ask a replica near by; compactions read
     /// everywhere. The copies that nobody reads are two of three, and would push the others out of the
     /// system's cache.
-    func prepareSnapshot(asLeader isLeader: Bool) {
+    func prepareSnapshot(asLeader isLeader: Bool, keepingRest keepsRest: Bool) {
         partition.prepareRelease()
+        self.keepsRest = keepsRest
         isWorthCaching = isLeader || wasRead || segments.compaction.end > .zero
         wasRead = false
     }

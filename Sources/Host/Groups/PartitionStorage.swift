@@ -38,7 +38,7 @@ final class PartitionStorage<Storage: Disk> {
         let beginning = replicas.filter { group, replica in
             let segments = open(group, replica.segments)
             return segments.endOffset == nil
-                && segments.isBehind(replica.partition, whole: replica.isBeingCompacted)
+                && segments.isBehind(replica.partition, whole: replica.isWrittenWhole)
         }
         try onDisk { (disk) throws(DiskError) in
             try disk.makeDirectories(beginning.map { folder($0.group) })
@@ -46,7 +46,7 @@ final class PartitionStorage<Storage: Disk> {
         for (group, replica) in replicas {
             let segments = open(group, replica.segments)
             segments.isWorthCaching = replica.isWorthCaching
-            try segments.write(replica.partition, whole: replica.isBeingCompacted)
+            try segments.write(replica.partition, whole: replica.isWrittenWhole)
             guard replicas.count > 1, let file = segments.unsynced.file else { continue }
             try onDisk { (disk) throws(DiskError) in try disk.beginWriting(file) }
         }

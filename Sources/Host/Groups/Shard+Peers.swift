@@ -33,6 +33,7 @@ extension Shard {
             }
             with(id) { group in
                 if case .requestVote = message.body, group.isUntold { return }
+                if lacksMemory(for: message, in: group) { return counters.appendsDeclined += 1 }
                 group.raft.step(message)
             }
         case .proposal(let id, let proposal): with(id) { accept(proposal, from: node, in: $0) }

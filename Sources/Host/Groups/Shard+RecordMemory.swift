@@ -31,6 +31,25 @@ extension Shard {
         recordMemoryUsed > settings.recordMemoryBytes * Limits.recordMemoryExcess
     }
 
+    /// Whether a leader's message is treated as lost, as its records find no memory here.
+    ///
+    /// Leaders go on with any majority, so nothing else holds back what they send to a node whose segments
+    /// are slow. They send it again, or later their segments. Only while memory is being freed: else there
+    /// would be nothing to wait for.
+    func lacksMemory(for message: Message, in group: Group) -> Bool {
+        guard recordMemoryUsed > settings.recordMemoryBytes, isFlushingRecords,
+            case .partition = group.machine,
+            case .append(let append) = message.body
+        else { return false }
+        return append.entries.contains { $0.kind == .command }
+    }
+
+    /// Whether a snapshot must leave nothing of a partition's records in memory, however few they are: the
+    /// rests of very many partitions would be all of it, and producers wait for ever.
+    func lacksMemory(forRestOf machine: PartitionMachine) -> Bool {
+        machine.unflushedBytes > settings.recordMemoryBytes / Limits.recordRestsShare / groupCount
+    }
+
     /// Brings the sum up to date after a partition has changed.
     func countRecords(of group: Group) {
         guard case .partition(let machine) = group.machine else { return }
@@ -48,6 +67,7 @@ extension Shard {
 
     func passTickForRecords() {
         let limit = settings.recordMemoryBytes / 2
+        isFlushingRecords = false
         guard recordMemoryUsed > limit else { return }
         var holders: [(place: Int, machine: PartitionMachine)] = []
         for place in groups.indices {
@@ -79,6 +99,7 @@ extension Shard {
             let group = groups[place]
             if group.snapshots.isSaving {
                 excess -= machine.countedBytes
+                isFlushingRecords = true
             } else if tick >= group.snapshots.retryAt, group.snapshots.bytesSince > 0,
                 group.raft.appliedIndex > group.raft.snapshot.index
             {

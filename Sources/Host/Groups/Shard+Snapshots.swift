@@ -34,7 +34,10 @@ extension Shard {
         group.snapshots.entriesSince = 0
         group.snapshots.bytesSince = 0
         if case .partition(let machine) = group.machine {
-            machine.prepareSnapshot(asLeader: group.raft.isLeader)
+            machine.prepareSnapshot(
+                asLeader: group.raft.isLeader,
+                keepingRest: !lacksMemory(forRestOf: machine)
+            )
         }
         effects.snapshotJobs.append(.save(group.id, mark, group.machine.source))
     }

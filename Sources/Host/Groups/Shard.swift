@@ -100,6 +100,9 @@ public final class Shard {
     /// What a partition may keep of the records that are in segments, as of the last shortage.
     var recordShare: Int
 
+    /// Whether segments were being written for want of memory, as of the last tick.
+    var isFlushingRecords = false
+
     /// Whose segments are written anew.
     var compactions = CompactionQueue()
 

@@ -34,20 +34,20 @@ import Testing
         cluster.settle()
     }
 
-    /// The marks of the snapshots that node 1 has begun since it was last asked.
-    private func takeSaves() -> [SnapshotMark] {
-        let jobs = cluster[1].snapshotJobs
-        cluster[1].snapshotJobs = []
+    /// The marks of the snapshots that a node has begun since it was last asked.
+    private func takeSaves(at node: UInt64 = 1) -> [SnapshotMark] {
+        let jobs = cluster[node].snapshotJobs
+        cluster[node].snapshotJobs = []
         return jobs.compactMap {
             if case .save(partition, let mark, _) = $0 { mark } else { nil }
         }
     }
 
-    /// All that node 1 has is in segments then; the mark of its last snapshot.
-    private func finishSaves(upTo end: Int64) throws -> SnapshotMark {
+    /// All that a node has is in segments then; the mark of its last snapshot.
+    private func finishSaves(upTo end: Int64, at node: UInt64 = 1) throws -> SnapshotMark {
         var last: SnapshotMark?
-        while let mark = takeSaves().last {
-            cluster[1].shard.completed(
+        while let mark = takeSaves(at: node).last {
+            cluster[node].shard.completed(
                 .snapshotSaved(partition, mark, byteCount: 100, segments: try segments(upTo: end))
             )
             cluster.tick(2)
@@ -126,6 +126,32 @@ import Testing
         #expect(shard.groups[replaced].plannedLeader == NodeID(1))
     }
 
+    /// Its leader goes on with the other one, and would fill its memory without end.
+    @Test func aFollowerWhoseSegmentsAreSlowTakesNoMoreUntilTheyAreWritten() throws {
+        func end(at node: UInt64) -> Offset? {
+            cluster[node].shard.partition(partition)?.highWatermark
+        }
+        produce(10)
+        cluster.tick(2)
+        let slow = cluster[3].shard
+        let used = slow.recordBytes
+        #expect(used > 4_000)
+        for node in [1, 2] as [UInt64] { _ = try finishSaves(upTo: 10, at: node) }
+        produce(3)
+        cluster.tick(100)
+        #expect([1, 2, 3].map(end) == [Offset(13), Offset(13), Offset(10)])
+        #expect(slow.recordBytes == used)
+        #expect(slow.counters.appendsDeclined > 0)
+        // It follows all the while, and keyspaces do not wait for records.
+        #expect(slow.status(partition)?.leader == NodeID(1))
+        cluster.put("a", "b", at: 3, as: 1)
+        cluster.tick(2)
+        #expect(cluster.value(of: "a", at: 3) == "b")
+        _ = try finishSaves(upTo: 10, at: 3)
+        cluster.tick(10)
+        #expect(end(at: 3) == Offset(13))
+    }
+
     /// Else memory would fill for as long as it takes to send a large partition.
     @Test func itsLeaderGoesOnWritingToSegmentsMeanwhile() throws {
         #expect(cluster[1].shard.status(partition)?.isLeader == true)
@@ -133,6 +159,7 @@ import Testing
         cluster.tick(100)
         produce(20)
         let mark = try finishSaves(upTo: 20)
+        _ = try finishSaves(upTo: 20, at: 2)
         cluster[3].isCutOff = false
         cluster.tick(60)
         let isSent = cluster[1].snapshotJobs.contains {

@@ -199,6 +199,22 @@ import Testing
         #expect(client.system.bytesFromFiles == before.records?.count)
     }
 
+    /// Each has too little for a segment of its own; together they have three times the memory.
+    @Test func manySmallPartitionsDoNotKeepTheMemory() throws {
+        try broker.create("small", partitions: 64)
+        var builder = BatchBuilder()
+        builder.add(key: nil, value: ByteSlice(String(repeating: "-", count: 3_000)), timestamp: 1)
+        for partition in 0..<64 as Range<Int32> {
+            let answer: ProduceResponse = try client.ask(
+                ProduceRequest(builder.batch, to: "small", partition: partition),
+                version: 9
+            )
+            try #require(answer.topics.first?.partitions.first?.errorCode == KafkaErrorCode.none)
+            broker.pass(milliseconds: 100)
+            try #require(!broker.shard.isRecordMemoryShort)
+        }
+    }
+
     @Test func deletedRecordsAreGoneThoughTheyAreOnDisk() throws {
         let request = DeleteRecordsRequest(
             topics: [

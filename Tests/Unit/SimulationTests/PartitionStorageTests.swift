@@ -61,7 +61,7 @@ import Testing
         try story.expectSaved()
         let machine = PartitionMachine(story.replica)
         func isCached(_ machine: PartitionMachine, asLeader isLeader: Bool = false) -> Bool {
-            machine.prepareSnapshot(asLeader: isLeader)
+            machine.prepareSnapshot(asLeader: isLeader, keepingRest: true)
             return machine.replica.isWorthCaching
         }
         #expect(isCached(machine, asLeader: true))

@@ -5,7 +5,8 @@ extension Metric {
         [
             kafkaConnections, kafkaRequests, kafkaBadRequests, kafkaReceivedBytes, kafkaSentBytes,
             kafkaLogins, kafkaFailedLogins, producedBytes, fetchedBytes, fetchesWaiting,
-            fetchSessions, recordBytes, recordMemory, recordReads, recordReadBytes,
+            fetchSessions, recordBytes, recordMemory, recordAppendsDeclined, recordReads,
+            recordReadBytes,
         ]
     }
 
@@ -73,6 +74,11 @@ extension Metric {
         "martlet_record_memory_bytes",
         .gauge,
         "Bytes of records that this node has in memory, over all partitions."
+    )
+    public static let recordAppendsDeclined = Metric(
+        "martlet_record_appends_declined_total",
+        .counter,
+        "Messages of leaders that this node did not take, as its memory for records was used up."
     )
     public static let recordReads = Metric(
         "martlet_record_reads_total",

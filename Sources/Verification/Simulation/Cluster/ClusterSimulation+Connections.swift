@@ -70,7 +70,9 @@ extension ClusterSimulation {
         trace.mix(bytes)
         let (frame, isGarbled) = network.carry(bytes)
         if isGarbled { mark(.frameGarbled) }
+        let declined = running.shard.counters.appendsDeclined
         running.shard.receive(frame, from: nodes[source].id, isSound: !isGarbled)
+        if running.shard.counters.appendsDeclined > declined { mark(.followerLackedMemory) }
         // Most frames are greetings.
         if running.shard.hasWork { requestTurn(target) }
     }

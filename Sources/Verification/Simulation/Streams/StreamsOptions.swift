@@ -97,8 +97,6 @@ extension SimulationOptions {
         watchers = 1
         var random = SeededGenerator(seed: seed, subsystem: "streams' memory")
         shard.recordMemoryBytes = random.pick([4_000, 40_000, shard.recordMemoryBytes])
-        // What stays behind the segments must fit in.
-        if shard.recordMemoryBytes == 4_000 { streams.segments.restBytesMax = 0 }
         shard.groupsDeletedTogether = random.pick([1, shard.groupsDeletedTogether])
         // Days that pass at once end everything that a coordinator or a partition remembers.
         faults.removeAll { $0 == .clockLeaps }
