@@ -34,6 +34,7 @@ enum Listeners {
         }
         .bind(at: configuration.http)
         let kafka = try await bootstrap(group) { channel in
+            channel.stopPacingIfLocal()
             if let kafkaTLS {
                 try channel.pipeline.syncOperations.addHandler(
                     NIOSSLServerHandler(context: kafkaTLS)
