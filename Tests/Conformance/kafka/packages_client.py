@@ -156,17 +156,17 @@ class Progress:
         self.tenures[partition].append(tenure)
         return tenure
 
-    def read(self, partition, committed):
+    def read(self, partition, final_offset):
         """The records that the group has committed, and how many of them more than once.
 
         A commit that was not acknowledged counts only if the group has told its offset: to a reader that
-        began there, or at the end as `committed`.
+        began there, or at the end as `final_offset`.
         """
         tenures = self.tenures[partition]
         certain = [record for each in tenures for record in each.records if record[0] < each.acknowledged]
         records = set(certain)
         repeated = len(certain) - len(records)
-        told = {committed} | {each.records[0][0] for each in tenures}
+        told = {final_offset} | {each.records[0][0] for each in tenures}
         for tenure in tenures:
             end = max(tenure.offered & told, default=0)
             records.update(record for record in tenure.records if record[0] < end)
@@ -182,7 +182,7 @@ def outsider(brokers):
                              "enable.auto.commit": False}))
 
 
-def begin(consumer):
+def commit_first_offsets(consumer):
     """Commits offset 0, so that no reader asks where a partition begins: if that question waits for a node that
     was killed, librdkafka goes back to the beginning when the node returns (docs/reference/kafka.md)."""
     offsets = [TopicPartition(TOPIC, each, 0) for each in range(PARTITIONS)]
@@ -326,7 +326,7 @@ def main():
     admin.create_topics([topic])[TOPIC].result(60)
     until("every partition has a leader", lambda: len(leaders(admin)) == PARTITIONS)
     with outsider(brokers) as consumer:
-        until("the group has its first offsets", lambda: begin(consumer))
+        until("the group has its first offsets", lambda: commit_first_offsets(consumer))
     writer, progress = Writer(brokers, index, float(seconds)), Progress()
     readers = [Reader(brokers, progress)]
     writer.start()
