@@ -38,6 +38,8 @@ public struct AccessTable: Sendable, Equatable {
 
     public init() {}
 
+    public var hasUsers: Bool { !users.isEmpty }
+
     public func user(named name: String) -> AccessUser? { users.first { $0.name == name } }
 
     /// Nil once the password was changed or the user deleted.

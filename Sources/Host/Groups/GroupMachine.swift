@@ -106,6 +106,9 @@ public final class KeyspaceMachine {
     /// Whether whoever does something here must have logged in.
     public var isGuarded: Bool { keyspace.access.isEnabled }
 
+    /// Whether there is anybody who could log in.
+    public var hasUsers: Bool { keyspace.access.hasUsers }
+
     func collectWatches(into deliveries: inout [WatchDelivery]) {
         watches.collect(from: keyspace, into: &deliveries)
     }

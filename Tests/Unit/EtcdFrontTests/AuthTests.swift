@@ -101,6 +101,25 @@ import Testing
         }
     }
 
+    /// Told that he has no name, he would not know to log in again.
+    @Test func aTokenThatCameWhileItWasOffIsStillOne() throws {
+        let (node, client) = try Self.guarded()
+        let root = try Self.logIn(client, "root", "r")
+        #expect(try client.call(.authDisable, AuthDisableRequest(), fields: root).status == .ok)
+        #expect(try client.call(.put, PutRequest(key: "a"), fields: root).status == .ok)
+        let calls: [(StreamID, any WireMessage)] = [
+            (client.open(.range, fields: root), RangeRequest(key: "a")),
+            (client.open(.put, fields: root), PutRequest(key: "a")),
+        ]
+        try client.exchange()
+        #expect(try TestClient(node).call(.authEnable, AuthEnableRequest()).status == .ok)
+        for (stream, request) in calls {
+            client.http.finishRequest(stream, request.encoded)
+            try client.exchange()
+            #expect(Self.said(client.reply(stream)) == Self.ended)
+        }
+    }
+
     @Test func aUserDoesWhatHisRolesAllow() throws {
         let (_, client) = try Self.guarded()
         let ann = try Self.logIn(client, "ann", "a")

@@ -9,14 +9,16 @@ internal import Model
 
 /// Who makes a call, by its headers, and whether he may.
 extension EtcdConnection {
-    /// The login of whoever calls; none while authentication is off.
+    /// The login of whoever calls; none in a keyspace without users.
     ///
     /// Whoever must have logged in and has not learns nothing else, not even what is wrong with the
     /// request.
     func login(for method: EtcdMethod, in group: GroupID) throws(GRPCStatus) -> Login {
         let right = method.right
         let group = right == .rootOfCluster ? .defaultKeyspace : group
-        guard let machine = front.shard.keyspace(group), machine.isGuarded else { return .none }
+        // Also while authentication is off: other nodes may know that it is on, and by the time that the
+        // call is served, this one does.
+        guard let machine = front.shard.keyspace(group), machine.hasUsers else { return .none }
         let access = machine.keyspace.access
         let login =
             token.map { front.login(by: $0, in: group, access) } ?? certifiedLogin(group, access)
