@@ -93,6 +93,7 @@ PARTS = {
     "kafka-epochs": module("epochs"),
     "kafka-racks": module("racks"),
     "kafka-advertised": module("advertised"),
+    "kafka-pacing": module("pacing"),
     "kafka-compaction": module("compaction"),
     "streams": streams,
     "command-line": module("command_line"),

@@ -11,10 +11,12 @@ import contextlib
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -31,9 +33,6 @@ RDKAFKA = ROOT / ".build-venv-streams" / "bin" / "rdkafka_performance"
 PARTITIONS = (1, 100, 1000)
 SIZES = (100, 1024)
 DURABILITIES = ("synced", "replicated")
-
-# Of records that a node still has in memory when they are read.
-RECENT_BYTES = 50_000_000
 
 # How the names of the event loops and of the workers begin.
 SERVING_THREADS = ("NIO-ELT-", "work-")
@@ -205,21 +204,30 @@ def produce_table(nodes, results):
 
 
 def sustained(amounts):
-    """Runs of several times what memory holds, so that segments have to keep up and the journal to let go."""
-    lines = ["### Records written for longer", "", "Synced records of 1 KiB by rdkafka_performance.", "",
-             "| nodes | partitions | GB | MB/s | CPU-s/GB | the longest journal at the end, MiB |",
-             "|---|---|---|---|---|---|"]
+    """Runs of several times what memory holds, so that segments have to keep up and the journal to let go.
+
+    Twice the rounds, as single runs differ by more than the two kinds of topics do.
+    """
+    rounds = 2 * amounts.rounds
+    lines = ["### Records written for longer", "",
+             f"Synced records of 1 KiB by rdkafka_performance; {rounds} new topics of each kind in turn, on the"
+             " same nodes.", "",
+             "| nodes | partitions | GB | MB/s | of single runs | CPU-s/GB | the longest journal at the end, MiB"
+             " | the most memory of a node in all of them, MiB |", "|---|---|---|---|---|---|---|---|"]
     total = 4 * amounts.written_bytes
     for nodes in (1, 3):
         results, journals = {1: [], 1000: []}, {1: [], 1000: []}
         with Cluster("martlet", nodes) as cluster:
-            for partitions in list(results) * amounts.rounds:
+            for partitions in list(results) * rounds:
                 with Topic(cluster, partitions):
                     results[partitions].append(by_rdkafka(cluster, 1024, total, partitions))
                     journals[partitions] += map(journal_bytes, cluster.nodes)
+            most = max(node.most_resident_bytes for node in cluster.nodes)
         for partitions, runs in results.items():
+            rates = [run.megabytes for run in runs]
             lines.append(f"| {nodes} | {partitions:,} | {total / 1e9:g} | {median(runs, 'megabytes'):.0f}"
-                         f" | {median(runs, 'cpu'):.2f} | {max(journals[partitions]) >> 20} |")
+                         f" | {min(rates):.0f} to {max(rates):.0f} | {median(runs, 'cpu'):.2f}"
+                         f" | {max(journals[partitions]) >> 20} | {most >> 20} |")
     return lines
 
 
@@ -229,6 +237,26 @@ def journal_bytes(node):
         with contextlib.suppress(FileNotFoundError):
             total += file.stat().st_size
     return total
+
+
+def away(amounts):
+    """A node that stands still for a moment lacks the snapshots of all partitions, while producers go on."""
+    total = 8 * amounts.written_bytes
+    with Cluster("martlet", 3) as cluster, Topic(cluster, 1000), ThreadPoolExecutor() as pool:
+        load = pool.submit(by_rdkafka, cluster, 1024, total, 1000)
+        wait([load], amounts.seconds)
+        cluster.nodes[2].process.send_signal(signal.SIGSTOP)
+        time.sleep(2)
+        cluster.nodes[2].process.send_signal(signal.SIGCONT)
+        longest = 0
+        while wait([load], 0.5).not_done:
+            longest = max(longest, *map(journal_bytes, cluster.nodes))
+        result = load.result()
+        most = max(node.most_resident_bytes for node in cluster.nodes)
+    return ["### A node that was away", "",
+            f"One of three is frozen for 2 s while {total / 1e9:g} GB are written to 1,000 partitions:"
+            f" {result.megabytes:.0f} MB/s; the longest journal at any time has {longest >> 20} MiB, the largest"
+            f" node {most >> 20} MiB of memory."]
 
 
 def again(amounts):
@@ -267,9 +295,9 @@ def read(cluster, total, tool):
     return result
 
 
-def reads(nodes, partitions, total):
+def reads(nodes, partitions, total, flags):
     """Of one new cluster, by each tool in turn; three times, as one takes a fraction of a second."""
-    with Cluster("martlet", nodes) as cluster, Topic(cluster, partitions):
+    with Cluster("martlet", nodes, flags) as cluster, Topic(cluster, partitions):
         by_rdkafka(cluster, 1024, total, partitions)
         settle(cluster)
         tools = (lambda: by_martlet(cluster, 1024, 0, "consume"),
@@ -278,15 +306,22 @@ def reads(nodes, partitions, total):
 
 
 def consume(amounts):
-    """Everything of a topic that was just written, by both tools: all in memory, or most of it on disk only."""
+    """Everything of a topic that was just written, by both tools: all in memory, or most of it on disk only.
+
+    What a node keeps in memory by default is read in the time that a consumer takes to begin; so for that it is
+    given enough for all.
+    """
+    total = amounts.read_bytes
+    places = {"in memory": ["--record-memory-bytes", str(4 * total)], "on disk": []}
     lines = ["### Records read", "",
-             "CPU-s/GB is of all that the servers do meanwhile; beside it, the part of the threads that serve.", "",
+             f"{total / 1e6:.0f} MB; to have them in memory, nodes are given more of it than by default."
+             " CPU-s/GB is of all that the servers do meanwhile; beside it, the part of the threads that serve.", "",
              "| nodes | partitions | records | `martlet bench stream` MB/s | CPU-s/GB | serving"
              " | rdkafka_performance MB/s | CPU-s/GB | serving |", "|---|---|---|---|---|---|---|---|---|"]
     for nodes in (1, 3):
         for partitions in (1, 100):
-            for place, total in (("in memory", RECENT_BYTES), ("on disk", amounts.read_bytes)):
-                pairs = [pair for _ in range(amounts.rounds) for pair in reads(nodes, partitions, total)]
+            for place, flags in places.items():
+                pairs = [pair for _ in range(amounts.rounds) for pair in reads(nodes, partitions, total, flags)]
                 cells = (f"{median(runs, 'megabytes'):.0f} | {median(runs, 'cpu'):.2f}"
                          f" | {median(runs, 'serving'):.2f}" for runs in zip(*pairs))
                 lines.append(f"| {nodes} | {partitions} | {place} | {' | '.join(cells)} |")
@@ -424,8 +459,8 @@ def memory(amounts):
     return lines
 
 
-PARTS = {"disk": disk, "produce": produce, "sustained": sustained, "again": again, "consume": consume,
-         "peers": beside_peers, "rest": at_rest, "memory": memory}
+PARTS = {"disk": disk, "produce": produce, "sustained": sustained, "away": away, "again": again,
+         "consume": consume, "peers": beside_peers, "rest": at_rest, "memory": memory}
 
 
 def main():

@@ -29,6 +29,15 @@ extension Raft {
         configurations.forget(before: log.baseIndex)
     }
 
+    /// The entries behind the snapshot, if all are on disk and weigh `byteCount` at most; else none.
+    public func durableTail(upTo byteCount: Int) -> [Entry] {
+        let first = snapshot.index.next
+        guard log.durableIndex == log.lastIndex, first <= log.lastIndex,
+            log.weight(from: first, through: log.lastIndex) <= byteCount
+        else { return [] }
+        return log.entries(from: first, through: log.lastIndex)
+    }
+
     /// The leader sends a snapshot.
     ///
     /// Host receives it, if it lies above `commitIndex`; otherwise the leader learns at once that

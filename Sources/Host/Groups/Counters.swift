@@ -30,6 +30,9 @@ public struct ShardCounters: Sendable, Equatable {
     /// Leaders' messages that were not taken, as there was no memory for their records.
     public var appendsDeclined: UInt64 = 0
 
+    /// Entries that were written to the journal again, as they kept its oldest files.
+    public var entriesCarried: UInt64 = 0
+
     public init() {}
 }
 

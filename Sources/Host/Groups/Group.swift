@@ -227,6 +227,9 @@ struct GroupSnapshots {
 /// A snapshot on its way to a follower, one chunk at a time.
 struct OutgoingSnapshot {
     enum Stage {
+        /// A partition's waits for its turn, and is not said yet to be any one snapshot; becomes `reading`.
+        case queued
+
         /// A chunk is read from the disk; becomes `sent`.
         case reading
 
@@ -245,6 +248,9 @@ struct OutgoingSnapshot {
     var mark: SnapshotMark
     var term: Term
     var lastProgress: Tick
+
+    /// A partition's, in the `SnapshotQueue`.
+    var ticket: UInt64?
 
     /// How far the follower is.
     var received: UInt64 = 0

@@ -61,7 +61,7 @@ struct JournalQueue {
         switch state {
         case .idle:
             !gatheredReceipts.isEmpty || !batch.marks.isEmpty || !batch.cuts.isEmpty
-                || !batch.standings.isEmpty
+                || !batch.standings.isEmpty || !batch.entries.isEmpty
         case .retryDue: true
         case .appending, .waitingForSpace, .retrying: false
         }
@@ -80,10 +80,19 @@ struct JournalQueue {
                 )
             )
         }
-        for entry in persist.entries {
+        gather(persist.entries, of: group.id)
+        gatheredReceipts.append(
+            Receipt(place: place, receipt: persist.receipt, messages: persist.messages)
+        )
+        if gatheredReceipts.count >= Limits.receiptsGatheredMax { forgetMessages() }
+    }
+
+    /// They replace whatever the journal has of the group from the first of them on.
+    mutating func gather(_ entries: [Entry], of group: GroupID) {
+        for entry in entries {
             batch.entries.append(
                 JournalEntry(
-                    group: group.id,
+                    group: group,
                     index: entry.index,
                     term: entry.term,
                     kind: entry.kind.rawValue,
@@ -93,10 +102,6 @@ struct JournalQueue {
             )
             gatheredBytes += entry.payload.count
         }
-        gatheredReceipts.append(
-            Receipt(place: place, receipt: persist.receipt, messages: persist.messages)
-        )
-        if gatheredReceipts.count >= Limits.receiptsGatheredMax { forgetMessages() }
     }
 
     /// A disk that takes nothing for long: what was to be said then is stale, and a group's last

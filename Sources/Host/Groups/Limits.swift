@@ -26,6 +26,10 @@ public enum Limits {
     /// more, as its followers may commit without its disk.
     static let gatheredBytesMax = 64 << 20
 
+    /// A batch of the journal takes entries that are written a second time up to this length: less than
+    /// what makes producers wait, more than a follower has under way.
+    static let carriedBytesMax = 24 << 20
+
     /// Files of a journal, 1 GiB, beyond which snapshots are taken though none is due: thousands of
     /// groups may fill a disk together before one of them has logged enough by itself.
     static let journalFilesUnreleasedMax = 16
@@ -76,6 +80,10 @@ public enum Limits {
     /// Bytes of a snapshot in one frame: large enough to stream, small beside the frame limit.
     public static let snapshotChunkBytes = 256 * 1024
 
+    /// Partitions that are sent to one node at a time, and as many to its learners: each costs it some syncs,
+    /// for which its own flushes wait.
+    static let partitionsSentTogetherMax = 8
+
     /// Snapshots on their way to followers whose segments are remembered, some 40 KiB each; of others they
     /// are read again for each chunk.
     static let parcelsMax = 1_024
@@ -104,7 +112,7 @@ public enum Limits {
     ///
     /// The tails that consumers are reading, and what is not in segments yet; all others are on disk
     /// only.
-    public static let recordMemoryBytes = 160 << 20
+    public static let recordMemoryBytes = 128 << 20
 
     /// The least that a node may be given: some batches, of which each partition keeps its last.
     public static let recordMemoryBytesMin = 8 << 20

@@ -125,11 +125,14 @@ public enum GroupsMutant: Int, CaseIterable, Sendable {
     /// One partition's records go into the answer of the one that is read next (Redpanda #3336).
     case answersChangePartitions
 
+    /// Of the entries that are written to the journal once more the last is left out, and so replaced.
+    case carriedEntriesLackTheLast
+
     public static let ofStreams: [GroupsMutant] = [
         .newLeaderServesAtOnce, .recordsAreAnsweredBeforeCommit, .decisionsOutliveTheirTerm,
         .batchesHaveTheLatestEpoch, .partitionsHaveTheirOwnTime, .receiptsAreNotAwaited,
         .forecastsForgetWhatIsUnderWay, .replicasTellTheirOwnEnd, .secondBatchMayBeFirst,
-        .answersChangePartitions,
+        .answersChangePartitions, .carriedEntriesLackTheLast,
     ]
 }
 

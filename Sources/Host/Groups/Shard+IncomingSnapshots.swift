@@ -14,6 +14,7 @@ extension Shard {
         else { return report(chunk.mark, .done, received: chunk.totalBytes, to: node, in: group) }
         guard group.snapshots.incoming?.isWriting != true else { return }
         if chunk.offset == 0 {
+            flushBeforeReceiving(group)
             group.snapshots.incoming = IncomingSnapshot(
                 mark: chunk.mark,
                 leader: chunk.leader,
@@ -39,6 +40,17 @@ extension Shard {
                 bytes: chunk.bytes
             )
         )
+    }
+
+    /// A partition's segments may take hours, for which its records would hold memory and the journal's
+    /// files; and what it has in segments need not be sent.
+    private func flushBeforeReceiving(_ group: Group) {
+        guard case .partition = group.machine, !group.raft.isDamaged,
+            group.raft.appliedIndex > group.raft.snapshot.index, !group.snapshots.isSaving
+        else { return }
+        group.snapshots.incoming = nil
+        group.snapshots.isWanted = true
+        considerSnapshot(group)
     }
 
     func acknowledge(_ mark: SnapshotMark, _ received: UInt64, in group: Group) {

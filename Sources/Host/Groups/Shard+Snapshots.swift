@@ -90,12 +90,29 @@ extension Shard {
         for id in ids {
             withGroup(id) { group in
                 if case .partition = group.machine, !isLong { return }
-                guard !group.snapshots.isSaving, group.snapshots.lastBytes <= bytes,
-                    group.raft.appliedIndex > group.raft.snapshot.index
-                else { return }
-                group.snapshots.isWanted = true
+                guard !group.snapshots.isSaving else { return }
+                let hasNews = group.raft.appliedIndex > group.raft.snapshot.index
+                if hasNews, group.snapshots.lastBytes <= bytes { group.snapshots.isWanted = true }
+                if isLong, !hasNews || group.snapshots.incoming != nil { carryForward(group) }
             }
         }
+    }
+
+    /// Writes the entries behind a group's snapshot once more, so that the files that have them may go.
+    ///
+    /// No snapshot covers what is not known to be committed, and none is taken while one arrives. Either
+    /// may last for hours, in which other groups write on. It is all of them in one batch, or nothing:
+    /// an entry replaces those behind it.
+    private func carryForward(_ group: Group) {
+        guard !group.isMarkedDamaged else { return }
+        let entries = group.raft.durableTail(upTo: Limits.carriedBytesMax - journal.gatheredBytes)
+        #if MARTLET_MUTANTS
+        if settings.mutant == .carriedEntriesLackTheLast {
+            return journal.gather(entries.dropLast(), of: group.id)
+        }
+        #endif
+        journal.gather(entries, of: group.id)
+        counters.entriesCarried += UInt64(entries.count)
     }
 
     private func isCovered(_ index: LogIndex, in group: Group) -> Bool {
@@ -225,11 +242,14 @@ extension Shard {
                 lastProgress: tick
             )
         )
-        readChunk(at: 0, of: group.snapshots.outgoing.count - 1, in: group)
+        let place = group.snapshots.outgoing.count - 1
+        guard case .partition = group.machine else { return readChunk(at: 0, of: place, in: group) }
+        group.snapshots.outgoing[place].stage = .queued
+        group.snapshots.outgoing[place].ticket = snapshotQueue.add(group.id)
     }
 
     /// Orders the next chunk, or has it wait until the throttle lets it go.
-    private func readChunk(at offset: UInt64, of place: Int, in group: Group) {
+    func readChunk(at offset: UInt64, of place: Int, in group: Group) {
         guard throttle.isOpen else {
             group.snapshots.outgoing[place].stage = .throttled(offset: offset)
             return
@@ -242,14 +262,11 @@ extension Shard {
         )
     }
 
-    private func readThrottled(_ group: Group) {
-        for place in group.snapshots.outgoing.indices {
-            guard case .throttled(let offset) = group.snapshots.outgoing[place].stage else {
-                continue
-            }
-            group.snapshots.outgoing[place].lastProgress = tick
-            readChunk(at: offset, of: place, in: group)
-        }
+    /// Who waits for the throttle has not stalled.
+    func readIfThrottled(_ place: Int, in group: Group) {
+        guard case .throttled(let offset) = group.snapshots.outgoing[place].stage else { return }
+        group.snapshots.outgoing[place].lastProgress = tick
+        readChunk(at: offset, of: place, in: group)
     }
 
     private func sendChunk(
@@ -266,9 +283,13 @@ extension Shard {
             }), case .reading = group.snapshots.outgoing[place].stage
         else { return }
         group.snapshots.outgoing[place].stage = .sent
-        if offset == 0, case .partition(let machine) = group.machine {
-            let segmentBytes = UInt64(machine.segments.byteCount)
-            group.snapshots.outgoing[place].fileEnd = totalBytes - min(segmentBytes, totalBytes)
+        if case .partition(let machine) = group.machine {
+            // Its chunks end with each file, and of thousands of partitions most are short.
+            throttle.giveBack(Limits.snapshotChunkBytes - bytes.count)
+            if offset == 0 {
+                let segmentBytes = UInt64(machine.segments.byteCount)
+                group.snapshots.outgoing[place].fileEnd = totalBytes - min(segmentBytes, totalBytes)
+            }
         }
         let transfer = group.snapshots.outgoing[place]
         let chunk = SnapshotChunk(
@@ -328,7 +349,10 @@ extension Shard {
     func passTickForSnapshots(_ group: Group) {
         giveUpIncoming(group)
         guard !group.snapshots.outgoing.isEmpty else { return }
-        readThrottled(group)
+        for place in group.snapshots.outgoing.indices
+        where group.snapshots.outgoing[place].ticket == nil {
+            readIfThrottled(place, in: group)
+        }
         let stall = UInt64(settings.snapshotStallTicks)
         for transfer in group.snapshots.outgoing
         where transfer.lastProgress.number + stall < tick.number {
@@ -354,7 +378,7 @@ extension OutgoingSnapshot {
     fileprivate var isStreaming: Bool {
         switch stage {
         case .reading, .throttled, .sent: true
-        case .refused: false
+        case .queued, .refused: false
         }
     }
 }

@@ -83,6 +83,7 @@ public final class Shard {
     let firstPeers: [NodeID]
     var arePeersStale = true
     var throttle: SnapshotThrottle
+    var snapshotQueue = SnapshotQueue()
 
     #if MARTLET_MUTANTS
     /// What dropped keyspaces held, by their names, and the names of all that were opened.
@@ -284,6 +285,7 @@ public final class Shard {
         passTickForHistory()
         goOnCompacting()
         passTicks()
+        passTickForSnapshotQueue()
         journal.passTick(tick)
         leaveOfficeIfSlow()
     }

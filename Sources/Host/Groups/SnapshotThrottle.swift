@@ -22,4 +22,7 @@ struct SnapshotThrottle {
     }
 
     mutating func spend(_ byteCount: Int) { allowance -= byteCount }
+
+    /// A part was shorter than what was spent on it.
+    mutating func giveBack(_ byteCount: Int) { allowance += byteCount }
 }

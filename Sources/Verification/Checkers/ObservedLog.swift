@@ -31,6 +31,12 @@ struct ObservedLog: Sendable, Equatable {
         index < snapshotIndex || self.term(at: index) == term
     }
 
+    /// Whether the entries begin with all that the log has from `first` on, and that is something.
+    func isRepeated(by entries: [ObservedEntry], from first: LogIndex) -> Bool {
+        first > snapshotIndex && first <= lastIndex
+            && entries.map(\.term).starts(with: terms.suffix(lastIndex - first + 1))
+    }
+
     /// Whether a snapshot stands for the entry.
     func covers(_ index: LogIndex) -> Bool { index <= snapshotIndex }
 

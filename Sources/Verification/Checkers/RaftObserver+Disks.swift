@@ -16,7 +16,10 @@ extension RaftObserver {
     ) throws(Violation) {
         let place = place(group, node)
         let groupPlace = self.place(group)
-        try checkAppendOnly(first, replicas[place])
+        // To write again what is on disk, up to its end, takes nothing back.
+        if !replicas[place].durable.isRepeated(by: entries, from: first) {
+            try checkAppendOnly(first, replicas[place])
+        }
         let term = replicas[place].log.term(at: first)
         if let term, term != entries.first?.term { suffixesCut += 1 }
         for (offset, entry) in entries.enumerated() {

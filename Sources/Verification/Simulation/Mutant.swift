@@ -153,6 +153,13 @@ extension Mutant {
             options.streams.hastyProducers = 1
             options.faults = [.sieges, .partitions]
             options.network = .calm
+        case .groups(.carriedEntriesLackTheLast):
+            // The journal is long for its node's memory, and several entries wait for a majority just
+            // when all before them are in a snapshot.
+            options.shard.recordMemoryBytes = 4_000
+            options.journalFileBytes = 4_096
+            options.shard.snapshotEntries = 1
+            options.clients = 8
         case .partition(.earlierEpochsAreTaken):
             // Producers fence each other off, with requests still on their way.
             options.streams.transactionalProducers = 4

@@ -8,7 +8,8 @@ import urllib.request
 from pathlib import Path
 
 from clients import PYTHON
-from cluster import Cluster
+from cluster import MARTLET, Cluster
+from kcat import kcat
 
 PROGRAM = Path(__file__).resolve().with_name("segments_client.py")
 MEMORY = 8 << 20
@@ -35,6 +36,41 @@ def segments(node):
 
 
 def compare(checks, _system):
+    few_partitions(checks)
+    many_partitions(checks)
+
+
+def many_partitions(checks):
+    """A node lacks the snapshots of many more partitions than are sent at a time, and is then needed."""
+    with Cluster("martlet", 3, ["--record-memory-bytes", str(MEMORY)]) as cluster:
+        first, second, third = cluster.nodes
+        subprocess.run([str(MARTLET), "topic", "create", "many", "--partitions", "100", "--endpoints",
+                        first.kafka], check=True, capture_output=True, timeout=SECONDS)
+        lines = [f"{number}:{number:01000}" for number in range(3 * MEMORY // 1000)]
+
+        def write(part):
+            code, _, err = kcat(first.kafka, "-P", "-t", "many", "-K", ":", "-X", "enable.idempotence=true",
+                                stdin="\n".join(part).encode())
+            checks.check("segments: many partitions are written to", code == 0, err[-2000:])
+
+        write(lines[:1000])
+        third.end(signal.SIGKILL)
+        write(lines[1000:-1000])
+        third.start()
+        cluster.wait_ready([third])
+        second.end(signal.SIGKILL)
+        # Each partition's majority is now the third node's to give.
+        write(lines[-1000:])
+        first.end(signal.SIGKILL)
+        second.start()
+        cluster.wait_ready([second])
+        code, out, err = kcat(third.kafka, "-C", "-t", "many", "-K", ":", "-e", "-q", "-o", "beginning")
+        checks.check("segments: who was away serves all records of many partitions",
+                     code == 0 and sorted(out.splitlines()) == sorted(lines),
+                     f"{len(out.splitlines())} of {len(lines)}\n{err[-2000:]}")
+
+
+def few_partitions(checks):
     with Cluster("martlet", 3, ["--record-memory-bytes", str(MEMORY)]) as cluster:
         first, second, third = cluster.nodes
 

@@ -160,7 +160,15 @@ import Testing
     @Test func aLeaderThatRewritesItsLogIsFound() throws {
         var observer = try observer()
         expect(.leaderAppendOnly) {
-            try observer.wrote(entries(1, 11), from: LogIndex(2), in: group, on: nodes[0])
+            try observer.wrote(entries(1, 10), from: LogIndex(1), in: group, on: nodes[0])
+        }
+    }
+
+    @Test func aLeaderMayWriteItsTailAgainButNoOther() throws {
+        var observer = try observer()
+        try observer.wrote(entries(1, 11), from: LogIndex(2), in: group, on: nodes[0])
+        expect(.logMatching) {
+            try observer.wrote(entries(1, 12), from: LogIndex(2), in: group, on: nodes[0])
         }
     }
 

@@ -3,6 +3,7 @@ import Controller
 import Environment
 import Journal
 import Model
+import PeerWire
 import RaftCore
 import Segments
 import Streams
@@ -23,16 +24,7 @@ import Testing
         cluster.createTopic(replicas: 3, at: 1)
     }
 
-    private func produce(_ count: Int) {
-        var builder = BatchBuilder()
-        let value = ByteSlice([UInt8](repeating: 7, count: 500))
-        builder.add(key: nil, value: value, timestamp: 1_000)
-        for request in 0..<count {
-            let waiter = Waiter.ofStreams(1, request: UInt64(request))
-            cluster[1].shard.propose(.append, body: builder.batch, to: partition, for: waiter)
-        }
-        cluster.settle()
-    }
+    private func produce(_ count: Int) { cluster.produce(count, to: partition, at: 1) }
 
     /// The marks of the snapshots that a node has begun since it was last asked.
     private func takeSaves(at node: UInt64 = 1) -> [SnapshotMark] {
@@ -150,6 +142,34 @@ import Testing
         _ = try finishSaves(upTo: 10, at: 3)
         cluster.tick(10)
         #expect(end(at: 3) == Offset(13))
+    }
+
+    /// Else they would hold its memory and its journal's files for as long as the segments take.
+    @Test func aFollowerFlushesItsOwnRecordsBeforeItTakesTheLeaders() throws {
+        produce(2)
+        cluster.tick(2)
+        #expect(takeSaves(at: 3) == [])
+        let shard = cluster[3].shard
+        let group = shard.groups[try #require(shard.place(of: partition))]
+        var mark = group.raft.snapshot
+        mark.index = group.raft.lastIndex + 100
+        let chunk = SnapshotChunk(
+            mark: mark,
+            term: group.raft.term,
+            leader: ReplicaID(1),
+            offset: 0,
+            totalBytes: 1_000,
+            bytes: "first"
+        )
+        shard.accept(chunk, from: NodeID(1), in: group)
+        cluster.settle()
+        let jobs = cluster[3].snapshotJobs
+        guard jobs.count == 2, case .save(partition, let own, _) = jobs[0], case .receive = jobs[1]
+        else {
+            Issue.record("\(jobs)")
+            return
+        }
+        #expect(own.index == group.raft.lastIndex)
     }
 
     /// Else memory would fill for as long as it takes to send a large partition.

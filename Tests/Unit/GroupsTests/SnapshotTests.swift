@@ -22,6 +22,33 @@ import Testing
         #expect(saves(cluster[leader], .control) == 1)
     }
 
+    /// A group without a majority must not keep all that the others write meanwhile.
+    @Test func whatNoSnapshotCanCoverIsWrittenAgain() throws {
+        let cluster = TestCluster(nodes: 3)
+        let number = cluster.electLeader()
+        let leader = cluster[number]
+        cluster.tick(2)
+        leader.isCutOff = true
+        for request: UInt64 in 1...3 { cluster.put("a", "1", at: number, as: request) }
+        cluster.settle()
+        let written = leader.appended.flatMap(\.entries).filter { $0.group == .defaultKeyspace }
+        func carried(pinning bytes: Int) -> [LogIndex] {
+            leader.appended = []
+            leader.shard.completed(.pinned([.defaultKeyspace], bytes: bytes))
+            cluster.settle()
+            return leader.appended.flatMap(\.entries).map(\.index)
+        }
+        #expect(carried(pinning: 1 << 30) == [], "a snapshot comes first")
+        guard case .save(.defaultKeyspace, let mark, _)? = leader.snapshotJobs.last else {
+            Issue.record("no snapshot is taken")
+            return
+        }
+        leader.shard.completed(.snapshotSaved(.defaultKeyspace, mark, byteCount: 100))
+        #expect(carried(pinning: 1 << 20) == [], "the journal is short")
+        #expect(carried(pinning: 1 << 30) == written.suffix(3).map(\.index))
+        #expect(leader.shard.counters.entriesCarried == 3)
+    }
+
     private func saved(_ bytes: Int) -> StorageCompletion {
         let mark = SnapshotMark(
             index: LogIndex(1),

@@ -7,6 +7,7 @@ import Keyspace
 import KeyspaceModel
 import Model
 import RaftCore
+import Streams
 
 /// Shards that talk to each other at once and whose journals are always durable, unless told
 /// otherwise.
@@ -250,6 +251,18 @@ final class TestCluster {
         )
         self[node].shard.propose(.topicCreated(topic))
         tick(30)
+    }
+
+    /// So many batches of one record of 500 bytes.
+    func produce(_ count: Int, to partition: GroupID, at node: UInt64) {
+        var builder = BatchBuilder()
+        let value = ByteSlice([UInt8](repeating: 7, count: 500))
+        builder.add(key: nil, value: value, timestamp: 1_000)
+        for request in 0..<count {
+            let waiter = Waiter.ofStreams(1, request: UInt64(request))
+            self[node].shard.propose(.append, body: builder.batch, to: partition, for: waiter)
+        }
+        settle()
     }
 
     func follower(of leader: UInt64) -> UInt64 {

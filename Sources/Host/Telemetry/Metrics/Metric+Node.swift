@@ -3,7 +3,7 @@ extension Metric {
     static var ours: [Metric] {
         [
             build, connections, turns, turnTimes, loopHolds, journalBatches, journalWrites,
-            storageFull, groups, groupsAwake, groupsDamaged, groupsHalted,
+            journalEntriesCarried, storageFull, groups, groupsAwake, groupsDamaged, groupsHalted,
             scrubbedBytes, scrubDamages, groupsRepaired,
         ]
     }
@@ -43,6 +43,11 @@ extension Metric {
         "martlet_journal_write_duration_seconds",
         .histogram,
         "How long the journal's writes took, without their syncs."
+    )
+    public static let journalEntriesCarried = Metric(
+        "martlet_journal_entries_carried_total",
+        .counter,
+        "Entries that were written again, as they kept the journal's oldest files and no snapshot could cover them."
     )
     public static let storageFull = Metric(
         "martlet_storage_full",

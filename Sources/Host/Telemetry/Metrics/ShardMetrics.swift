@@ -175,6 +175,7 @@ extension ShardMetrics {
         page.write(.journalBatches, batchSizes)
         page.write(.snapshotSaves, saveTimes)
         if let quota = shard.quotaBytes { page.write(.quota, UInt64(max(0, quota))) }
+        page.write(.journalEntriesCarried, shard.counters.entriesCarried)
         page.write(.storageFull, isTrue: shard.isStorageFull)
         page.write(.groups, UInt64(shard.groupCount))
         page.write(.groupsAwake, UInt64(shard.awakeGroupCount))

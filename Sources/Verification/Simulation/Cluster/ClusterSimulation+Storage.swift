@@ -139,7 +139,9 @@ extension ClusterSimulation {
             .snapshotChunkRefused, .snapshotsDropped, .snapshotsDistrusted, .failed:
             break
         }
+        let carried = running.shard.counters.entriesCarried
         running.shard.completed(completion)
+        if running.shard.counters.entriesCarried > carried { mark(.entriesCarriedForward) }
         requestTurn(place)
     }
 

@@ -72,7 +72,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     case readerWentBack, producerFenced, transactionCommitted, transactionAborted
     case transactionsOffsetFound, generationAssigned, memberSentAway, offsetCommitted
     case lateCommitRefused, compactedRecordsSkipped, topicGrown, partitionRevoked
-    case recordsPromised, promisedRecordsLost, followerLackedMemory
+    case recordsPromised, promisedRecordsLost, followerLackedMemory, entriesCarriedForward
 
     public var isFault: Bool { rawValue < Mark.transferAsked.rawValue }
 }

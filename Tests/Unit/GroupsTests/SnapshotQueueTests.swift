@@ -1,0 +1,123 @@
+import Bytes
+import Model
+import PeerWire
+import RaftCore
+import Testing
+
+@testable import Groups
+
+/// A node that comes back and lacks the snapshots of many partitions.
+@Suite struct SnapshotQueueTests {
+    private let cluster: TestCluster
+
+    /// Those that node 1 leads, whose snapshots node 3 lacks.
+    private let partitions: [GroupID]
+
+    private static let places = Limits.partitionsSentTogetherMax
+
+    private static func away(bytesPerSecond: Int) -> TestCluster {
+        var settings = ShardSettings()
+        settings.snapshotEntries = 10
+        settings.raft.catchUpEntries = 0
+        settings.snapshotBytesPerSecond = bytesPerSecond
+        let cluster = TestCluster(nodes: 3, settings: settings)
+        cluster.createTopic(partitions: 6 * places, replicas: 3, at: 1)
+        cluster[3].isCutOff = true
+        cluster.tick(100)
+        return cluster
+    }
+
+    init() { self.init(bytesPerSecond: 1 << 30) }
+
+    private init(bytesPerSecond: Int) {
+        cluster = Self.away(bytesPerSecond: bytesPerSecond)
+        partitions = cluster[1].shard.groups.filter { $0.id > .lastReserved && $0.isLeader }
+            .map(\.id)
+        for partition in partitions { cluster.produce(10, to: partition, at: 1) }
+        finishSaves()
+        cluster[3].isCutOff = false
+    }
+
+    private var saves: [GroupID: SnapshotMark] {
+        cluster[1].snapshotJobs.reduce(into: [:]) {
+            if case .save(let group, let mark, _) = $1 { $0[group] = mark }
+        }
+    }
+
+    private func finishSaves() {
+        for (group, mark) in saves {
+            cluster[1].shard.completed(.snapshotSaved(group, mark, byteCount: 100))
+        }
+        cluster[1].snapshotJobs = []
+        cluster.settle()
+    }
+
+    /// What node 1 has begun to send, once it has.
+    private func begun() -> [(group: GroupID, mark: SnapshotMark)] {
+        for _ in 0..<60 {
+            cluster.tick()
+            let found = cluster[1].snapshotJobs.compactMap { job -> (GroupID, SnapshotMark)? in
+                if case .read(let group, let mark, 0, _) = job { (group, mark) } else { nil }
+            }
+            cluster[1].snapshotJobs.removeAll { if case .read = $0 { true } else { false } }
+            if !found.isEmpty { return found }
+        }
+        return []
+    }
+
+    private func end(_ sent: [(group: GroupID, mark: SnapshotMark)]) {
+        for (group, mark) in sent {
+            let progress = SnapshotProgress(index: mark.index, received: 0, verdict: .done)
+            guard let place = cluster[1].shard.place(of: group) else { continue }
+            cluster[1].shard.accept(progress, from: NodeID(3), in: cluster[1].shard.groups[place])
+        }
+    }
+
+    /// Node 3 takes none of them, so each is asked for again: and that behind all others.
+    @Test func aFewGoAtATimeAndEachHasItsTurn() {
+        #expect(partitions.count >= 2 * Self.places)
+        var order: [GroupID] = []
+        for _ in partitions.indices where order.count < partitions.count {
+            let sent = begun()
+            #expect((1...Self.places).contains(sent.count))
+            order += sent.map(\.group)
+            cluster.tick(10)
+            #expect(cluster[1].snapshotJobs.isEmpty, "no place is free")
+            end(sent)
+        }
+        #expect(order.prefix(partitions.count).sorted() == partitions.sorted())
+    }
+
+    @Test(arguments: [true, false])
+    func whoWaitsIsFlushedAndThenSentAsItIs(isSaved: Bool) {
+        let first = begun()
+        for partition in partitions { cluster.produce(10, to: partition, at: 1) }
+        let newest = saves
+        #expect(Set(newest.keys) == Set(partitions).subtracting(first.map(\.group)))
+        if isSaved { finishSaves() }
+        end(first)
+        let second = begun()
+        #expect(second.count == Self.places)
+        #expect(second.allSatisfy { $0.mark == newest[$0.group] })
+    }
+
+    /// A chunk's worth a second.
+    @Test func theThrottleCountsWhatIsSent() throws {
+        let slow = Self(bytesPerSecond: Limits.snapshotChunkBytes)
+        let sent = slow.begun()
+        let (group, mark) = try #require(sent.first)
+        #expect(sent.count == 1)
+        #expect(!slow.cluster[1].shard.throttle.isOpen)
+        slow.cluster[1].shard.completed(
+            .snapshotRead(
+                group,
+                mark,
+                offset: 0,
+                totalBytes: 1_000,
+                bytes: "short",
+                target: ReplicaID(3)
+            )
+        )
+        #expect(slow.cluster[1].shard.throttle.isOpen)
+    }
+}
