@@ -287,10 +287,18 @@ def serving_seconds(cluster):
                if (thread / "comm").read_text().startswith(SERVING_THREADS))
 
 
-def read(cluster, total, tool):
+def read(cluster, total, tool, tries=3):
     """A result that has the serving threads' part of its CPU, too."""
     before = serving_seconds(cluster)
-    result = tool()
+    try:
+        result = tool()
+    except RuntimeError as error:
+        # `martlet bench stream` measures one set of leaders, and ends if that changes.
+        if "NOT_LEADER_OR_FOLLOWER" not in str(error) or tries == 1:
+            raise
+        show("a leader has changed; reading again")
+        settle(cluster)
+        return read(cluster, total, tool, tries - 1)
     result.serving = (serving_seconds(cluster) - before) / (total / 1e9)
     return result
 
