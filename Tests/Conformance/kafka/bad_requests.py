@@ -35,10 +35,11 @@ SLOW_MEMORY_MAX = 128 << 20
 
 
 def compare(checks, _system):
-    # The node has the same limit of descriptors from here.
+    # The node begins with the soft limit that most systems set, and has to take the rest by itself.
     _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (1024, descriptors))
     with Cluster("martlet") as cluster:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
         subject = Subject(checks, cluster.nodes[0])
         # First, as what others leave behind would be used again.
         idlers(subject, descriptors)

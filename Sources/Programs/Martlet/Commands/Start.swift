@@ -101,6 +101,7 @@ struct Start: AsyncParsableCommand {
 
     func run() async throws {
         Heap.keepFreedMemory()
+        Descriptors.raiseLimit()
         let configuration = try Output.usage { () throws(Complaint) in try nodeConfiguration() }
         do {
             try await Server.run([configuration]) { nodes in
