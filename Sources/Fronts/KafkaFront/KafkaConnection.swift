@@ -90,9 +90,8 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
 
     public func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
-        let address = context.remoteAddress?.ipAddress ?? ""
-        host = ByteSlice("/" + address)
-        isPrivate = isPrivate || address.hasPrefix("127.") || address == "::1"
+        host = ByteSlice("/" + (context.remoteAddress?.ipAddress ?? ""))
+        isPrivate = isPrivate || context.remoteAddress?.isLoopback == true
         guard let (number, firstRequest) = front.add(self) else {
             return context.close(promise: nil)
         }

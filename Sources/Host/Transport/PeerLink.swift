@@ -92,6 +92,7 @@ final class PeerLink: Sendable {
     }
 
     private func prepare(_ channel: any Channel) throws {
+        channel.stopPacing(ifLoopback: try? SocketAddress(ipAddress: peer.host, port: peer.port))
         if let tls {
             try channel.pipeline.syncOperations.addHandler(
                 NIOSSLClientHandler(context: tls, serverHostname: peer.hostname)

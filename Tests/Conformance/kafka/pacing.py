@@ -1,4 +1,4 @@
-"""Kafka's port sends without pacing to clients of its own machine; to others as the system has chosen."""
+"""What is sent to a loopback address has no pacing; elsewhere it is as the system has chosen."""
 
 import subprocess
 from pathlib import Path
@@ -9,14 +9,24 @@ from cluster import Cluster
 CHOSEN = Path("/proc/sys/net/ipv4/tcp_congestion_control")
 
 
+def sockets_to(address):
+    return subprocess.run(["ss", "-Htin", "dst", address], capture_output=True, text=True,
+                          timeout=60).stdout.split()
+
+
 def compare(checks, _system):
-    with Cluster("martlet") as cluster:
-        subject = Subject(checks, cluster.nodes[0])
-        for source, wanted in (("127.0.0.1", "reno"), ("127.0.0.2", CHOSEN.read_text().strip())):
-            with subject.connect(source) as connection:
-                # Once it answers, the node has set the socket up.
+    cluster = Cluster("martlet", 3)
+    near, far, _ = cluster.nodes
+    far.command[far.command.index(far.kafka)] = far.kafka.replace("127.0.0.1", "0.0.0.0")
+    far.command += ["--kafka-advertised", far.kafka]
+    with cluster:
+        for node, what, wanted in ((near, "a loopback address", "reno"),
+                                   (far, "all addresses", CHOSEN.read_text().strip())):
+            with Subject(checks, node).connect() as connection:
+                # Once it answers, the node has taken the connection.
                 connection.sendall(request(API_VERSIONS, 0, b""))
                 connection.recv(1)
-                told = subprocess.run(["ss", "-Htin", "dst", "%s:%d" % connection.getsockname()],
-                                      capture_output=True, text=True, timeout=60).stdout
-            checks.check(f"pacing: the congestion control for a client at {source}", wanted in told.split(), told)
+                told = sockets_to("%s:%d" % connection.getsockname())
+            checks.check(f"pacing: the congestion control of Kafka's port on {what}", wanted in told, told)
+        told = sockets_to(near.peer)
+        checks.check("pacing: the congestion control towards a peer on this machine", "reno" in told, told)

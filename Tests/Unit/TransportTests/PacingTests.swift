@@ -5,21 +5,26 @@ import Testing
 import Transport
 
 @Suite(.timeLimit(.minutes(1))) struct PacingTests {
-    /// Another address of loopback stands for another machine.
-    @Test(arguments: ["127.0.0.1", "127.0.0.2"])
-    func onlyWhoSendsToItsOwnAddressLeavesTheSystemsChoice(source: String) async throws {
+    @Test(arguments: ["127.0.0.1", "0.0.0.0"])
+    func onlyAListenerOnLoopbackLeavesTheSystemsChoice(host: String) async throws {
         let loops = MultiThreadedEventLoopGroup.singleton
-        let server = try await ServerBootstrap(group: loops).bind(host: "127.0.0.1", port: 0).get()
+        let accepted = loops.any().makePromise(of: (any Channel).self)
+        let server = try await ServerBootstrap(group: loops)
+            .childChannelInitializer { channel in
+                accepted.succeed(channel)
+                return channel.eventLoop.makeSucceededVoidFuture()
+            }
+            .bind(host: host, port: 0).get()
         defer { server.close(promise: nil) }
-        let channel = try await ClientBootstrap(group: loops)
-            .bind(to: SocketAddress(ipAddress: source, port: 0))
-            .connect(to: try #require(server.localAddress)).get()
-        defer { channel.close(promise: nil) }
-        let before = try await congestionControl(of: channel)
-        channel.stopPacingIfLocal()
-        #expect(
-            try await congestionControl(of: channel) == (source == "127.0.0.1" ? "reno" : before)
-        )
+        let chosen = try await congestionControl(of: server)
+        server.stopPacing(ifLoopback: server.localAddress)
+        // The listener's loop has set the option when it answers this.
+        _ = try await congestionControl(of: server)
+        let client = try await ClientBootstrap(group: loops)
+            .connect(host: "127.0.0.1", port: try #require(server.localAddress?.port)).get()
+        defer { client.close(promise: nil) }
+        let used = try await congestionControl(of: accepted.futureResult.get())
+        #expect(used == (host == "127.0.0.1" ? "reno" : chosen))
     }
 
     /// The first eight letters of its name.

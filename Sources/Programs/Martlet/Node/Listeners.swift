@@ -34,7 +34,6 @@ enum Listeners {
         }
         .bind(at: configuration.http)
         let kafka = try await bootstrap(group) { channel in
-            channel.stopPacingIfLocal()
             if let kafkaTLS {
                 try channel.pipeline.syncOperations.addHandler(
                     NIOSSLServerHandler(context: kafkaTLS)
@@ -45,6 +44,7 @@ enum Listeners {
             )
         }
         .bind(at: configuration.kafka)
+        kafka.stopPacing(ifLoopback: kafka.localAddress)
         return [etcd, http, kafka]
     }
 
