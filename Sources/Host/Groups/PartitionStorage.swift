@@ -31,15 +31,11 @@ final class PartitionStorage<Storage: Disk> {
 
     /// Writes what the copies have in memory and no segment has; durable only after `sync`.
     ///
-    /// Folders come first, with one sync for all: most partitions of a new topic have none.
+    /// Folders come first, with one sync for all: the partitions of a new topic have none.
     func write(
         _ replicas: [(group: GroupID, replica: PartitionReplica)]
     ) throws(StorageError) {
-        let beginning = replicas.filter { group, replica in
-            let segments = open(group, replica.segments)
-            return segments.endOffset == nil
-                && segments.isBehind(replica.partition, whole: replica.isWrittenWhole)
-        }
+        let beginning = replicas.filter { open($0.group, $0.replica.segments).endOffset == nil }
         try onDisk { (disk) throws(DiskError) in
             try disk.makeDirectories(beginning.map { folder($0.group) })
         }

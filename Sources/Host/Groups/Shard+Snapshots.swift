@@ -15,7 +15,7 @@ extension Shard {
         sweepSegments(of: group)
         let snapshots = group.snapshots
         guard !snapshots.isSaving, snapshots.incoming == nil, !snapshots.isFileInUse,
-            snapshots.isWanted || isSnapshotDue(group)
+            snapshots.isWanted || isSnapshotDue(group) || lacksFiles(group)
         else { return }
         #if MARTLET_MUTANTS
         let index = misnamedIndex(of: group)
@@ -78,6 +78,18 @@ extension Shard {
         else { return false }
         let logged = snapshots.bytesSince + snapshots.entriesSince * Limits.entryOverheadBytes
         return logged >= snapshots.lastBytes / Limits.snapshotStateShare
+    }
+
+    /// Whether it is a new partition, whose first snapshot makes its folders.
+    ///
+    /// That costs the file system as much as several flushes. Left to the first of those it would be due when
+    /// memory is short, for all partitions of a topic at once, and producers would wait for it.
+    private func lacksFiles(_ group: Group) -> Bool {
+        guard group.raft.snapshot.index == .zero, case .partition = group.machine else {
+            return false
+        }
+        return group.raft.appliedIndex > .zero && !group.isMarkedDamaged
+            && tick >= group.snapshots.retryAt
     }
 
     /// The journal cannot let go of its oldest files because of these groups, which write little.

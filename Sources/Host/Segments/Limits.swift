@@ -37,7 +37,7 @@ public enum Limits {
     static let indexesCachedMax = 256
 
     /// Bytes that a partition may have behind its segments before they are written there: until then
-    /// they are in the snapshot, so that a partition with little in it costs one file.
+    /// they are in the snapshot, so that a partition with little in it needs no segment.
     static let restBytesMax = 4 << 10
 
     /// The highest offset that a manifest may carry: that of a partition.

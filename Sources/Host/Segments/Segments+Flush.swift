@@ -18,8 +18,10 @@ extension Segments {
     /// If `isWhole`, nothing is left for the snapshot, however little there is.
     public func write(_ partition: Partition, whole isWhole: Bool = false) throws(StorageError) {
         try forget(before: partition.logStartOffset)
-        guard isBehind(partition, whole: isWhole) else { return }
-        var next = nextOffset(of: partition)
+        var next = max(endOffset ?? .zero, partition.logStartOffset)
+        guard partition.byteCount(from: next) > (isWhole ? 0 : settings.restBytesMax) else {
+            return
+        }
         while next < partition.highWatermark {
             let batches = Self.batches(of: partition, from: next)
             guard let last = batches.last else { break }
@@ -28,15 +30,6 @@ extension Segments {
             // One sync for all would hold up the journal's, which shares the disk.
             if next < partition.highWatermark { _ = try sync() }
         }
-    }
-
-    /// Whether `write` has something to write.
-    public func isBehind(_ partition: Partition, whole isWhole: Bool = false) -> Bool {
-        partition.byteCount(from: nextOffset(of: partition)) > (isWhole ? 0 : settings.restBytesMax)
-    }
-
-    private func nextOffset(of partition: Partition) -> Offset {
-        max(endOffset ?? .zero, partition.logStartOffset)
     }
 
     /// What `sync` would sync.

@@ -40,6 +40,7 @@ import Testing
             seeds: GroupSeed.ofNewCluster(configuration) + seeds
         )
         cluster.tick(5)
+        _ = runJobs()
         for group in Self.partitions {
             for number in 0..<30 { append("\(number)", to: group) }
             let command = PartitionCommand.compact(before: Offset(30), tombstoneMilliseconds: 0)

@@ -22,6 +22,7 @@ import Testing
         settings.recordMemoryBytes = 4_000
         cluster = TestCluster(nodes: 3, settings: settings)
         cluster.createTopic(replicas: 3, at: 1)
+        for node: UInt64 in 1...3 { cluster.finishSaves(at: node) }
     }
 
     private func produce(_ count: Int) { cluster.produce(count, to: partition, at: 1) }

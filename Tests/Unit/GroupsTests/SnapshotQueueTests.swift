@@ -24,6 +24,7 @@ import Testing
         cluster.createTopic(partitions: 6 * places, replicas: 3, at: 1)
         cluster[3].isCutOff = true
         cluster.tick(100)
+        cluster.finishSaves(at: 1)
         return cluster
     }
 
@@ -34,7 +35,7 @@ import Testing
         partitions = cluster[1].shard.groups.filter { $0.id > .lastReserved && $0.isLeader }
             .map(\.id)
         for partition in partitions { cluster.produce(10, to: partition, at: 1) }
-        finishSaves()
+        cluster.finishSaves(at: 1)
         cluster[3].isCutOff = false
     }
 
@@ -42,14 +43,6 @@ import Testing
         cluster[1].snapshotJobs.reduce(into: [:]) {
             if case .save(let group, let mark, _) = $1 { $0[group] = mark }
         }
-    }
-
-    private func finishSaves() {
-        for (group, mark) in saves {
-            cluster[1].shard.completed(.snapshotSaved(group, mark, byteCount: 100))
-        }
-        cluster[1].snapshotJobs = []
-        cluster.settle()
     }
 
     /// What node 1 has begun to send, once it has.
@@ -94,7 +87,7 @@ import Testing
         for partition in partitions { cluster.produce(10, to: partition, at: 1) }
         let newest = saves
         #expect(Set(newest.keys) == Set(partitions).subtracting(first.map(\.group)))
-        if isSaved { finishSaves() }
+        if isSaved { cluster.finishSaves(at: 1) }
         end(first)
         let second = begun()
         #expect(second.count == Self.places)

@@ -253,6 +253,16 @@ final class TestCluster {
         tick(30)
     }
 
+    /// The snapshots that a node has begun are durable, and name no segments; its other jobs are forgotten.
+    func finishSaves(at node: UInt64) {
+        let jobs = self[node].snapshotJobs
+        self[node].snapshotJobs = []
+        for case .save(let group, let mark, _) in jobs {
+            self[node].shard.completed(.snapshotSaved(group, mark, byteCount: 100))
+        }
+        settle()
+    }
+
     /// So many batches of one record of 500 bytes.
     func produce(_ count: Int, to partition: GroupID, at node: UInt64) {
         var builder = BatchBuilder()
