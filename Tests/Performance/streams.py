@@ -77,12 +77,19 @@ class Topic:
 
     def __enter__(self):
         martlet(self.cluster, "topic", "create", "bench", *self.words)
+        # Its replicas make their folders.
+        settle(self.cluster)
         return self
 
     def __exit__(self, *_):
         martlet(self.cluster, "topic", "delete", "bench", "--yes")
         # Or the next run would pay for the deleting.
         settle(self.cluster)
+
+    @property
+    def partitions_with_records(self):
+        described = json.loads(martlet(self.cluster, "topic", "describe", "bench", "-o", "json"))
+        return sum(partition["end"] > 0 for partition in described["partitions"])
 
 
 def measured(cluster, body):
@@ -110,13 +117,21 @@ def by_martlet(cluster, size, seconds, op="produce"):
                   (latency["p50"], latency["p99"], latency["p99_9"]))
 
 
-def by_rdkafka(cluster, size, total, partitions, is_consumer=False):
-    """librdkafka's own tool, with the library's defaults: the tool's would have the last batch linger a second.
+# Records without keys stay with one partition for a while. By default that is 10 ms, so that 500 MB reach only a
+# tenth of 1,000 partitions. The linger is the library's: the tool's would hold the last batch for a second.
+STICKY = ("sticky.partitioning.linger.ms=1", "linger.ms=5")
 
-    The producer of 2.0.2 sends nothing for a second after it has found the leaders, so its time counts from the
-    last report in which nothing had been delivered. The consumer begins with the partitions that it is ready
-    for, and asks for the others only once that fetch is answered: by default it would let it wait for 500 ms at
-    their end, five times as long as it takes to read all.
+# Each record to a partition by chance, as where they have keys.
+SCATTERED = ("sticky.partitioning.linger.ms=0", "linger.ms=100")
+
+
+def by_rdkafka(cluster, size, total, partitions, is_consumer=False, spread=STICKY):
+    """librdkafka's own tool.
+
+    A producer that is told of no leader at first asks again after a second, so its time counts from the last
+    report in which nothing had been delivered. The consumer begins with the partitions that it is ready for, and
+    asks for the others only once that fetch is answered: by default it would let it wait for 500 ms at their
+    end, five times as long as it takes to read all.
     """
     count = total // size
     words = [str(RDKAFKA), "-t", "bench", "-b", ",".join(node.kafka for node in cluster.nodes),
@@ -125,7 +140,7 @@ def by_rdkafka(cluster, size, total, partitions, is_consumer=False):
         words += ["-C", "-q", "-o", "beginning", "-X", "fetch.wait.max.ms=10",
                   *(word for p in range(partitions) for word in ("-p", str(p)))]
     else:
-        words += ["-P", "-s", str(size), "-a", "-1", "-X", "linger.ms=5", "-i", "20"]
+        words += ["-P", "-s", str(size), "-a", "-1", "-i", "20", *(word for one in spread for word in ("-X", one))]
     done, cpu = measured(cluster, lambda: subprocess.run(words, capture_output=True, text=True, timeout=600))
     said = done.stdout + done.stderr
     # "Produced" are also those that failed.
@@ -206,28 +221,41 @@ def produce_table(nodes, results):
 def sustained(amounts):
     """Runs of several times what memory holds, so that segments have to keep up and the journal to let go.
 
-    Twice the rounds, as single runs differ by more than the two kinds of topics do.
+    How a producer spreads its records matters more than how many partitions there are: so there are three
+    loads. The first has twice the rounds, as its single runs differ by more than the two kinds of topics do.
     """
-    rounds = 2 * amounts.rounds
+    long, short = 8 * amounts.written_bytes, 2 * amounts.written_bytes
+    loads = {
+        f"rdkafka_performance, {long / 1e9:g} GB, 1 ms with a partition":
+            (2, lambda cluster, partitions: by_rdkafka(cluster, 1024, long, partitions)),
+        f"`martlet bench stream`, {2 * amounts.seconds} s, 64 KiB to each in turn":
+            (1, lambda cluster, _: by_martlet(cluster, 1024, 2 * amounts.seconds)),
+        f"rdkafka_performance, {short / 1e9:g} GB, each record by chance":
+            (1, lambda cluster, partitions: by_rdkafka(cluster, 1024, short, partitions, spread=SCATTERED)),
+    }
     lines = ["### Records written for longer", "",
-             f"Synced records of 1 KiB by rdkafka_performance; {rounds} new topics of each kind in turn, on the"
-             " same nodes.", "",
-             "| nodes | partitions | GB | MB/s | of single runs | CPU-s/GB | the longest journal at the end, MiB"
-             " | the most memory of a node in all of them, MiB |", "|---|---|---|---|---|---|---|---|"]
-    total = 4 * amounts.written_bytes
+             "Synced records of 1 KiB; new topics of both kinds in turn, on the same nodes.", "",
+             "| nodes | load | partitions | with records | MB/s | of single runs | CPU-s/GB"
+             " | the longest journal at the end, MiB | the most memory of a node, MiB |",
+             "|---|---|---|---|---|---|---|---|---|"]
     for nodes in (1, 3):
-        results, journals = {1: [], 1000: []}, {1: [], 1000: []}
-        with Cluster("martlet", nodes) as cluster:
-            for partitions in list(results) * rounds:
-                with Topic(cluster, partitions):
-                    results[partitions].append(by_rdkafka(cluster, 1024, total, partitions))
-                    journals[partitions] += map(journal_bytes, cluster.nodes)
-            most = max(node.most_resident_bytes for node in cluster.nodes)
-        for partitions, runs in results.items():
-            rates = [run.megabytes for run in runs]
-            lines.append(f"| {nodes} | {partitions:,} | {total / 1e9:g} | {median(runs, 'megabytes'):.0f}"
-                         f" | {min(rates):.0f} to {max(rates):.0f} | {median(runs, 'cpu'):.2f}"
-                         f" | {max(journals[partitions]) >> 20} | {most >> 20} |")
+        for name, (repeats, load) in loads.items():
+            results = {1: [], 1000: []}
+            with Cluster("martlet", nodes) as cluster:
+                warm(cluster, amounts)
+                for partitions in list(results) * repeats * amounts.rounds:
+                    with Topic(cluster, partitions) as topic:
+                        run = load(cluster, partitions)
+                        run.journal = max(map(journal_bytes, cluster.nodes))
+                        run.used = topic.partitions_with_records
+                    results[partitions].append(run)
+                most = max(node.most_resident_bytes for node in cluster.nodes)
+            for partitions, runs in results.items():
+                rates = [run.megabytes for run in runs]
+                lines.append(f"| {nodes} | {name} | {partitions:,} | {median(runs, 'used'):,.0f}"
+                             f" | {median(runs, 'megabytes'):.0f} | {min(rates):.0f} to {max(rates):.0f}"
+                             f" | {median(runs, 'cpu'):.2f} | {max(run.journal for run in runs) >> 20}"
+                             f" | {most >> 20} |")
     return lines
 
 
@@ -257,26 +285,6 @@ def away(amounts):
             f"One of three is frozen for 2 s while {total / 1e9:g} GB are written to 1,000 partitions:"
             f" {result.megabytes:.0f} MB/s; the longest journal at any time has {longest >> 20} MiB, the largest"
             f" node {most >> 20} MiB of memory."]
-
-
-def again(amounts):
-    """The first records of a partition make its folder and a segment: what that costs, and what follows."""
-    lines = ["### Records written again", "",
-             f"{amounts.written_bytes / 1e6:.0f} MB three times into one new topic: synced records of 1 KiB by"
-             " rdkafka_performance, MB/s (CPU-s/GB).", "",
-             "| nodes | partitions | first | second | third |", "|---|---|---|---|---|"]
-    for nodes in (1, 3):
-        results = {1: [], 1000: []}
-        with Cluster("martlet", nodes) as cluster:
-            warm(cluster, amounts)
-            for partitions in list(results) * amounts.rounds:
-                with Topic(cluster, partitions):
-                    results[partitions].append(
-                        [by_rdkafka(cluster, 1024, amounts.written_bytes, partitions) for _ in range(3)])
-        for partitions, rounds in results.items():
-            cells = (f"{median(runs, 'megabytes'):.0f} ({median(runs, 'cpu'):.2f})" for runs in zip(*rounds))
-            lines.append(f"| {nodes} | {partitions:,} | {' | '.join(cells)} |")
-    return lines
 
 
 def serving_seconds(cluster):
@@ -467,8 +475,8 @@ def memory(amounts):
     return lines
 
 
-PARTS = {"disk": disk, "produce": produce, "sustained": sustained, "away": away, "again": again,
-         "consume": consume, "peers": beside_peers, "rest": at_rest, "memory": memory}
+PARTS = {"disk": disk, "produce": produce, "sustained": sustained, "away": away, "consume": consume,
+         "peers": beside_peers, "rest": at_rest, "memory": memory}
 
 
 def main():
