@@ -14,6 +14,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 from pathlib import Path
 
 import etcd3.etcdrpc as rpc
@@ -117,6 +118,14 @@ class Node:
         """Since the process started."""
         status = Path(f"/proc/{self.process.pid}/status").read_text()
         return int(re.search(r"VmHWM:\s*(\d+) kB", status).group(1)) * 1024
+
+    def metric(self, name):
+        """The one sample of that name on the node's page."""
+        with urllib.request.urlopen(f"http://{self.http}/metrics", timeout=30) as page:
+            for line in page.read().decode().splitlines():
+                if line.startswith(name + " "):
+                    return float(line.split()[1])
+        raise RuntimeError(f"{self.name} has no metric {name}")
 
     @property
     def log(self):

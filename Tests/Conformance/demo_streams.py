@@ -16,7 +16,6 @@ import subprocess
 import sys
 import tempfile
 import time
-import urllib.request
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -99,20 +98,14 @@ def replicas(checks, cluster, client, when):
     """Each node's replicas are read from it alone, as a consumer of its own rack does."""
     sums = []
     for node in cluster.nodes:
-        before = fetched_bytes(node)
+        before = node.metric(FETCHED)
         client.tell("checksums", node.name)
         found = client.answer()
         sums.append(found["checksums"])
         checks.check(f"streams: {when}, {node.name} has answered for its replicas",
-                     fetched_bytes(node) - before >= found["bytes"])
+                     node.metric(FETCHED) - before >= found["bytes"])
     checks.check(f"streams: {when}, all replicas have the same checksums",
                  sums[0] == sums[1] == sums[2], sums)
-
-
-def fetched_bytes(node):
-    with urllib.request.urlopen(f"http://{node.http}/metrics", timeout=10) as page:
-        return sum(float(line.split()[-1]) for line in page.read().decode().splitlines()
-                   if line.startswith(FETCHED))
 
 
 def run(checks, count, seconds, pause, policy="compact", seed=1):

@@ -10,7 +10,6 @@ compared with what it was before the first keyspace.
 
 import argparse
 import time
-import urllib.request
 
 import grpc
 
@@ -21,15 +20,6 @@ from cluster import Cluster
 from keyspaces import Keyspaces, named
 
 CALLS_AT_ONCE = 64
-
-
-def metric(node, name):
-    """The one sample of that name on the node's page."""
-    with urllib.request.urlopen(f"http://{node.http}/metrics", timeout=30) as page:
-        for line in page.read().decode().splitlines():
-            if line.startswith(name + " "):
-                return float(line.split()[1])
-    raise RuntimeError(f"{node.name} has no {name}")
 
 
 def at_once(calls):
@@ -46,9 +36,9 @@ def at_once(calls):
 def rest(nodes, seconds):
     """Waits until no group is awake on any node; how long that took."""
     began = time.monotonic()
-    while any(metric(node, "martlet_groups_awake") > 0 for node in nodes):
+    while any(node.metric("martlet_groups_awake") > 0 for node in nodes):
         if time.monotonic() - began > seconds:
-            awake = [metric(node, "martlet_groups_awake") for node in nodes]
+            awake = [node.metric("martlet_groups_awake") for node in nodes]
             raise RuntimeError(f"groups are awake after {seconds} s: {awake}")
         time.sleep(0.5)
     return time.monotonic() - began

@@ -11,7 +11,6 @@ import shutil
 import signal
 import subprocess
 import time
-import urllib.request
 
 import etcd3.etcdrpc as rpc
 import grpc
@@ -156,7 +155,7 @@ def refusal(call):
 def metric_of(node, name):
     """Zero as long as the node does not answer."""
     try:
-        return metric(node, name)
+        return node.metric(name)
     except OSError:
         return -1
 
@@ -230,23 +229,23 @@ def _at_rest(checks):
         cold = journals(node)[0]
         checks.check("damage: the first journal file is cold", len(journals(node)) > 1)
         flip(checks, chance, cold, used=900 * 1024)
-        wait(lambda: metric(node, "martlet_scrub_damages_total") > 0)
+        wait(lambda: node.metric("martlet_scrub_damages_total") > 0)
         wait(lambda: not cold.exists())
         checks.check("damage: a running node lets a rotten journal file go", not cold.exists(),
                      node.log)
-        checks.check("damage: and counts it", metric(node, "martlet_scrub_damages_total") > 0)
+        checks.check("damage: and counts it", node.metric("martlet_scrub_damages_total") > 0)
         checks.check("damage: the log says so", "has rotted" in node.log, node.log)
 
         snapshot = wait(lambda: next(iter(sorted(node.folder.rglob("groups/2/**/*.snap"))), None))
-        found = metric(node, "martlet_scrub_damages_total")
+        found = node.metric("martlet_scrub_damages_total")
         flip(checks, chance, snapshot, used=snapshot.stat().st_size)
         rotten = snapshot.read_bytes()
         wait(lambda: not snapshot.exists() or snapshot.read_bytes() != rotten)
         checks.check("damage: a running node writes a rotten snapshot anew",
                      not snapshot.exists() or snapshot.read_bytes() != rotten, node.log)
-        checks.check("damage: and counts that", metric(node, "martlet_scrub_damages_total") > found)
+        checks.check("damage: and counts that", node.metric("martlet_scrub_damages_total") > found)
         checks.check("damage: what is read again is counted",
-                     metric(node, "martlet_scrub_bytes_total") > 0)
+                     node.metric("martlet_scrub_bytes_total") > 0)
 
         logged = len(node.log)
         node.end()
@@ -275,13 +274,13 @@ def repaired(checks, cluster, node, what):
     node.start()
     cluster.wait_ready([node])
     if what == "journal":
-        wait(lambda: metric(node, "martlet_groups_repaired_total") > 0)
+        wait(lambda: node.metric("martlet_groups_repaired_total") > 0)
         checks.check("damage: the journal is repaired",
-                     metric(node, "martlet_groups_repaired_total") > 0, node.log[logged:])
+                     node.metric("martlet_groups_repaired_total") > 0, node.log[logged:])
     # In place of a snapshot the node's own log will do, where it reaches back so far.
-    wait(lambda: metric(node, "martlet_groups_damaged") == 0)
+    wait(lambda: node.metric("martlet_groups_damaged") == 0)
     checks.equal(f"damage: no group is damaged any more ({what})",
-                 metric(node, "martlet_groups_damaged"), 0)
+                 node.metric("martlet_groups_damaged"), 0)
     checks.check(f"damage: the log says what was damaged ({what})",
                  "damage on the disk" in node.log[logged:], node.log[logged:])
     same(checks, cluster, f"after the repair of the {what}")
@@ -289,7 +288,7 @@ def repaired(checks, cluster, node, what):
     node.start()
     cluster.wait_ready([node])
     checks.equal(f"damage: nothing is left to be repaired ({what})",
-                 metric(node, "martlet_groups_damaged"), 0)
+                 node.metric("martlet_groups_damaged"), 0)
     same(checks, cluster, f"after another restart ({what})")
 
 
@@ -330,14 +329,6 @@ def put(nodes, count, value, keys=None):
         for number in range(count):
             key = PREFIX + b"%d/%06d" % (len(value), number % (keys or count))
             stub.Put(rpc.PutRequest(key=key, value=value), timeout=20)
-
-
-def metric(node, name):
-    page = urllib.request.urlopen(f"http://{node.http}/metrics", timeout=5).read().decode()
-    for line in page.splitlines():
-        if line.startswith(name + " "):
-            return float(line.split()[1])
-    raise AssertionError(f"no metric {name}")
 
 
 def wait(condition, seconds=60):

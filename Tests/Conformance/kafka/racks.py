@@ -2,22 +2,13 @@
 
 import json
 import subprocess
-import urllib.request
 from pathlib import Path
 
 from clients import PYTHON
 from cluster import Cluster
 
 PROGRAM = Path(__file__).resolve().with_name("racks_client.py")
-COUNTER = "martlet_records_fetched_bytes_total "
-
-
-def fetched(node):
-    with urllib.request.urlopen(f"http://{node.http}/metrics", timeout=10) as page:
-        for line in page.read().decode().splitlines():
-            if line.startswith(COUNTER):
-                return int(float(line.removeprefix(COUNTER)))
-    return 0
+COUNTER = "martlet_records_fetched_bytes_total"
 
 
 def compare(checks, _system):
@@ -27,7 +18,7 @@ def compare(checks, _system):
     with cluster:
         brokers = ",".join(node.kafka for node in cluster.nodes)
         for node in [None, *cluster.nodes]:
-            before = {other.name: fetched(other) for other in cluster.nodes}
+            before = {other.name: other.metric(COUNTER) for other in cluster.nodes}
             rack = f"zone-{node.name}" if node else ""
             done = subprocess.run([str(PYTHON), "-B", str(PROGRAM), brokers, rack],
                                   capture_output=True, text=True, timeout=120)
@@ -36,7 +27,7 @@ def compare(checks, _system):
                 checks.check(f"racks: {what}", holds, detail)
             checks.check(f"racks: the client ran to its end ({rack or 'no rack'})",
                          done.returncode == 0, done.stderr[-2000:])
-            served = {other.name: fetched(other) - before[other.name] for other in cluster.nodes}
+            served = {other.name: other.metric(COUNTER) - before[other.name] for other in cluster.nodes}
             if node:
                 share = served[node.name] / max(1, sum(served.values()))
                 checks.check(f"racks: a consumer in {rack} reads there", share > 0.7, served)

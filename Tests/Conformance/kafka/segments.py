@@ -4,7 +4,6 @@ import json
 import signal
 import subprocess
 import time
-import urllib.request
 from pathlib import Path
 
 from clients import PYTHON
@@ -14,14 +13,6 @@ from kcat import kcat
 PROGRAM = Path(__file__).resolve().with_name("segments_client.py")
 MEMORY = 8 << 20
 SECONDS = 300
-
-
-def metric(node, name):
-    with urllib.request.urlopen(f"http://{node.http}/metrics", timeout=10) as page:
-        for line in page.read().decode().splitlines():
-            if line.startswith(name + " "):
-                return float(line.split()[1])
-    return None
 
 
 def wait(what, seconds=60):
@@ -88,8 +79,8 @@ def few_partitions(checks):
         client("write")
         for node in cluster.nodes:
             # Nodes count what they have every few seconds.
-            wait(lambda: metric(node, "martlet_record_bytes") > 4 * MEMORY)
-            held = [metric(node, f"martlet_record_{what}bytes") for what in ("", "memory_")]
+            wait(lambda: node.metric("martlet_record_bytes") > 4 * MEMORY)
+            held = [node.metric(f"martlet_record_{what}bytes") for what in ("", "memory_")]
             checks.check(f"segments: {node.name} has most of it on disk only",
                          held[0] > 4 * MEMORY and held[1] < 2 * MEMORY, held)
 
@@ -105,9 +96,9 @@ def few_partitions(checks):
         # As many bytes as the others: it has been sent what it lacked.
         checks.check(
             "segments: who was away has all again",
-            wait(lambda: abs(metric(third, "martlet_record_bytes")
-                             - metric(first, "martlet_record_bytes")) < 1 << 20),
-            [metric(node, "martlet_record_bytes") for node in cluster.nodes])
+            wait(lambda: abs(third.metric("martlet_record_bytes")
+                             - first.metric("martlet_record_bytes")) < 1 << 20),
+            [node.metric("martlet_record_bytes") for node in cluster.nodes])
         first.end(signal.SIGKILL)
         client("read", [second, third])
         first.start()

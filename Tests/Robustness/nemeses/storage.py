@@ -2,7 +2,6 @@
 
 import signal
 import time
-import urllib.request
 
 from nemeses import Nemesis
 
@@ -28,7 +27,7 @@ class FullDisk(Nemesis):
         self.write_bulk()
         # One look at least: with most disks full, the bulk itself may have taken all the time.
         while True:
-            self.effects = sum(metric(node, "martlet_storage_full") for node in self.victims)
+            self.effects = sum(node.metric("martlet_storage_full") for node in self.victims)
             if self.effects or not self.pause(0.1, until):
                 break
         self.pause(self.chance.uniform(2, 5), until)
@@ -201,9 +200,9 @@ class BitFlips(Nemesis):
             node.start()
             self.cluster.wait_ready([node])
             self.effects += "damage on the disk" in node.log[logged:]
-            while metric(node, "martlet_groups_damaged") and self.pause(0.1, until):
+            while node.metric("martlet_groups_damaged") and self.pause(0.1, until):
                 pass
-            if metric(node, "martlet_groups_damaged"):
+            if node.metric("martlet_groups_damaged"):
                 return
 
     def files(self, node):
@@ -223,12 +222,3 @@ class BitFlips(Nemesis):
                 place = self.chance.randrange(4096, max(4097, used * 2 // 3))
                 file.seek(place)
                 file.write(bytes([content[place] ^ 1 << self.chance.randrange(8)]))
-
-
-def metric(node, name):
-    """A number that the node tells of itself."""
-    page = urllib.request.urlopen(f"http://{node.http}/metrics", timeout=5).read().decode()
-    for line in page.splitlines():
-        if line.startswith(name + " "):
-            return float(line.split()[1])
-    raise RuntimeError(f"{node.name} has no metric {name}")
