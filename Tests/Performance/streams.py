@@ -462,16 +462,18 @@ def memory(amounts):
     """Of new nodes, so that the most that a process ever had is of this load."""
     lines = ["### Memory while records are written", "",
              "The most that the largest node had, MiB; records of 1 KiB.", "",
-             "| nodes | partitions | `martlet bench stream` | rdkafka_performance |", "|---|---|---|---|"]
+             "| nodes | partitions | `martlet bench stream` | rdkafka_performance | the same, each record by chance |",
+             "|---|---|---|---|---|"]
     loads = (lambda cluster: by_martlet(cluster, 1024, 2 * amounts.seconds),
-             lambda cluster: by_rdkafka(cluster, 1024, 2 * amounts.written_bytes, 1000))
+             lambda cluster: by_rdkafka(cluster, 1024, 2 * amounts.written_bytes, 1000),
+             lambda cluster: by_rdkafka(cluster, 1024, 4 * amounts.written_bytes, 1000, spread=SCATTERED))
     for nodes in (1, 3):
         most = []
         for load in loads:
             with Cluster("martlet", nodes) as cluster, Topic(cluster, 1000):
                 load(cluster)
                 most.append(max(node.most_resident_bytes for node in cluster.nodes) >> 20)
-        lines.append(f"| {nodes} | 1,000 | {most[0]} | {most[1]} |")
+        lines.append(f"| {nodes} | 1,000 | {' | '.join(map(str, most))} |")
     return lines
 
 
