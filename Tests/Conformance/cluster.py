@@ -119,9 +119,9 @@ class Node:
         status = Path(f"/proc/{self.process.pid}/status").read_text()
         return int(re.search(r"VmHWM:\s*(\d+) kB", status).group(1)) * 1024
 
-    def metric(self, name):
+    def metric(self, name, seconds=5):
         """The one sample of that name on the node's page."""
-        with urllib.request.urlopen(f"http://{self.http}/metrics", timeout=30) as page:
+        with urllib.request.urlopen(f"http://{self.http}/metrics", timeout=seconds) as page:
             for line in page.read().decode().splitlines():
                 if line.startswith(name + " "):
                     return float(line.split()[1])

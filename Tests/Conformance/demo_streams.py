@@ -98,12 +98,12 @@ def replicas(checks, cluster, client, when):
     """Each node's replicas are read from it alone, as a consumer of its own rack does."""
     sums = []
     for node in cluster.nodes:
-        before = node.metric(FETCHED)
+        before = node.metric(FETCHED, seconds=10)
         client.tell("checksums", node.name)
         found = client.answer()
         sums.append(found["checksums"])
         checks.check(f"streams: {when}, {node.name} has answered for its replicas",
-                     node.metric(FETCHED) - before >= found["bytes"])
+                     node.metric(FETCHED, seconds=10) - before >= found["bytes"])
     checks.check(f"streams: {when}, all replicas have the same checksums",
                  sums[0] == sums[1] == sums[2], sums)
 

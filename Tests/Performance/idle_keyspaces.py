@@ -36,9 +36,9 @@ def at_once(calls):
 def rest(nodes, seconds):
     """Waits until no group is awake on any node; how long that took."""
     began = time.monotonic()
-    while any(node.metric("martlet_groups_awake") > 0 for node in nodes):
+    while any(node.metric("martlet_groups_awake", seconds=30) > 0 for node in nodes):
         if time.monotonic() - began > seconds:
-            awake = [node.metric("martlet_groups_awake") for node in nodes]
+            awake = [node.metric("martlet_groups_awake", seconds=30) for node in nodes]
             raise RuntimeError(f"groups are awake after {seconds} s: {awake}")
         time.sleep(0.5)
     return time.monotonic() - began

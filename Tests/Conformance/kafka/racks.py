@@ -18,7 +18,7 @@ def compare(checks, _system):
     with cluster:
         brokers = ",".join(node.kafka for node in cluster.nodes)
         for node in [None, *cluster.nodes]:
-            before = {other.name: other.metric(COUNTER) for other in cluster.nodes}
+            before = {other.name: other.metric(COUNTER, seconds=10) for other in cluster.nodes}
             rack = f"zone-{node.name}" if node else ""
             done = subprocess.run([str(PYTHON), "-B", str(PROGRAM), brokers, rack],
                                   capture_output=True, text=True, timeout=120)
@@ -27,7 +27,7 @@ def compare(checks, _system):
                 checks.check(f"racks: {what}", holds, detail)
             checks.check(f"racks: the client ran to its end ({rack or 'no rack'})",
                          done.returncode == 0, done.stderr[-2000:])
-            served = {other.name: other.metric(COUNTER) - before[other.name] for other in cluster.nodes}
+            served = {other.name: other.metric(COUNTER, seconds=10) - before[other.name] for other in cluster.nodes}
             if node:
                 share = served[node.name] / max(1, sum(served.values()))
                 checks.check(f"racks: a consumer in {rack} reads there", share > 0.7, served)

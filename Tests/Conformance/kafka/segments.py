@@ -79,8 +79,8 @@ def few_partitions(checks):
         client("write")
         for node in cluster.nodes:
             # Nodes count what they have every few seconds.
-            wait(lambda: node.metric("martlet_record_bytes") > 4 * MEMORY)
-            held = [node.metric(f"martlet_record_{what}bytes") for what in ("", "memory_")]
+            wait(lambda: node.metric("martlet_record_bytes", seconds=10) > 4 * MEMORY)
+            held = [node.metric(f"martlet_record_{what}bytes", seconds=10) for what in ("", "memory_")]
             checks.check(f"segments: {node.name} has most of it on disk only",
                          held[0] > 4 * MEMORY and held[1] < 2 * MEMORY, held)
 
@@ -96,9 +96,9 @@ def few_partitions(checks):
         # As many bytes as the others: it has been sent what it lacked.
         checks.check(
             "segments: who was away has all again",
-            wait(lambda: abs(third.metric("martlet_record_bytes")
-                             - first.metric("martlet_record_bytes")) < 1 << 20),
-            [node.metric("martlet_record_bytes") for node in cluster.nodes])
+            wait(lambda: abs(third.metric("martlet_record_bytes", seconds=10)
+                             - first.metric("martlet_record_bytes", seconds=10)) < 1 << 20),
+            [node.metric("martlet_record_bytes", seconds=10) for node in cluster.nodes])
         first.end(signal.SIGKILL)
         client("read", [second, third])
         first.start()
