@@ -128,7 +128,7 @@ SCATTERED = ("sticky.partitioning.linger.ms=0", "linger.ms=100")
 def by_rdkafka(cluster, size, total, partitions, is_consumer=False, spread=STICKY):
     """librdkafka's own tool.
 
-    A producer that is told of no leader at first asks again after a second, so its time counts from the last
+    Right after a topic is created the producer may send nothing for a second, so its time counts from the last
     report in which nothing had been delivered. The consumer begins with the partitions that it is ready for, and
     asks for the others only once that fetch is answered: by default it would let it wait for 500 ms at their
     end, five times as long as it takes to read all.
