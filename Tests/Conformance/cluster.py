@@ -48,12 +48,12 @@ def free_port():
 
 
 def wait_until(holds, seconds=30):
-    """Whether it came to hold in time; a node that cannot answer yet is asked again."""
+    """What `holds` gave if it came to hold in time, else False; a node that cannot answer yet is asked again."""
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline:
         try:
-            if holds():
-                return True
+            if found := holds():
+                return found
         except (grpc.RpcError, KeyError, json.JSONDecodeError):
             pass
         time.sleep(0.05)

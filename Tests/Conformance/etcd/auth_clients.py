@@ -10,9 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 import observed
 import python_client
 from asyncio_clients import CLIENTS, exercise
-from cluster import Cluster, etcd_binary
+from cluster import Cluster, etcd_binary, wait_until
 from gateway import A, ask, b64, etcd3gw
-from tls import make_certificate, run, wait
+from tls import make_certificate, run
 
 ROOT, READER = ("root", "sécret"), ("reader", "r")
 
@@ -94,7 +94,7 @@ class WithCertificates(Cluster):
     def wait_ready(self, nodes, seconds=60):
         ctl = [etcd_binary("etcdctl"), "--endpoints", f"https://{nodes[0].etcd}", "--cacert",
                self.authority, "--command-timeout", "2s", "get", "a"]
-        if not wait(lambda: run(ctl).returncode == 0, seconds):
+        if not wait_until(lambda: run(ctl).returncode == 0, seconds):
             raise RuntimeError(nodes[0].log[-2000:])
 
 

@@ -10,7 +10,6 @@ import random
 import shutil
 import signal
 import subprocess
-import time
 
 import etcd3.etcdrpc as rpc
 import grpc
@@ -57,7 +56,7 @@ def _journal_and_snapshot(checks):
 
         put(cluster.nodes, 280, b"s" * MIB, keys=8)
         node = follower(cluster)
-        snapshot = wait(lambda: next(iter(sorted(node.folder.rglob("groups/2/**/*.snap"))), None))
+        snapshot = wait_until(lambda: next(iter(sorted(node.folder.rglob("groups/2/**/*.snap"))), None), 60)
         if checks.check("damage: a snapshot was taken", snapshot is not None):
             node.end()
             snapshot = sorted(node.folder.rglob("groups/2/**/*.snap"))[-1]
@@ -126,7 +125,7 @@ def hurt_everywhere(checks, cluster, what):
     checks.equal(f"damage: {what} is damaged on all nodes", hurt, [True] * 3)
     for node in cluster.nodes:
         node.start()
-    wait(lambda: metric_of(cluster.nodes[0], "martlet_groups_halted") == 1)
+    wait_until(lambda: metric_of(cluster.nodes[0], "martlet_groups_halted") == 1, 60)
 
 
 def hurt_record(node, value):
@@ -211,7 +210,7 @@ def admitted(checks, cluster, old, rest):
 def refused(checks, node, what):
     logged = len(node.log)
     node.start()
-    wait(lambda: not node.is_running, seconds=30)
+    wait_until(lambda: not node.is_running, seconds=30)
     checks.check(f"damage: a node whose disk was {what} stops", not node.is_running)
     checks.equal(f"damage: with the code for it ({what})", node.process.poll(), 3)
     log = node.log[logged:]
@@ -229,18 +228,18 @@ def _at_rest(checks):
         cold = journals(node)[0]
         checks.check("damage: the first journal file is cold", len(journals(node)) > 1)
         flip(checks, chance, cold, used=900 * 1024)
-        wait(lambda: node.metric("martlet_scrub_damages_total") > 0)
-        wait(lambda: not cold.exists())
+        wait_until(lambda: node.metric("martlet_scrub_damages_total") > 0, 60)
+        wait_until(lambda: not cold.exists(), 60)
         checks.check("damage: a running node lets a rotten journal file go", not cold.exists(),
                      node.log)
         checks.check("damage: and counts it", node.metric("martlet_scrub_damages_total") > 0)
         checks.check("damage: the log says so", "has rotted" in node.log, node.log)
 
-        snapshot = wait(lambda: next(iter(sorted(node.folder.rglob("groups/2/**/*.snap"))), None))
+        snapshot = wait_until(lambda: next(iter(sorted(node.folder.rglob("groups/2/**/*.snap"))), None), 60)
         found = node.metric("martlet_scrub_damages_total")
         flip(checks, chance, snapshot, used=snapshot.stat().st_size)
         rotten = snapshot.read_bytes()
-        wait(lambda: not snapshot.exists() or snapshot.read_bytes() != rotten)
+        wait_until(lambda: not snapshot.exists() or snapshot.read_bytes() != rotten, 60)
         checks.check("damage: a running node writes a rotten snapshot anew",
                      not snapshot.exists() or snapshot.read_bytes() != rotten, node.log)
         checks.check("damage: and counts that", node.metric("martlet_scrub_damages_total") > found)
@@ -263,7 +262,7 @@ def _alone(checks):
         node.end()
         flip(checks, random.Random(2), journals(node)[0], used=50 * 1024)
         node.start()
-        wait(lambda: not node.is_running)
+        wait_until(lambda: not node.is_running, 60)
         checks.check("damage: a node that is alone refuses to start", not node.is_running)
         checks.check("damage: and says where to read on", "damaged-data.md" in node.log, node.log)
 
@@ -274,11 +273,11 @@ def repaired(checks, cluster, node, what):
     node.start()
     cluster.wait_ready([node])
     if what == "journal":
-        wait(lambda: node.metric("martlet_groups_repaired_total") > 0)
+        wait_until(lambda: node.metric("martlet_groups_repaired_total") > 0, 60)
         checks.check("damage: the journal is repaired",
                      node.metric("martlet_groups_repaired_total") > 0, node.log[logged:])
     # In place of a snapshot the node's own log will do, where it reaches back so far.
-    wait(lambda: node.metric("martlet_groups_damaged") == 0)
+    wait_until(lambda: node.metric("martlet_groups_damaged") == 0, 60)
     checks.equal(f"damage: no group is damaged any more ({what})",
                  node.metric("martlet_groups_damaged"), 0)
     checks.check(f"damage: the log says what was damaged ({what})",
@@ -329,13 +328,3 @@ def put(nodes, count, value, keys=None):
         for number in range(count):
             key = PREFIX + b"%d/%06d" % (len(value), number % (keys or count))
             stub.Put(rpc.PutRequest(key=key, value=value), timeout=20)
-
-
-def wait(condition, seconds=60):
-    deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline:
-        found = condition()
-        if found:
-            return found
-        time.sleep(0.1)
-    return condition()

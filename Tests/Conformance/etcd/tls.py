@@ -8,7 +8,7 @@ from pathlib import Path
 import etcd3.etcdrpc as rpc
 import grpc
 
-from cluster import MARTLET, Cluster, address, etcd_binary
+from cluster import MARTLET, Cluster, address, etcd_binary, wait_until
 
 
 def compare(checks, system):
@@ -101,9 +101,9 @@ def between_nodes(checks):
             logged = {node.name: len(node.log) for node in others}
             odd.command = command
             odd.start()
-            refused = wait(lambda: any(
+            refused = wait_until(lambda: any(
                 "TLS" in node.log[logged[node.name]:] or "SSL" in node.log[logged[node.name]:]
-                for node in others))
+                for node in others), 20)
             checks.check(f"peer tls: the others refuse {what}, and say so", refused,
                          [node.log[logged[node.name]:] for node in others])
             checks.check(f"peer tls: with {what} a node serves nothing", not put(odd, "odd"))
@@ -140,13 +140,13 @@ def join_by_tls(checks, cluster, first, ours):
                     "--key", ours / "n1.key", "--command-timeout", "3s", *words])
 
     checks.check("join by tls: the first node serves",
-                 wait(lambda: ctl(first, "put", "a", "1").returncode == 0), first.log[-1000:])
+                 wait_until(lambda: ctl(first, "put", "a", "1").returncode == 0, 20), first.log[-1000:])
     second = cluster.new_node("n2")
     add = ["member", "add", "n2", f"--peer-urls=https://{second.peer}", "--learner"]
     # On a busy machine etcdctl may give up a moment before its answer: what counts is that it is done.
     checks.check("join by tls: it is added",
-                 wait(lambda: ctl(first, *add).returncode == 0
-                      or second.peer in ctl(first, "member", "list").stdout),
+                 wait_until(lambda: ctl(first, *add).returncode == 0
+                            or second.peer in ctl(first, "member", "list").stdout, 20),
                  ctl(first, "member", "list"))
     plain = list(second.command)
     second.command = plain + peer_files(ours, second) + client_files(ours, second)
@@ -161,7 +161,7 @@ def join_by_tls(checks, cluster, first, ours):
     second.start()
     learned = ["get", "a", "--consistency=s", "--print-value-only"]
     checks.check("join by tls: it joins and has what was written",
-                 wait(lambda: ctl(second, *learned).stdout == "1\n"), second.log[-1500:])
+                 wait_until(lambda: ctl(second, *learned).stdout == "1\n", 20), second.log[-1500:])
 
 
 def client_files(folder, node):
@@ -177,13 +177,6 @@ def put(node, key):
         return True
     except grpc.RpcError:
         return False
-
-
-def wait(holds, seconds=20):
-    deadline = time.monotonic() + seconds
-    while not holds() and time.monotonic() < deadline:
-        time.sleep(0.1)
-    return holds()
 
 
 def peer_files(folder, node):

@@ -3,23 +3,15 @@
 import json
 import signal
 import subprocess
-import time
 from pathlib import Path
 
 from clients import PYTHON
-from cluster import MARTLET, Cluster
+from cluster import MARTLET, Cluster, wait_until
 from kcat import kcat
 
 PROGRAM = Path(__file__).resolve().with_name("segments_client.py")
 MEMORY = 8 << 20
 SECONDS = 300
-
-
-def wait(what, seconds=60):
-    deadline = time.monotonic() + seconds
-    while not what() and time.monotonic() < deadline:
-        time.sleep(0.2)
-    return what()
 
 
 def segments(node):
@@ -79,7 +71,7 @@ def few_partitions(checks):
         client("write")
         for node in cluster.nodes:
             # Nodes count what they have every few seconds.
-            wait(lambda: node.metric("martlet_record_bytes", seconds=10) > 4 * MEMORY)
+            wait_until(lambda: node.metric("martlet_record_bytes", seconds=10) > 4 * MEMORY, 60)
             held = [node.metric(f"martlet_record_{what}bytes", seconds=10) for what in ("", "memory_")]
             checks.check(f"segments: {node.name} has most of it on disk only",
                          held[0] > 4 * MEMORY and held[1] < 2 * MEMORY, held)
@@ -96,8 +88,8 @@ def few_partitions(checks):
         # As many bytes as the others: it has been sent what it lacked.
         checks.check(
             "segments: who was away has all again",
-            wait(lambda: abs(third.metric("martlet_record_bytes", seconds=10)
-                             - first.metric("martlet_record_bytes", seconds=10)) < 1 << 20),
+            wait_until(lambda: abs(third.metric("martlet_record_bytes", seconds=10)
+                                   - first.metric("martlet_record_bytes", seconds=10)) < 1 << 20, 60),
             [node.metric("martlet_record_bytes", seconds=10) for node in cluster.nodes])
         first.end(signal.SIGKILL)
         client("read", [second, third])
@@ -113,5 +105,5 @@ def few_partitions(checks):
 
         client("drop")
         checks.check("segments: what was dropped leaves no files",
-                     wait(lambda: not any(segments(node) for node in cluster.nodes)),
+                     wait_until(lambda: not any(segments(node) for node in cluster.nodes), 60),
                      [len(segments(node)) for node in cluster.nodes])
