@@ -57,3 +57,9 @@ void martlet_keep_memory(size_t bytes) {
     (void)bytes;
 #endif
 }
+
+void martlet_trim_memory(void) {
+#ifdef __GLIBC__
+    (void)malloc_trim(0);
+#endif
+}

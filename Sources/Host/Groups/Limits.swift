@@ -117,6 +117,9 @@ public enum Limits {
     /// The least that a node may be given: some batches, of which each partition keeps its last.
     public static let recordMemoryBytesMin = 8 << 20
 
+    /// The most: more than any machine has, and little enough that its multiples do not overflow.
+    public static let recordMemoryBytesMax = 1 << 50
+
     /// More than so many times that, and producers are told to try again later.
     static let recordMemoryExcess = 2
 

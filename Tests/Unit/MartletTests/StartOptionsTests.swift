@@ -112,6 +112,14 @@ import Testing
         #expect(try StartOptions(quotaBytes: text).development().quotaBytes == bytes)
     }
 
+    @Test(arguments: ["128M", "8388607", "\(Int.max)"])
+    func memoryForRecordsThatIsNoneOrOutOfRangeIsRefused(text: String) {
+        let complaint = #expect(throws: Complaint.self) {
+            try StartOptions(recordMemoryBytes: text).development()
+        }
+        #expect(complaint?.failure == "'\(text)' is no memory for records")
+    }
+
     @Test func aQuotaThatIsNoNumberIsRefused() {
         let complaint = #expect(throws: Complaint.self) {
             try StartOptions(quotaBytes: "2GB").development()

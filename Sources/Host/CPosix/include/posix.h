@@ -29,4 +29,7 @@ void martlet_prefer_slice(uint64_t nanoseconds);
  * pieces from there. */
 void martlet_keep_memory(size_t bytes);
 
+/* Has the allocator give back the free pages that lie between those in use. */
+void martlet_trim_memory(void);
+
 #endif

@@ -3,9 +3,9 @@ import Glibc
 #endif
 
 /// The process as Linux sees it, from /proc/self; what cannot be read is nil and not shown.
-struct ProcessStatistics {
+public struct ProcessStatistics {
     var cpuSeconds: Double?
-    var residentBytes: UInt64?
+    public internal(set) var residentBytes: UInt64?
     var virtualBytes: UInt64?
     var startSeconds: Double?
 
@@ -31,7 +31,7 @@ struct ProcessStatistics {
         residentBytes = number(24).map { $0 * pageBytes }
     }
 
-    static func read() -> ProcessStatistics {
+    public static func read() -> ProcessStatistics {
         ProcessStatistics(
             stat: text(of: "/proc/self/stat"),
             bootSeconds: bootSeconds,
@@ -56,7 +56,8 @@ struct ProcessStatistics {
         return count >= 3 ? count - 3 : nil
     }
 
-    static var openFilesMax: UInt64? {
+    /// The soft limit (getrlimit(2)).
+    public static var openFilesMax: UInt64? {
         var limit = rlimit()
         guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else {
             return nil

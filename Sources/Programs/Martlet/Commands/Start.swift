@@ -1,5 +1,4 @@
 import ArgumentParser
-import SystemEnvironment
 
 #if canImport(Glibc)
 import Glibc
@@ -100,8 +99,6 @@ struct Start: AsyncParsableCommand {
     var kafkaSessionLifetime: String?
 
     func run() async throws {
-        Heap.keepFreedMemory()
-        Descriptors.raiseLimit()
         let configuration = try Output.usage { () throws(Complaint) in try nodeConfiguration() }
         do {
             try await Server.run([configuration]) { nodes in

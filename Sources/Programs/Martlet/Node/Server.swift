@@ -1,6 +1,7 @@
 import ArgumentParser
 import Dispatch
 import Synchronization
+import SystemEnvironment
 
 #if canImport(Glibc)
 import Glibc
@@ -15,6 +16,8 @@ enum Server {
         _ configurations: [NodeConfiguration],
         announce: ([Node]) -> Void
     ) async throws {
+        Heap.keepFreedMemory()
+        Descriptors.raiseLimit()
         let (endings, continuation) = AsyncStream.makeStream(of: Ending.self)
         let trap = SignalTrap { isFirst in
             // Who asks twice does not want to wait for an orderly end; recovery does without one.

@@ -34,6 +34,7 @@ final class ShardLoop {
     private var mailbox: ShardMailbox?
     private var ticker: RepeatedTask?
     private var quietTicks = 0
+    private var trimmer: HeapTrimmer
 
     /// How long turns have followed one another without a look at the sockets.
     private var heldNanoseconds: UInt64 = 0
@@ -63,6 +64,7 @@ final class ShardLoop {
         records = RecordWorkers(root: configuration.dataDirectory, workers: workers)
         self.transport = transport
         self.telemetry = telemetry
+        trimmer = HeapTrimmer(recordMemoryBytes: configuration.recordMemoryBytes)
         registration = NodeRegistration(configuration) { telemetry.tellOutdated() }
         directory = PeerDirectory(configuration, transport, noteJoiners: noteJoiners)
         front = EtcdFront(
@@ -156,6 +158,12 @@ final class ShardLoop {
         sealIfQuiet()
         passTimeRetiring()
         turn()
+        // Here, as the loop would wait for the allocator's lock anyway.
+        trimmer.passTick(
+            recordBytes: shard.recordBytes,
+            residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
+            trim: Heap.trim
+        )
     }
 
     private func showMembers() { registration.show(shard.metadata, on: front) }
