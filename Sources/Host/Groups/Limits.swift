@@ -137,9 +137,6 @@ public enum Limits {
     /// last is written.
     static let recordBytesSavedTogether = 32 << 20
 
-    /// Partitions whose last segment is kept open to be written to; of others it is opened anew.
-    static let segmentsOpenMax = 256
-
     /// Ticks until a partition is compacted again whose disk had no space for it, or was damaged: a
     /// minute, as it would fill the disk each time.
     static let ticksUntilCompactionRetry = 1_200

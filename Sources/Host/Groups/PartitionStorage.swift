@@ -16,8 +16,9 @@ final class PartitionStorage<Storage: Disk> {
     /// Those that were written to since the start.
     private var segments: [GroupID: Segments<Storage>] = [:]
 
-    /// Those of them with an open file, the one written to last at the end.
-    private var awake: [GroupID] = []
+    /// Those of them that keep their file open, and the same in the order in which they began to.
+    private var awake: Set<GroupID> = []
+    private var awakeInOrder: [GroupID] = []
 
     init(
         on disk: Storage,
@@ -60,10 +61,8 @@ final class PartitionStorage<Storage: Disk> {
         try onDisk { (disk) throws(DiskError) in
             try disk.sync(unsynced.compactMap(\.file), unsynced.compactMap(\.directory))
         }
-        for group in groups {
-            segments[group]?.noteSynced()
-            try keepAwake(group)
-        }
+        for group in groups { segments[group]?.noteSynced() }
+        try keepAwake(groups)
     }
 
     /// Of segments that were written to since the start.
@@ -95,7 +94,7 @@ final class PartitionStorage<Storage: Disk> {
     /// Somebody else is to write to the group's segments, or a snapshot has replaced them.
     func close(_ group: GroupID) throws(StorageError) {
         try segments.removeValue(forKey: group)?.rest()
-        awake.removeAll { $0 == group }
+        if awake.remove(group) != nil { awakeInOrder.removeAll { $0 == group } }
     }
 
     /// What a durable snapshot names is there, and what it does not name goes.
@@ -121,11 +120,13 @@ final class PartitionStorage<Storage: Disk> {
     }
 
     /// Of thousands of partitions only some have their file open.
-    private func keepAwake(_ group: GroupID) throws(StorageError) {
-        awake.removeAll { $0 == group }
-        awake.append(group)
-        guard awake.count > Limits.segmentsOpenMax else { return }
-        try segments[awake.removeFirst()]?.rest()
+    private func keepAwake(_ groups: [GroupID]) throws(StorageError) {
+        for group in groups where awake.insert(group).inserted { awakeInOrder.append(group) }
+        while awake.count > settings.filesOpenMax {
+            let oldest = awakeInOrder.removeFirst()
+            awake.remove(oldest)
+            try segments[oldest]?.rest()
+        }
     }
 }
 

@@ -33,6 +33,9 @@ public enum Limits {
     /// costs less.
     static let bytesLeftMin = 16 << 10
 
+    /// Segments that are kept open between two flushes: with more partitions, each flush opens its file anew.
+    static let filesOpenMax = 4_096
+
     /// Indexes of sealed segments kept in memory for readers, some 36 KiB each.
     static let indexesCachedMax = 256
 

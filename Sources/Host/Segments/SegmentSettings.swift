@@ -1,4 +1,4 @@
-/// When a segment is sealed.
+/// When segments are written and sealed.
 public struct SegmentSettings: Sendable, Equatable {
     /// Kafka's `segment.bytes`; a larger batch has a segment of its own.
     public var segmentBytes = Limits.segmentBytes
@@ -11,6 +11,9 @@ public struct SegmentSettings: Sendable, Equatable {
 
     /// What is read of them at a time while they are compacted, as others wait for the disk.
     public var bytesCompactedAtOnce = Limits.bytesCompactedAtOnce
+
+    /// Partitions whose last segment is kept open to be written to; of others it is opened anew.
+    public var filesOpenMax = Limits.filesOpenMax
 
     public init() {}
 }

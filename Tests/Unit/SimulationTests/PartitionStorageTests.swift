@@ -206,6 +206,26 @@ import Testing
         try story.expectWhole()
     }
 
+    @Test(arguments: [0, 3, 8])
+    func onlySoManyPartitionsKeepTheirFileOpen(filesOpenMax: Int) throws {
+        var settings = PartitionStory.small
+        settings.filesOpenMax = filesOpenMax
+        var story = try PartitionStory(seed: 1)
+        let storage = PartitionStorage(on: story.disk, in: "groups", settings: settings)
+        let groups = (1...5).map { GroupID($0) }
+        for _ in 0..<3 {
+            try story.append(2)
+            try storage.write(groups.map { ($0, story.replica) })
+            try storage.sync(groups)
+            #expect(story.disk.openFileCount == min(filesOpenMax, groups.count))
+        }
+        for group in groups {
+            #expect(storage.manifest(of: group)?.endOffset == Offset(6))
+            try storage.close(group)
+        }
+        #expect(story.disk.openFileCount == 0)
+    }
+
     private struct Unexpected: Error {}
 }
 

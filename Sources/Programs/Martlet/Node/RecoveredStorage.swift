@@ -5,7 +5,9 @@ import Journal
 import Keyspace
 import Model
 import RaftCore
+import Segments
 import SystemEnvironment
+import Telemetry
 
 /// What a node finds on its disk, and the threads that go on writing there.
 struct RecoveredStorage: Sendable {
@@ -70,7 +72,7 @@ struct RecoveredStorage: Sendable {
                     in: groupsFolder,
                     settings: JournalSettings()
                 )
-                thread = SnapshotThread(store)
+                thread = SnapshotThread(store, segments: segmentSettings)
                 return try Recovery.snapshots(of: seeds, in: store, hasPeers: hasPeers)
             }
             let (groups, journalDamages, lastBatch) = try await logged
@@ -108,6 +110,17 @@ struct RecoveredStorage: Sendable {
             life: NodeLife(incarnation: incarnation, batch: batch),
             damages: damages
         )
+    }
+
+    /// Open segments take one in so many of the process's descriptors: clients need most.
+    private static let segmentsDescriptorShare: UInt64 = 16
+
+    private static var segmentSettings: SegmentSettings {
+        var settings = SegmentSettings()
+        if let limit = ProcessStatistics.openFilesMax {
+            settings.filesOpenMax = min(settings.filesOpenMax, Int(limit / segmentsDescriptorShare))
+        }
+        return settings
     }
 
     private static func journalSettings(hasPeers: Bool) -> JournalSettings {

@@ -94,6 +94,8 @@ final class SimulatedDisk: Disk {
         return FileID(nextFile)
     }
 
+    var openFileCount: Int { openFiles.count }
+
     func close(_ file: FileID) { openFiles.removeAll { $0.id == file.number } }
 
     func size(of file: FileID) throws(DiskError) -> Int { try find(file).file.size }
