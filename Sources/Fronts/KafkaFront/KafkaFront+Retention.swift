@@ -9,8 +9,9 @@ internal import Streams
 extension KafkaFront {
     func passTimeForRetention() {
         guard now >= nextRetention else { return }
-        nextRetention = now + Limits.retentionCheckNanoseconds
         refreshIndexes()
+        let count = topics.entries.reduce(0) { $0 + $1.topic.partitions.count }
+        nextRetention = now + Self.retentionPause(partitionCount: count)
         let wallTime = wallTime
         var held = 0
         for entry in topics.entries {
@@ -19,6 +20,16 @@ extension KafkaFront {
             }
         }
         heldRecordBytes = held
+    }
+
+    /// Nanoseconds until the next look: later where there is more to look at, so that partitions at rest cost
+    /// next to nothing.
+    static func retentionPause(partitionCount: Int) -> UInt64 {
+        let pause = UInt64(partitionCount) * Limits.retentionCheckNanosecondsPerPartition
+        return min(
+            max(pause, Limits.retentionCheckNanoseconds),
+            Limits.retentionCheckNanosecondsMax
+        )
     }
 
     /// What this node holds of a partition; a leader lets go what is too old or too much, and has old

@@ -80,6 +80,12 @@ public enum Limits {
     /// Between two looks at what topics let go.
     static let retentionCheckNanoseconds: UInt64 = 5_000_000_000
 
+    /// The same where there are many partitions: thousands of times what it takes to look at one.
+    static let retentionCheckNanosecondsPerPartition: UInt64 = 2_500_000
+
+    /// The longest that this makes it: Kafka's `log.retention.check.interval.ms`, five minutes.
+    static let retentionCheckNanosecondsMax: UInt64 = 300_000_000_000
+
     /// How long a connection is kept that says nothing and waits for nothing: Kafka's
     /// `connections.max.idle.ms`, after which its clients connect again by themselves.
     public static let idleNanosecondsMax: UInt64 = 600_000_000_000

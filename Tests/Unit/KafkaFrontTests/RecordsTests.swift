@@ -245,6 +245,11 @@ import Testing
         #expect(fetched.topics.first?.partitions.first?.logStartOffset == 1)
     }
 
+    @Test(arguments: [(0, 5), (2_000, 5), (10_000, 25), (200_000, 300)] as [(Int, UInt64)])
+    func manyPartitionsAreLookedAtLessOften(count: Int, seconds: UInt64) {
+        #expect(KafkaFront.retentionPause(partitionCount: count) == seconds * 1_000_000_000)
+    }
+
     @Test func recordsThatAreTooManyGo() throws {
         let broker = Broker()
         try broker.create("orders", ["retention.bytes": "1000000", "max.message.bytes": "2000000"])

@@ -12,6 +12,9 @@ final class PeerDirectory {
     private var shown: [PeerAddress] = []
     private var shownRemoved: [NodeID] = []
 
+    /// What the addresses were last made from: to parse them with each tick is felt on a node at rest.
+    private var source: (metadataVersion: UInt64, peers: [NodeID], strangers: [NodeID])?
+
     /// Writes down who has joined, where the settings name nobody.
     private let noteJoiners: ((String) -> Void)?
 
@@ -36,6 +39,9 @@ final class PeerDirectory {
     ///
     /// True if they are other than before.
     func passTick(of shard: Shard) -> Bool {
+        let current = (shard.metadataVersion, shard.peers, shard.strangers)
+        if let source, source == current { return false }
+        source = current
         let image = shard.metadata ?? MetadataImage()
         let peers = shard.peers.compactMap { address(of: $0, image) }
         guard peers != shown || shard.strangers != shownRemoved else { return false }
