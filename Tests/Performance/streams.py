@@ -117,9 +117,12 @@ def by_martlet(cluster, size, seconds, op="produce"):
                   (latency["p50"], latency["p99"], latency["p99_9"]))
 
 
-# Records without keys stay with one partition for a while. By default that is 10 ms, so that 500 MB reach only a
-# tenth of 1,000 partitions. The linger is the library's: the tool's would hold the last batch for a second.
-STICKY = ("sticky.partitioning.linger.ms=1", "linger.ms=5")
+# The library's defaults: records without keys stay with one partition for 10 ms. The tool's own linger would hold
+# the last batch for a second.
+AS_IT_COMES = ("linger.ms=5",)
+
+# For 1 ms: with the default, 500 MB reach only a tenth of 1,000 partitions.
+STICKY = ("sticky.partitioning.linger.ms=1", *AS_IT_COMES)
 
 # Each record to a partition by chance, as where they have keys.
 SCATTERED = ("sticky.partitioning.linger.ms=0", "linger.ms=100")
@@ -218,44 +221,87 @@ def produce_table(nodes, results):
     return lines
 
 
-def sustained(amounts):
-    """Runs of several times what memory holds, so that segments have to keep up and the journal to let go.
+def many_against_one(amounts):
+    """The aim for 1,000 partitions, in runs that are many times what memory holds and reach most of them.
 
-    How a producer spreads its records matters more than how many partitions there are: so there are three
-    loads. The first has twice the rounds, as its single runs differ by more than the two kinds of topics do.
+    Three nodes get more rounds, as their single runs differ by more than the topics do.
     """
-    long, short = 8 * amounts.written_bytes, 2 * amounts.written_bytes
+    totals = {100: 4 * amounts.written_bytes, 1024: 8 * amounts.written_bytes}
+    kinds = [(1, "–", AS_IT_COMES), (1000, "10 ms", AS_IT_COMES), (1000, "1 ms", STICKY)]
+    lines = ["### 1,000 partitions against one", "",
+             f"By rdkafka_performance: {totals[100] / 1e9:g} GB of short records, {totals[1024] / 1e9:g} GB of long"
+             " ones; new topics in turn, on the same nodes. It stays with a partition for 10 ms unless told"
+             f" otherwise. Three nodes have {2 * amounts.rounds - 1} rounds.", "",
+             "| nodes | durability | record | partitions | stays | with records | MB/s | of single runs | of one's"
+             " | CPU-s/GB | the longest journal at the end, MiB | the most memory of a node so far, MiB |",
+             "|---|---|---|---|---|---|---|---|---|---|---|---|"]
+    for nodes, rounds in ((1, amounts.rounds), (3, 2 * amounts.rounds - 1)):
+        results = {(durability, size): {kind: [] for kind in kinds} for durability in DURABILITIES for size in SIZES}
+        with Cluster("martlet", nodes) as cluster:
+            warm(cluster, amounts)
+            for (durability, size), of_kinds in results.items():
+                for turn in range(rounds):
+                    for kind in rotated(kinds, turn):
+                        partitions, stay, spread = kind
+                        run = long_run(cluster, partitions, [f"durability={durability}"],
+                                       lambda: by_rdkafka(cluster, size, totals[size], partitions, spread=spread))
+                        of_kinds[kind].append(run)
+                        show(nodes, durability, size, partitions, stay, f"{run.megabytes:.0f} MB/s {run.cpu:.2f}")
+        for (durability, size), of_kinds in results.items():
+            one = median(of_kinds[kinds[0]], "megabytes")
+            lines += [f"| {nodes} | {durability} | {size:,} B | {partitions:,} | {stay} | {long_cells(runs, one)} |"
+                      for (partitions, stay, _), runs in of_kinds.items()]
+    return lines
+
+
+def rotated(items, turn):
+    """So that none is always the first, or always follows the same."""
+    return items[turn % len(items):] + items[:turn % len(items)]
+
+
+def long_run(cluster, partitions, settings, load):
+    """The result of a load on a new topic, with what it has left on the nodes."""
+    with Topic(cluster, partitions, settings) as topic:
+        run = load()
+        run.journal = max(map(journal_bytes, cluster.nodes))
+        run.memory = max(node.most_resident_bytes for node in cluster.nodes)
+        run.used = topic.partitions_with_records
+    return run
+
+
+def long_cells(runs, one):
+    """`one` is the MB/s of a single partition."""
+    rates = [run.megabytes for run in runs]
+    rate = median(runs, "megabytes")
+    return (f"{median(runs, 'used'):,.0f} | {rate:.0f} | {min(rates):.0f} to {max(rates):.0f}"
+            f" | {100 * rate / one:.0f} % | {median(runs, 'cpu'):.2f} | {max(run.journal for run in runs) >> 20}"
+            f" | {max(run.memory for run in runs) >> 20}")
+
+
+def all_alike(amounts):
+    """Loads under which all partitions grow alike, so that each has little to write when its turn comes."""
+    total = 2 * amounts.written_bytes
     loads = {
-        f"rdkafka_performance, {long / 1e9:g} GB, 1 ms with a partition":
-            (2, lambda cluster, partitions: by_rdkafka(cluster, 1024, long, partitions)),
         f"`martlet bench stream`, {2 * amounts.seconds} s, 64 KiB to each in turn":
-            (1, lambda cluster, _: by_martlet(cluster, 1024, 2 * amounts.seconds)),
-        f"rdkafka_performance, {short / 1e9:g} GB, each record by chance":
-            (1, lambda cluster, partitions: by_rdkafka(cluster, 1024, short, partitions, spread=SCATTERED)),
+            lambda cluster, _: by_martlet(cluster, 1024, 2 * amounts.seconds),
+        f"rdkafka_performance, {total / 1e9:g} GB, each record by chance":
+            lambda cluster, partitions: by_rdkafka(cluster, 1024, total, partitions, spread=SCATTERED),
     }
-    lines = ["### Records written for longer", "",
+    lines = ["### Partitions that all grow alike", "",
              "Synced records of 1 KiB; new topics of both kinds in turn, on the same nodes.", "",
-             "| nodes | load | partitions | with records | MB/s | of single runs | CPU-s/GB"
-             " | the longest journal at the end, MiB | the most memory of a node, MiB |",
-             "|---|---|---|---|---|---|---|---|---|"]
+             "| nodes | load | partitions | with records | MB/s | of single runs | of one's | CPU-s/GB"
+             " | the longest journal at the end, MiB | the most memory of a node so far, MiB |",
+             "|---|---|---|---|---|---|---|---|---|---|"]
     for nodes in (1, 3):
-        for name, (repeats, load) in loads.items():
+        for name, load in loads.items():
             results = {1: [], 1000: []}
             with Cluster("martlet", nodes) as cluster:
                 warm(cluster, amounts)
-                for partitions in list(results) * repeats * amounts.rounds:
-                    with Topic(cluster, partitions) as topic:
-                        run = load(cluster, partitions)
-                        run.journal = max(map(journal_bytes, cluster.nodes))
-                        run.used = topic.partitions_with_records
-                    results[partitions].append(run)
-                most = max(node.most_resident_bytes for node in cluster.nodes)
-            for partitions, runs in results.items():
-                rates = [run.megabytes for run in runs]
-                lines.append(f"| {nodes} | {name} | {partitions:,} | {median(runs, 'used'):,.0f}"
-                             f" | {median(runs, 'megabytes'):.0f} | {min(rates):.0f} to {max(rates):.0f}"
-                             f" | {median(runs, 'cpu'):.2f} | {max(run.journal for run in runs) >> 20}"
-                             f" | {most >> 20} |")
+                for partitions in list(results) * amounts.rounds:
+                    results[partitions].append(long_run(cluster, partitions, (), lambda: load(cluster, partitions)))
+            one = median(results[1], "megabytes")
+            lines += [f"| {nodes} | {name} | {partitions:,} | {long_cells(runs, one)} |"
+                      for partitions, runs in results.items()]
     return lines
 
 
@@ -386,8 +432,7 @@ def beside_peers(amounts):
     for nodes in (1, 3):
         results = {}
         for turn in range(amounts.rounds):
-            names = list(SYSTEMS)
-            for name in names[turn % len(names):] + names[:turn % len(names)]:
+            for name in rotated(list(SYSTEMS), turn):
                 with SYSTEMS[name](nodes) as cluster:
                     for partitions, size, result in of_system(cluster, amounts.peer_seconds):
                         results.setdefault((partitions, size), {}).setdefault(name, []).append(result)
@@ -445,14 +490,17 @@ def at_rest(amounts):
     with Cluster("martlet", 3) as cluster:
         for name, partitions in topics.items():
             martlet(cluster, "topic", "create", name, "--partitions", partitions)
+        # Their replicas make their folders.
+        settle(cluster)
         time.sleep(10)
-        _, cpu = measured(cluster, lambda: time.sleep(10))
+        # Long enough for a look at retention, which with so many partitions comes every 25 s.
+        _, cpu = measured(cluster, lambda: time.sleep(50))
         memory = max(node.resident_bytes for node in cluster.nodes)
         empty = start_again(cluster)
         fill(cluster, topics)
         filled = start_again(cluster)
     return [f"### {count:,} partitions at rest, on three nodes", "", "| | |", "|---|---|",
-            f"| CPU of all nodes, % of a core | {cpu * 10:.1f} |",
+            f"| CPU of all nodes, % of a core | {cpu * 2:.1f} |",
             f"| resident memory of the largest node, MiB | {memory / (1 << 20):.0f} |",
             f"| from the start of all nodes until each partition has a leader, s | {empty:.1f} |",
             f"| the same, with 16 records of 1 KiB a partition on average | {filled:.1f} |"]
@@ -477,8 +525,8 @@ def memory(amounts):
     return lines
 
 
-PARTS = {"disk": disk, "produce": produce, "sustained": sustained, "away": away, "consume": consume,
-         "peers": beside_peers, "rest": at_rest, "memory": memory}
+PARTS = {"disk": disk, "produce": produce, "many": many_against_one, "alike": all_alike, "away": away,
+         "consume": consume, "peers": beside_peers, "rest": at_rest, "memory": memory}
 
 
 def main():
