@@ -57,7 +57,7 @@ def _journal_and_snapshot(checks):
         put(cluster.nodes, 280, b"s" * MIB, keys=8)
         node = follower(cluster)
         snapshot = wait_until(lambda: next(iter(sorted(node.folder.rglob("groups/2/**/*.snap"))), None), 60)
-        if checks.check("damage: a snapshot was taken", snapshot is not None):
+        if checks.check("damage: a snapshot was taken", bool(snapshot)):
             node.end()
             snapshot = sorted(node.folder.rglob("groups/2/**/*.snap"))[-1]
             flip(checks, chance, snapshot, used=snapshot.stat().st_size)
