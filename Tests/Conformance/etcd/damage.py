@@ -67,6 +67,10 @@ def _journal_and_snapshot(checks):
 def _everywhere(checks):
     """The same record is damaged on each node: the keyspace stands still, the control group does not."""
     with Cluster("martlet", 3) as cluster:
+        # A new cluster's keyspace may serve a second before its control group has a leader. Until
+        # then the others know a disk only in their memory, and they are restarted below (ADR 13).
+        checks.check("damage: the control group knows every disk",
+                     wait_until(lambda: all(is_registered(cluster, node) for node in cluster.nodes)))
         put(cluster.nodes, 20, b"before")
         put(cluster.nodes, 1, RECORD)
         put(cluster.nodes, 20, b"after")
@@ -162,6 +166,10 @@ def metric_of(node, name):
 def _exchanged(checks):
     """A disk that was put back to an older copy, or wiped: its node is refused, and stops."""
     with Cluster("martlet", 3) as cluster:
+        # A new cluster's keyspace may serve a second before its control group has a leader. Until
+        # then the others know a disk only in their memory, and they are restarted below (ADR 13).
+        checks.check("damage: the control group knows every disk",
+                     wait_until(lambda: all(is_registered(cluster, node) for node in cluster.nodes)))
         put(cluster.nodes, 20, b"before")
         node = follower(cluster)
         rest = [other for other in cluster.nodes if other is not node]
@@ -188,6 +196,11 @@ def _exchanged(checks):
         put(rest, 10, b"after")
         checks.check("damage: the others go on without the node", True)
         admitted(checks, cluster, node, rest)
+
+
+def is_registered(cluster, node):
+    """A member has its clients' URL from the same record that names its disk."""
+    return "clientURLs" in members(cluster.nodes[0]).get(f"http://{node.peer}", {})
 
 
 def admitted(checks, cluster, old, rest):
