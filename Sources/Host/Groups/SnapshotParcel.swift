@@ -99,9 +99,17 @@ final class ParcelIntake<Storage: Disk> {
     var takesSnapshot: Bool { if case .snapshot = state { true } else { false } }
 
     /// Whether a snapshot's file that has come as far as `received` is whole.
-    func isSnapshotWhole(at received: UInt64) -> Bool {
-        received == UInt64(SnapshotParcel.headByteCount + snapshotBytes)
+    func isSnapshotWhole(at received: UInt64) -> Bool { received == snapshotEnd }
+
+    /// Whether a chunk of so many bytes agrees with what the head says of the snapshot's file.
+    ///
+    /// No checksum covers the head. With a wrong length that file would never be whole, and all
+    /// segments would be taken for a part of it.
+    func fits(_ byteCount: Int, at offset: UInt64, of totalBytes: UInt64) -> Bool {
+        !takesSnapshot || offset + UInt64(byteCount) <= snapshotEnd && snapshotEnd < totalBytes
     }
+
+    private var snapshotEnd: UInt64 { UInt64(SnapshotParcel.headByteCount + snapshotBytes) }
 
     /// The snapshot names these segments of its sender's.
     func expect(_ segments: SegmentIntake<Storage>, of replica: PartitionReplica) {

@@ -20,7 +20,16 @@ extension SnapshotThread {
             guard let receiving = receivers[group], receiving.mark == mark,
                 receiving.received == offset
             else { return .snapshotChunkRefused(group, mark, "a chunk out of order") }
-            if let parcel = receiving.parcel { return try receive(group, bytes, parcel) }
+            if let parcel = receiving.parcel {
+                guard parcel.fits(bytes.count, at: offset, of: totalBytes) else {
+                    throw .damaged(
+                        path: "the parcel",
+                        offset: 0,
+                        reason: "the length of its snapshot"
+                    )
+                }
+                return try receive(group, bytes, parcel)
+            }
             try receiving.receiver.append(bytes)
             let received = offset + UInt64(bytes.count)
             receivers[group]?.received = received
@@ -123,7 +132,8 @@ extension SnapshotThread {
         guard case .partition(let replica) = source else {
             throw .damaged(path: received.path, offset: 0, reason: "segments of no partition")
         }
-        let held = mistrusted.contains(group) ? SegmentManifest() : savedSegments(of: group)
+        let saved = mistrusted.contains(group) ? nil : savedSegments(of: group)
+        let held = saved ?? SegmentManifest()
         if snapshots.torn.contains(group) { try partitions.settle(group, on: held) }
         try partitions.close(group)
         let intake = try SegmentIntake(

@@ -78,15 +78,16 @@ public final class SnapshotThread<Storage: Disk> {
         }
         var report = scrubber.advance(byteCount: byteCount)
         guard report.isPassDone else { return .scrubbed(report) }
-        while report.finding == nil, report.byteCount < byteCount,
-            let (group, number) = unscrubbed.popLast()
-        {
+        while report.hasRoom(within: byteCount), let (group, number) = unscrubbed.popLast() {
+            let known = partitions.manifest(of: group)
+            guard let manifest = known ?? savedSegments(of: group) else { continue }
+            if known == nil { report.fileCount += 1 }
             do throws(StorageError) {
-                let manifest = partitions.manifest(of: group) ?? savedSegments(of: group)
                 let count = try partitions.verify(number, of: group, manifest)
                 failedReads = 0
                 guard let count else { continue }
                 report.byteCount += count
+                report.fileCount += 1
                 unscrubbed.append((group, number + 1))
             } catch .full {
                 // An index was to be made anew: the records are well, and the rest has time.
@@ -106,9 +107,9 @@ public final class SnapshotThread<Storage: Disk> {
         return .scrubbed(report)
     }
 
-    /// What this disk's own last snapshot names; nothing if that cannot be read.
-    func savedSegments(of group: GroupID) -> SegmentManifest {
-        guard let latest = try? snapshots.latest(of: group) else { return SegmentManifest() }
+    /// What this disk's own last snapshot names; nil if there is none that can be read.
+    func savedSegments(of group: GroupID) -> SegmentManifest? {
+        guard let latest = try? snapshots.latest(of: group) else { return nil }
         return (try? segments(in: latest)) ?? SegmentManifest()
     }
 

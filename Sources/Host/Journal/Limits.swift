@@ -54,7 +54,7 @@ public enum Limits {
     /// The scrubber reads so much of a journal file at once, or one batch if that is larger.
     static let scrubWindowBytes = 256 << 10
 
-    /// What a file costs the scrubber besides its bytes: thousands of small ones are not read in one
-    /// step.
-    static let scrubFileOverheadBytes = 64 << 10
+    /// Files that the scrubber reads to their end in one step: a small one costs what it takes to open
+    /// it, and a node may have tens of thousands.
+    static let scrubFilesPerStepMax = 16
 }

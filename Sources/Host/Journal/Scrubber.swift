@@ -28,12 +28,20 @@ public enum ScrubFinding: Sendable, Equatable {
 /// What one step of a scrubber has read.
 public struct ScrubReport: Sendable, Equatable {
     public var byteCount = 0
+
+    /// Files that were read to their end.
+    public var fileCount = 0
     public var finding: ScrubFinding?
 
     /// Whether it has been through everything; nothing is read until `begin`.
     public var isPassDone = false
 
     public init() {}
+
+    /// Whether a step of about so many bytes goes on to another file.
+    public func hasRoom(within byteCount: Int) -> Bool {
+        finding == nil && self.byteCount < byteCount && fileCount < Limits.scrubFilesPerStepMax
+    }
 }
 
 /// Reads cold journal files and snapshots again, step by step; for one thread.
@@ -64,15 +72,10 @@ public final class Scrubber<Storage: Disk> {
         targets += files.map { .journal(JournalFileScan($0)) }
     }
 
-    /// Reads about so many bytes: at least one batch or chunk, and at most one beyond.
+    /// Reads about so many bytes: at least one batch or chunk, and at most one beyond; fewer of small files.
     public func advance(byteCount: Int) -> ScrubReport {
         var report = ScrubReport()
-        var ended = 0
-        // Small files cost what it takes to open them.
-        while report.finding == nil,
-            report.byteCount + ended * Limits.scrubFileOverheadBytes < byteCount,
-            let target = targets.popLast()
-        {
+        while report.hasRoom(within: byteCount), let target = targets.popLast() {
             let readBefore = report.byteCount
             switch target {
             case .journal(var scan):
@@ -85,7 +88,7 @@ public final class Scrubber<Storage: Disk> {
                 continue
             }
             // Thousands may have gone since the pass began, and are not to hold up the others.
-            if report.byteCount > readBefore { ended += 1 }
+            if report.byteCount > readBefore { report.fileCount += 1 }
         }
         report.isPassDone = targets.isEmpty
         return report

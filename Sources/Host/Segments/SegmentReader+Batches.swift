@@ -222,8 +222,15 @@ extension SegmentReader {
         count: Int
     ) throws(StorageError) -> ByteSlice {
         let state = manifest.segments[number]
-        let file = try open(files.path(of: state))
+        let path = files.path(of: state)
+        let file = try open(path)
         defer { disk.close(file) }
-        return try read(file, at: position, count: min(count, state.byteCount - position))
+        let wanted = min(count, state.byteCount - position)
+        let bytes = try read(file, at: position, count: wanted)
+        // Else the peer would be sent nothing, and ask for the same again.
+        guard bytes.count == wanted else {
+            throw .damaged(path: path, offset: position + bytes.count, reason: "it ends early")
+        }
+        return bytes
     }
 }

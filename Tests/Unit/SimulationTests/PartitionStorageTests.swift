@@ -118,6 +118,32 @@ import Testing
         #expect(try follower.unknownFiles() == [])
     }
 
+    /// Such a follower took all segments for a part of the snapshot, and asked for more for ever.
+    @Test(arguments: 64..<128) func aParcelWhoseHeadIsGarbledIsRefused(bit: Int) throws {
+        var leader = try PartitionStory(seed: 1)
+        var follower = leader.emptyCopy(seed: 2)
+        try leader.append(100)
+        try leader.expectSaved()
+        #expect(try !follower.receive(from: leader, flippingBit: bit))
+        #expect(try follower.receive(from: leader))
+    }
+
+    @Test func aSegmentThatHasLostItsEndIsNotSent() throws {
+        var leader = try PartitionStory(seed: 1)
+        try leader.append(100)
+        try leader.expectSaved()
+        let job = { SnapshotJob.read(leader.group, leader.mark, offset: $0, target: ReplicaID(2)) }
+        guard case .snapshotRead(_, _, _, let total, _, _) = leader.thread.run(job(0)) else {
+            throw Unexpected()
+        }
+        for file in leader.disk.files where file.path.hasSuffix(".log") {
+            try leader.disk.truncate(leader.disk.open(file.path, .readWrite), to: file.size - 1)
+        }
+        guard case .snapshotUnreadable = leader.thread.run(job(total - 1)) else {
+            throw Unexpected()
+        }
+    }
+
     @Test func whoLagsIsSentOnlyWhatItLacks() throws {
         var leader = try PartitionStory(seed: 1)
         var follower = leader.emptyCopy(seed: 2)
@@ -168,6 +194,25 @@ import Testing
         guard case .segment(story.group, .failed) = story.scrub().finding else {
             throw Unexpected()
         }
+    }
+
+    /// Sixteen files a step: sixty snapshots, then those again for what they name.
+    @Test func theScrubberTakesItsTimeWithManySmallPartitions() throws {
+        let story = try PartitionStory(seed: 1)
+        for number: UInt64 in 100..<160 {
+            _ = story.thread.run(.save(GroupID(number), story.mark, .partition(story.replica)))
+        }
+        // A thread that has written none of them, as after a start.
+        let store = try SnapshotStore(on: story.disk, in: "groups", settings: JournalSettings())
+        let thread = SnapshotThread(store)
+        var reports: [ScrubReport] = []
+        while reports.last?.isPassDone != true, reports.count < 100 {
+            let job = SnapshotJob.scrub(byteCount: 1 << 20, files: reports.isEmpty ? [] : nil)
+            guard case .scrubbed(let report) = thread.run(job) else { throw Unexpected() }
+            reports.append(report)
+        }
+        #expect(reports.map(\.fileCount) == [16, 16, 16, 16, 16, 16, 16, 8])
+        #expect(reports.allSatisfy { $0.finding == nil })
     }
 
     /// Else a replica would be given up for want of room for another.
@@ -397,6 +442,7 @@ struct PartitionStory {
     /// Takes the leader's newest snapshot, piece by piece.
     mutating func receive(
         from leader: PartitionStory,
+        flippingBit bit: Int? = nil,
         _ betweenPieces: () throws -> Void = {}
     ) throws -> Bool {
         receivedBytes = 0
@@ -405,9 +451,15 @@ struct PartitionStory {
             let read = leader.thread.run(
                 .read(group, leader.mark, offset: offset, target: ReplicaID(2))
             )
-            guard case .snapshotRead(_, let mark, _, let total, let bytes, _) = read else {
+            guard case .snapshotRead(_, let mark, _, let total, var bytes, _) = read, !bytes.isEmpty
+            else {
                 Issue.record("\(read)")
                 return false
+            }
+            if let bit, offset == 0 {
+                var garbled = bytes.array
+                garbled[bit / 8] ^= 1 << (bit % 8)
+                bytes = ByteSlice(garbled)
             }
             receivedBytes += bytes.count
             let job = SnapshotJob.receive(
