@@ -10,7 +10,6 @@ final class PeerDirectory {
     private let transport: PeerTransport?
     private var connected: [NodeID] = []
     private var shown: [PeerAddress] = []
-    private var shownRemoved: [NodeID] = []
 
     /// What the addresses were last made from: to parse them with each tick is felt on a node at rest.
     private var source: (metadataVersion: UInt64, peers: [NodeID], strangers: [NodeID])?
@@ -41,14 +40,14 @@ final class PeerDirectory {
     func passTick(of shard: Shard) -> Bool {
         let current = (shard.metadataVersion, shard.peers, shard.strangers)
         if let source, source == current { return false }
+        let formerStrangers = source?.strangers ?? []
         source = current
         let image = shard.metadata ?? MetadataImage()
         let peers = shard.peers.compactMap { address(of: $0, image) }
-        guard peers != shown || shard.strangers != shownRemoved else { return false }
+        guard peers != shown || shard.strangers != formerStrangers else { return false }
         if peers != shown { note(peers) }
         shown = peers
-        shownRemoved = shard.strangers
-        transport?.connect(to: peers, removed: shownRemoved)
+        transport?.connect(to: peers, removed: shard.strangers)
         return true
     }
 
