@@ -167,6 +167,10 @@ public enum Limits {
     /// A single lease may have more.
     static let keysExpiredPerCommandMax = 2_000
 
+    /// Greetings within an election timeout of a node whose groups all rest: four may be lost or late
+    /// before it is taken for silent.
+    static let greetingsPerTimeoutAtRest = 5
+
     /// Heartbeats between two tellings of who leads what, to nodes that hold no replica of it: a
     /// frame with the news may have been lost.
     static let heartbeatsBetweenTellings = 50

@@ -2,8 +2,8 @@ internal import Model
 
 /// Which of the other nodes are heard of.
 ///
-/// Nodes greet each other with every heartbeat interval, once for all their groups; that stands in
-/// for the heartbeats of groups that are quiescent.
+/// Nodes greet each other several times in an election timeout, once for all their groups; that stands
+/// in for the heartbeats of groups that are quiescent.
 struct PeerLiveness {
     private struct Peer {
         let node: NodeID

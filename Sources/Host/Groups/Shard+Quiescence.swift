@@ -57,14 +57,25 @@ extension Shard {
 extension Shard {
     /// Greets the other nodes, and notices which of them do not.
     func passTickForPeers() {
-        if tick.number % UInt64(settings.raft.heartbeatTicks) == 0 {
+        if !awake.isEmpty { awakeAt = tick }
+        if tick.number % UInt64(greetingTicks) == 0 {
             for peer in peers { send(greeting(for: peer), to: peer) }
-            tellDistantPeers()
         }
+        if tick.number % UInt64(settings.raft.heartbeatTicks) == 0 { tellDistantPeers() }
         for node in liveness.fallenSilent(at: tick, after: settings.raft.electionTicks) {
             lost(node)
         }
         registerSilentLives()
+    }
+
+    /// With every heartbeat; less often once all groups have rested for an election timeout, as each
+    /// greeting then wakes a process that has nothing else to do.
+    ///
+    /// Not between the requests of a light load: a slow leader is known by how often the others greet.
+    private var greetingTicks: Int {
+        let raft = settings.raft
+        guard tick > awakeAt + raft.electionTicks else { return raft.heartbeatTicks }
+        return max(raft.heartbeatTicks, raft.electionTicks / Limits.greetingsPerTimeoutAtRest)
     }
 
     /// Another node lives.

@@ -128,6 +128,9 @@ public final class Shard {
     /// How many ticks in a row have come a whole tick late.
     var lateTicks = 0
 
+    /// The last tick that found a group awake.
+    var awakeAt = Tick.zero
+
     /// Groups as recovered from disk.
     ///
     /// `boots` counts the node's starts and makes sequences unique. `life` is what the disk held; if

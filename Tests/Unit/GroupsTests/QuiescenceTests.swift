@@ -34,15 +34,33 @@ import Testing
         let leader = cluster.electLeader()
         rest(cluster)
         #expect(awake(cluster) == [0, 0, 0])
+        cluster.tick(10)
         let sentBefore = cluster[leader].sent.count
         cluster.tick(30)
         let sent = try items(of: cluster[leader].sent[sentBefore...])
         let greetings = sent.filter {
             if case .greeting(let said) = $0 { said.boots == 1 } else { false }
         }
-        #expect(greetings.count == 60)
-        #expect(sent.count == 60)
+        // Two peers, five times in each of three election timeouts.
+        #expect(greetings.count == 30)
+        #expect(sent.count == 30)
         #expect(cluster[leader].shard.status(.defaultKeyspace)?.isLeader == true)
+    }
+
+    /// A leader that gets too little time finds that out by counting them.
+    @Test func aNodeWithLittleWorkGreetsWithEveryHeartbeat() throws {
+        let cluster = TestCluster(nodes: 3)
+        let leader = cluster.electLeader()
+        cluster.tick(30)
+        let follower = cluster.follower(of: leader)
+        let sentBefore = cluster[follower].sent.count
+        for request: UInt64 in 1...3 {
+            cluster.put("a", "1", at: leader, as: request)
+            cluster.settle()
+            cluster.tick(10)
+        }
+        let sent = try items(of: cluster[follower].sent[sentBefore...])
+        #expect(sent.count { if case .greeting = $0 { true } else { false } } == 60)
     }
 
     @Test func whoIsAloneRestsAsWell() {

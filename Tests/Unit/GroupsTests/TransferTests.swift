@@ -245,12 +245,23 @@ import Testing
         #expect(new != nil && new != NodeID(old))
     }
 
+    /// Once in an election timeout: nodes that rest for longer greet less often.
+    private func writeNowAndThen(_ cluster: TestCluster, at node: UInt64, ticks: Int) {
+        for tick in 0..<ticks {
+            if tick % 10 == 0 {
+                cluster.put("a", "1", at: node, as: UInt64(tick + 1))
+                cluster.settle()
+            }
+            cluster.tick()
+        }
+    }
+
     @Test func nodesThatAllGetTooLittleTimeKeepTheirLeader() {
         let cluster = TestCluster(nodes: 3)
         let old = cluster.electLeader()
         cluster.tick(20)
         for node: UInt64 in 1...3 { cluster[node].pace = 3 }
-        cluster.tick(90)
+        writeNowAndThen(cluster, at: old, ticks: 90)
         #expect(cluster[old].shard.status(.defaultKeyspace)?.isLeader == true)
     }
 
@@ -260,12 +271,12 @@ import Testing
         let old = cluster.electLeader()
         cluster.tick(20)
         cluster[old].pace = 3
-        cluster.tick(3)
+        writeNowAndThen(cluster, at: old, ticks: 3)
         cluster[old].pace = 1
         cluster.tick(3)
         #expect(leader(cluster, seenBy: old) == NodeID(old))
         cluster[old].pace = 3
-        cluster.tick(15)
+        writeNowAndThen(cluster, at: old, ticks: 15)
         let new = leader(cluster, seenBy: old)
         #expect(new != nil && new != NodeID(old))
     }
