@@ -35,14 +35,16 @@ class Nats(Peer):
         return Connection(self.nodes[0].etcd, len(self.nodes))
 
     def wait_ready(self, nodes, seconds=60):
-        """Until a stream can be made, which needs a leader among the servers."""
+        """Until a stream can be made on all servers, which needs a leader that has heard from each."""
+        # It stays, and is never written to.
+        stream = {"name": "ready", "storage": "memory", "num_replicas": len(self.nodes)}
         deadline = time.monotonic() + seconds
         while time.monotonic() < deadline:
             try:
                 with Connection(self.nodes[0].etcd) as connection:
                     # Without a leader there is no answer.
                     connection.socket.settimeout(1)
-                    if "error" not in connection.ask("$JS.API.INFO"):
+                    if "error" not in connection.ask("$JS.API.STREAM.CREATE.ready", stream):
                         return
             except OSError:
                 pass
