@@ -66,9 +66,12 @@ public protocol Disk: AnyObject {
     /// All slices, one behind the other, from `offset`.
     func write(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError)
 
-    /// Has the system begin to write down what its cache has of the file, so that others' syncs need not
-    /// wait for all of it at once.
-    func beginWriting(_ file: FileID) throws(DiskError)
+    /// As `write`, for a log whose file has its size already: nothing behind `offset` counts, and nobody is
+    /// likely to read what is written.
+    ///
+    /// So some kilobytes behind the slices may become zeros, though the file grows no longer for that; and
+    /// the system need not cache them. Durable, as other writes, only after a sync.
+    func append(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError)
 
     /// Advice that the file's first `byteCount` bytes, which are durable, will not be read soon: the
     /// system's cache has better things to hold.
@@ -103,7 +106,10 @@ extension Disk {
     /// What is no system's file is read.
     public func share(_ file: FileID) -> SharedFile? { nil }
 
-    public func beginWriting(_ file: FileID) throws(DiskError) {}
+    /// Where nothing is cached, the two are the same.
+    public func append(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {
+        try write(file, at: offset, slices)
+    }
 
     public func uncache(_ file: FileID, byteCount: Int) {}
 

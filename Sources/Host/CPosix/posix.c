@@ -5,6 +5,7 @@
 #include <malloc.h>
 #include <pthread.h>
 #include <sched.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -18,6 +19,10 @@ int martlet_sync_all(int descriptor) { return syncfs(descriptor); }
 /* Where a file system cannot do so, the next sync writes it all. */
 void martlet_begin_writing(int descriptor) {
     (void)sync_file_range(descriptor, 0, 0, SYNC_FILE_RANGE_WRITE);
+}
+
+int martlet_set_direct(int descriptor, bool is_direct) {
+    return fcntl(descriptor, F_SETFL, is_direct ? O_DIRECT : 0);
 }
 
 void martlet_name_thread(const char *name) { pthread_setname_np(pthread_self(), name); }
@@ -44,6 +49,11 @@ void martlet_prefer_slice(uint64_t nanoseconds) {
                                 .nice = getpriority(PRIO_PROCESS, 0),
                                 .slice = nanoseconds};
     (void)syscall(SYS_sched_setattr, 0, &wanted, 0);
+}
+
+/* Where the kernel has none to give, small ones do. */
+void martlet_prefer_huge_pages(void *start, size_t bytes) {
+    (void)madvise(start, bytes, MADV_HUGEPAGE);
 }
 
 /* An arena other than the first gives its last 64 MiB back as soon as they are free, unless a new one

@@ -44,8 +44,6 @@ final class PartitionStorage<Storage: Disk> {
             let segments = open(group, replica.segments)
             segments.isWorthCaching = replica.isWorthCaching
             try segments.write(replica.partition, whole: replica.isWrittenWhole)
-            guard replicas.count > 1, let file = segments.unsynced.file else { continue }
-            try onDisk { (disk) throws(DiskError) in try disk.beginWriting(file) }
         }
     }
 

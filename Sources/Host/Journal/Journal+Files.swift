@@ -81,18 +81,18 @@ extension Journal {
                 next = nil
                 return file
             }
-            try advancePreparation(inHaste: true)
+            // Zeros would hold up whoever waits for a hundred times as long as a write takes.
+            try advancePreparation(withZeros: false)
         }
     }
 
     /// Fills a part of the next file, or gives it its name.
     ///
-    /// In haste the rest is not filled: that would hold up whoever waits for a hundred times as long as
-    /// a write takes, and only makes the first writes to the file cheaper.
+    /// Without zeros the rest only gets its space: they do no more than make the first writes to it cheaper.
     ///
     /// It gets its name when its header is durable. So a file under its name always has one, and one
     /// without is damaged, however new it is.
-    func advancePreparation(inHaste: Bool = false) throws(StorageError) {
+    func advancePreparation(withZeros hasZeros: Bool) throws(StorageError) {
         var file: Preparation
         if let preparation {
             file = preparation
@@ -101,7 +101,7 @@ extension Journal {
         }
         preparation = file
         try attempt { (disk) throws(DiskError) in
-            if inHaste {
+            if !hasZeros {
                 file.filled = file.header.size
                 try disk.reserve(file.id, to: file.filled)
             } else if file.filled < file.header.size {
@@ -127,7 +127,7 @@ extension Journal {
         while size == settings.fileBytes, let spare = spares.last {
             try disk.rename(path(spare), to: path(name))
             spares.removeLast()
-            // Its old bytes are written over: where they are cached, no page is read or had anew for it.
+            // Its old bytes are written over: where they are cached, no page is had anew for a short batch.
             let id = try disk.open(path(name), .reopen)
             if try disk.size(of: id) == header.size {
                 return Preparation(id: id, name: name, header: header, filled: header.size)

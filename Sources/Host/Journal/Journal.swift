@@ -225,11 +225,18 @@ public final class Journal<Storage: Disk> {
         guard next == nil, !isSpaceShort, let file = files.last, file.position > file.size / 4
         else { return }
         do throws(StorageError) {
-            try advancePreparation()
+            try advancePreparation(withZeros: !hasLongBatches(file))
         } catch .full(let path) {
             isSpaceShort = true
             throw .full(path: path)
         }
+    }
+
+    /// Whether zeros would cost more than they save: they double what is written, and make a sync cheaper
+    /// by as much whatever its length.
+    private func hasLongBatches(_ file: JournalFile) -> Bool {
+        guard let first = file.stretches.first?.firstBatch else { return false }
+        return file.position / Limits.longBatchBytes >= nextBatchNumber - first
     }
 
     private func write(_ unlinked: EncodedBatch) throws(StorageError) {
@@ -249,7 +256,7 @@ public final class Journal<Storage: Disk> {
         )
         let head = header.encoded(from: file.seed)
         do throws(DiskError) {
-            try disk.write(file.id, at: file.position, [head.bytes] + encoded.slices.map(\.bytes))
+            try disk.append(file.id, at: file.position, [head.bytes] + encoded.slices.map(\.bytes))
         } catch .full(let path) {
             throw .full(path: path)
         } catch {

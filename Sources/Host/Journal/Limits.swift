@@ -51,6 +51,9 @@ public enum Limits {
     /// How much of the next file is filled at a time, while batches may wait: a quarter of a millisecond.
     static let bytesFilledAtOnce = 1 << 20
 
+    /// Where batches are so long on average, the next file is not filled with zeros.
+    static let longBatchBytes = 64 << 10
+
     /// The scrubber reads so much of a journal file at once, or one batch if that is larger.
     static let scrubWindowBytes = 256 << 10
 

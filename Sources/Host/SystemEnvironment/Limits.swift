@@ -9,6 +9,15 @@ enum Limits {
     /// The zeros that are kept for it: few enough to stay in a cache.
     static let zeroBlockBytes = 64 << 10
 
+    /// A log is written in multiples of this: a page, and a multiple of the usual disks' sectors.
+    static let directBlockBytes = 4 << 10
+
+    /// From so many bytes on, a piece of a log goes past the system's cache; shorter ones gain nothing by it.
+    static let directBytesMin = 32 << 10
+
+    /// What one such call writes at most: a huge page, which the system hands to the disk in one piece.
+    static let directBytesPerWrite = 2 << 20
+
     /// A file leaves the system's cache in multiples of this, which is one of every size of pages.
     static let uncachedBytesStep = 64 << 10
 

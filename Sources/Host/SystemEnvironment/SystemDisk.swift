@@ -17,6 +17,9 @@ public final class SystemDisk: Disk {
     /// Of the root, since before the first write: only then does `syncfs` tell of all that failed.
     private var rootDescriptor: Int32 = -1
 
+    /// Nil until a log is written: most threads have none.
+    private var blockWriter: BlockWriter?
+
     public init(root: String) { self.root = root }
 
     deinit {
@@ -112,6 +115,7 @@ public final class SystemDisk: Disk {
     public func close(_ file: FileID) {
         names[file.number] = nil
         guard let descriptor = descriptors.removeValue(forKey: file.number) else { return }
+        blockWriter?.leave(descriptor)
         Glibc.close(descriptor)
     }
 
@@ -126,7 +130,7 @@ public final class SystemDisk: Disk {
         at offset: Int,
         count: Int
     ) throws(DiskError) -> [UInt8] {
-        let descriptor = try descriptor(file)
+        let descriptor = try plainDescriptor(file)
         // Or the count would be written to the empty array that all threads share.
         guard count > 0 else { return [] }
         var failed = false
@@ -152,7 +156,7 @@ public final class SystemDisk: Disk {
     }
 
     public func share(_ file: FileID) -> SharedFile? {
-        guard let own = descriptors[file.number] else { return nil }
+        guard let own = try? plainDescriptor(file) else { return nil }
         let count = Self.sharedCount.add(1, ordering: .relaxed).newValue
         let descriptor = count <= Limits.sharedFilesMax ? fcntl(own, F_DUPFD_CLOEXEC, 0) : -1
         guard descriptor >= 0 else {
@@ -172,13 +176,16 @@ public final class SystemDisk: Disk {
         at offset: Int,
         _ slices: [ByteSlice]
     ) throws(DiskError) {
-        let descriptor = try descriptor(file)
-        var writer = VectorWriter(descriptor: descriptor, offset: offset)
+        var writer = VectorWriter(descriptor: try plainDescriptor(file), offset: offset)
         guard writer.write(slices) else { throw failure(name(file)) }
     }
 
-    public func beginWriting(_ file: FileID) throws(DiskError) {
-        martlet_begin_writing(try descriptor(file))
+    public func append(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {
+        let writer = blockWriter ?? BlockWriter()
+        blockWriter = writer
+        guard writer.write(slices, to: try descriptor(file), at: offset) else {
+            throw failure(name(file))
+        }
     }
 
     public func uncache(_ file: FileID, byteCount: Int) {
@@ -203,13 +210,14 @@ public final class SystemDisk: Disk {
             try write(file, at: offset, slices)
             offset += count
         }
-        try beginWriting(file)
+        // Or the next sync, of whichever file, would wait for all of them at once.
+        martlet_begin_writing(try descriptor(file))
     }
 
     public func reserve(_ file: FileID, to size: Int) throws(DiskError) {
         let start = try self.size(of: file)
         guard start < size else { return }
-        let code = posix_fallocate(try descriptor(file), start, size - start)
+        let code = posix_fallocate(try plainDescriptor(file), start, size - start)
         guard code != EOPNOTSUPP, code != EINVAL else { return try truncate(file, to: size) }
         guard code == 0 else {
             errno = code
@@ -221,7 +229,7 @@ public final class SystemDisk: Disk {
     private static let zeros = ByteSlice([UInt8](repeating: 0, count: Limits.zeroBlockBytes))
 
     public func truncate(_ file: FileID, to size: Int) throws(DiskError) {
-        guard ftruncate(try descriptor(file), size) == 0 else { throw failure(name(file)) }
+        guard ftruncate(try plainDescriptor(file), size) == 0 else { throw failure(name(file)) }
     }
 
     public func sync(_ file: FileID) throws(DiskError) {
@@ -274,6 +282,13 @@ public final class SystemDisk: Disk {
         guard let descriptor = descriptors[file.number] else {
             throw .failed(path: "a closed file", reason: "it is not open")
         }
+        return descriptor
+    }
+
+    /// For whatever reads the file or changes it, but for `append`.
+    private func plainDescriptor(_ file: FileID) throws(DiskError) -> Int32 {
+        let descriptor = try descriptor(file)
+        blockWriter?.leave(descriptor)
         return descriptor
     }
 

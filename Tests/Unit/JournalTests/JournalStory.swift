@@ -19,6 +19,7 @@ enum JournalStory {
     static func crashes(seed: UInt64, _ settings: JournalSettings) throws {
         var random = SeededGenerator(seed: seed)
         let disk = MemoryDisk()
+        if seed % 3 == 0 { disk.blockBytes = 1_024 }
         let run = try ModelRun(disk, settings)
         for _ in 0..<150 {
             try run.step(&random)

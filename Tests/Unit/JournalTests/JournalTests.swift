@@ -277,7 +277,7 @@ import Testing
     @Test func theNextFileIsFilledAPartAtATime() throws {
         let journal = try open(small(3 << 20)).journal
         let payload = ByteSlice([UInt8](repeating: 1, count: 900_000))
-        try journal.write(batch(entry(1, 1, payload: payload)))
+        try writeShortBatches(to: journal)
         let unfinished = "journal/unfinished-0000000000000002"
         try journal.prepareNextFile()
         #expect(disk.files[unfinished]?.bytes.count == 1 << 20)
@@ -286,10 +286,26 @@ import Testing
         #expect(disk.files[readied]?.bytes.count == 2 << 20)
         #expect(disk.files.keys.sorted() == ["journal/journal-0000000000000001", readied])
         let writes = disk.files[readied]?.bytes.count
-        try journal.write(batch(entry(1, 2, payload: payload)))
+        try journal.write(batch(entry(1, 21, payload: payload)))
         #expect(journal.fileCount == 2)
         #expect(disk.files[readied]?.bytes.count == writes)
-        #expect(try recovered()[0].entries.count == 2)
+        #expect(disk.zeroedByteCount == 2 << 20)
+        #expect(try recovered()[0].entries.count == 21)
+    }
+
+    @Test func whereBatchesAreLongTheNextFileGetsNoZeros() throws {
+        let journal = try open(small(3 << 20)).journal
+        let payload = ByteSlice([UInt8](repeating: 1, count: 900_000))
+        try journal.write(batch(entry(1, 1, payload: payload)))
+        try journal.prepareNextFile()
+        #expect(disk.files[readied]?.bytes.count == 2 << 20)
+        #expect(disk.zeroedByteCount == 0)
+    }
+
+    /// Entries 1 to 20, which take most of the first file.
+    private func writeShortBatches(to journal: Journal<MemoryDisk>) throws {
+        let payload = ByteSlice([UInt8](repeating: 1, count: 45_000))
+        for index: UInt64 in 1...20 { try journal.write(batch(entry(1, index, payload: payload))) }
     }
 
     private let readied = "journal/journal-0000000000000002"
@@ -297,14 +313,15 @@ import Testing
     @Test func anUnfinishedFileIsFinishedByARollAndRemovedByARecovery() throws {
         let journal = try open(small(3 << 20)).journal
         let payload = ByteSlice([UInt8](repeating: 1, count: 900_000))
-        try journal.write(batch(entry(1, 1, payload: payload)))
+        try writeShortBatches(to: journal)
         try journal.prepareNextFile()
+        #expect(disk.files["journal/unfinished-0000000000000002"] != nil)
         let again = try open(small(3 << 20)).journal
         #expect(disk.files.count == 1)
         try again.prepareNextFile()
-        try again.write(batch(entry(1, 2, payload: payload)))
+        try again.write(batch(entry(1, 21, payload: payload)))
         #expect(again.fileCount == 2)
-        #expect(try recovered()[0].entries.count == 2)
+        #expect(try recovered()[0].entries.count == 21)
     }
 
     /// The snapshot that covers them may turn out to be damaged; an older one then needs them.

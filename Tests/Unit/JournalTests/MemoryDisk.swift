@@ -23,6 +23,12 @@ final class MemoryDisk: Disk {
     /// The next sync fails, and what it should have written is clean in the cache but not on disk.
     var losesAtSync = false
 
+    /// What is appended is followed by zeros up to a multiple of this, where the file is as long.
+    var blockBytes = 1
+
+    /// How many bytes of files were filled with zeros, and not only reserved.
+    private(set) var zeroedByteCount = 0
+
     func list(_ directory: String) throws(DiskError) -> [String] {
         let prefix = directory + "/"
         let names = files.keys.filter { $0.hasPrefix(prefix) }.map { path in
@@ -61,7 +67,20 @@ final class MemoryDisk: Disk {
         opened.bytes.replaceSubrange(offset..<offset + bytes.count, with: bytes)
     }
 
+    func append(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {
+        let end = slices.reduce(offset) { $0 + $1.count }
+        let room = max(0, try size(of: file) - end)
+        let zeros = [UInt8](repeating: 0, count: min(room, blockBytes - 1 - (end - 1) % blockBytes))
+        try write(file, at: offset, slices + [ByteSlice(zeros)])
+    }
+
     func zeroFill(_ file: FileID, to size: Int) throws(DiskError) {
+        let before = try self.size(of: file)
+        try reserve(file, to: size)
+        zeroedByteCount += max(0, size - before)
+    }
+
+    func reserve(_ file: FileID, to size: Int) throws(DiskError) {
         try grow(try opened(file), to: size)
     }
 

@@ -6,12 +6,16 @@ import SystemEnvironment
 import Testing
 
 /// Runs `body` on a disk in a directory that goes afterwards.
-private func withDisk(_ body: (SystemDisk) throws -> Void) throws {
+func withDisk(_ body: (SystemDisk) throws -> Void) throws {
+    try withDirectory { try body(SystemDisk(root: $0)) }
+}
+
+func withDirectory(_ body: (_ path: String) throws -> Void) throws {
     let root = FileManager.default.temporaryDirectory
         .appendingPathComponent("martlet-disk-\(UUID().uuidString)")
     try FileManager.default.createDirectory(at: root, withIntermediateDirectories: true)
     defer { try? FileManager.default.removeItem(at: root) }
-    try body(SystemDisk(root: root.path))
+    try body(root.path)
 }
 
 @Suite struct SystemDiskTests {

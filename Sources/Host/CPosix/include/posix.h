@@ -1,6 +1,7 @@
 #ifndef MARTLET_CPOSIX_H
 #define MARTLET_CPOSIX_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -15,6 +16,9 @@ int martlet_sync_all(int descriptor);
 /* Has the disk write what is cached of the file, and does not wait for it. */
 void martlet_begin_writing(int descriptor);
 
+/* Whether reads and writes of the descriptor go past the system's cache (O_DIRECT). */
+int martlet_set_direct(int descriptor, bool is_direct);
+
 /* Names the calling thread for `ps -L` and debuggers; at most 15 bytes. */
 void martlet_name_thread(const char *name);
 
@@ -24,6 +28,9 @@ void martlet_lower_priority(int nice);
 /* How long the calling thread would like to run at a stretch: whoever wakes with a shorter slice does
  * not wait for the end of a longer one. */
 void martlet_prefer_slice(uint64_t nanoseconds);
+
+/* Asks for few large pages behind this memory, which begins one. */
+void martlet_prefer_huge_pages(void *start, size_t bytes);
 
 /* Has the allocator keep up to so many free bytes at the end of an arena, and take all but the largest
  * pieces from there. */
