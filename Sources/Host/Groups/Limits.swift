@@ -123,6 +123,9 @@ public enum Limits {
     /// More than so many times that, and producers are told to try again later.
     static let recordMemoryExcess = 2
 
+    /// From so many partitions with records in memory on, their flushes are short: by default a megabyte.
+    static let recordHoldersMany = 128
+
     /// What partitions keep in their snapshots rather than in segments may be one part in so many of it.
     static let recordRestsShare = 8
 

@@ -3,7 +3,7 @@ internal import RaftCore
 internal import Segments
 internal import Streams
 
-// Records in memory. All partitions of a node share one budget: above half of it they let go of what
+// Records in memory. All partitions of a node share one budget: above about half they let go of what
 // is in segments, but for an equal share each, which is for consumers that are nearly there; and those
 // that hold the most write theirs to segments. A partition's own log holds the same bytes, and goes with
 // them.
@@ -65,24 +65,34 @@ extension Shard {
         machine.countedBytes = 0
     }
 
+    /// Above it, memory is freed; the rest is for what comes meanwhile.
+    ///
+    /// A few partitions free theirs all at once, when a long flush ends. Many do so bit by bit and need
+    /// less to spare, while each of their short flushes is the longer for what they may hold.
+    private var recordMemoryMark: Int {
+        let all = settings.recordMemoryBytes
+        return recordHolderCount < Limits.recordHoldersMany ? all / 2 : all / 8 * 5
+    }
+
     func passTickForRecords() {
-        let limit = settings.recordMemoryBytes / 2
         isFlushingRecords = false
-        guard recordMemoryUsed > limit else { return }
+        guard recordMemoryUsed > recordMemoryMark else { return }
         var holders: [(place: Int, machine: PartitionMachine)] = []
         for place in groups.indices {
             guard case .partition(let machine) = groups[place].machine, machine.countedBytes > 0
             else { continue }
             holders.append((place, machine))
         }
-        recordShare = limit / 2 / max(1, holders.count)
+        recordHolderCount = holders.count
+        recordShare = settings.recordMemoryBytes / 4 / max(1, holders.count)
         for (place, machine) in holders where machine.countedBytes > recordShare {
             machine.release(keeping: recordShare)
             groups[place].raft.compactLog(keeping: recordShare)
             countRecords(of: groups[place])
         }
+        guard recordMemoryUsed > recordMemoryMark else { return }
         // A little more than need be, so that many share their syncs.
-        if recordMemoryUsed > limit { flushLargest(of: holders, until: limit / 4 * 3) }
+        flushLargest(of: holders, until: recordMemoryMark - settings.recordMemoryBytes / 8)
     }
 
     /// Has those that hold the most written to segments, and not all of them.

@@ -101,6 +101,9 @@ public final class Shard {
     /// What a partition may keep of the records that are in segments, as of the last shortage.
     var recordShare: Int
 
+    /// How many partitions had records in memory then.
+    var recordHolderCount = 0
+
     /// Whether segments were being written for want of memory, as of the last tick.
     var isFlushingRecords = false
 

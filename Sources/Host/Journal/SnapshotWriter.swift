@@ -73,14 +73,15 @@ public final class SnapshotWriter<Storage: Disk> {
         let small = writers.filter { $0.file == nil }
         try store.makeFolders(
             of: small.filter { !store.hasSlot(for: $0.gatheredBytes, of: $0.head.group) }
-                .map(\.head.group)
+                .map { $0.head.group }
         )
         for writer in small {
             writer.file = try store.slot(for: writer.gatheredBytes, of: writer.head)
         }
         for writer in writers { try writer.writeGathered() }
-        try store.publish(writers.compactMap(\.file))
-        return writers.compactMap(\.descriptor)
+        // No key paths: those into a generic class are made anew at run time, for each element.
+        try store.publish(writers.compactMap { $0.file })
+        return writers.compactMap { $0.descriptor }
     }
 
     private var descriptor: SnapshotDescriptor? {
