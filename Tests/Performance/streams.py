@@ -12,6 +12,7 @@ import json
 import os
 import re
 import signal
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -117,24 +118,28 @@ def by_martlet(cluster, size, seconds, op="produce"):
                   (latency["p50"], latency["p99"], latency["p99_9"]))
 
 
-# The library's defaults: records without keys stay with one partition for 10 ms. The tool's own linger would hold
-# the last batch for a second.
-AS_IT_COMES = ("linger.ms=5",)
-
-# For 1 ms: with the default, 500 MB reach only a tenth of 1,000 partitions.
-STICKY = ("sticky.partitioning.linger.ms=1", *AS_IT_COMES)
+# Records without keys stay with one partition for 1 ms: with the library's 10 ms, 500 MB reach only a tenth of
+# 1,000 partitions. The linger is the library's; the tool's own would hold the last batch for a second.
+STICKY = ("sticky.partitioning.linger.ms=1", "linger.ms=5")
 
 # Each record to a partition by chance, as where they have keys.
 SCATTERED = ("sticky.partitioning.linger.ms=0", "linger.ms=100")
+
+# So each of 1,000 partitions gets batches of some 16 KiB, and a single one of 1 MB. With the Java client's size of
+# batches they differ in nothing but their number.
+SCATTERED_ALIKE = (*SCATTERED, "batch.size=16384")
 
 
 def by_rdkafka(cluster, size, total, partitions, is_consumer=False, spread=STICKY):
     """librdkafka's own tool.
 
     Right after a topic is created the producer may send nothing for a second, so its time counts from the last
-    report in which nothing had been delivered. The consumer begins with the partitions that it is ready for, and
-    asks for the others only once that fetch is answered: by default it would let it wait for 500 ms at their
-    end, five times as long as it takes to read all.
+    report in which nothing had been delivered. Its statistics are off (`-T 0`): they come as often as the reports,
+    and to write them of 1,000 partitions fifty times a second took a tenth of its CPU.
+
+    The consumer begins with the partitions that it is ready for, and asks for the others only once that fetch
+    is answered: by default it would let it wait for 500 ms at their end, five times as long as it takes to
+    read all.
     """
     count = total // size
     words = [str(RDKAFKA), "-t", "bench", "-b", ",".join(node.kafka for node in cluster.nodes),
@@ -143,7 +148,8 @@ def by_rdkafka(cluster, size, total, partitions, is_consumer=False, spread=STICK
         words += ["-C", "-q", "-o", "beginning", "-X", "fetch.wait.max.ms=10",
                   *(word for p in range(partitions) for word in ("-p", str(p)))]
     else:
-        words += ["-P", "-s", str(size), "-a", "-1", "-i", "20", *(word for one in spread for word in ("-X", one))]
+        words += ["-P", "-s", str(size), "-a", "-1", "-i", "20", "-T", "0",
+                  *(word for one in spread for word in ("-X", one))]
     done, cpu = measured(cluster, lambda: subprocess.run(words, capture_output=True, text=True, timeout=600))
     said = done.stdout + done.stderr
     # "Produced" are also those that failed.
@@ -222,35 +228,25 @@ def produce_table(nodes, results):
 
 
 def many_against_one(amounts):
-    """The aim for 1,000 partitions, in runs that are many times what memory holds and reach most of them.
+    """The aim for 1,000 partitions, in runs that are many times what memory holds and reach nearly all of them.
 
     Three nodes get more rounds, as their single runs differ by more than the topics do.
     """
-    totals = {100: 4 * amounts.written_bytes, 1024: 8 * amounts.written_bytes}
-    kinds = [(1, "–", AS_IT_COMES), (1000, "10 ms", AS_IT_COMES), (1000, "1 ms", STICKY)]
+    totals = {100: 3 * amounts.written_bytes, 1024: 6 * amounts.written_bytes}
     lines = ["### 1,000 partitions against one", "",
              f"By rdkafka_performance: {totals[100] / 1e9:g} GB of short records, {totals[1024] / 1e9:g} GB of long"
-             " ones; new topics in turn, on the same nodes. It stays with a partition for 10 ms unless told"
-             f" otherwise. Three nodes have {2 * amounts.rounds - 1} rounds.", "",
-             "| nodes | durability | record | partitions | stays | with records | MB/s | of single runs | of one's"
-             " | CPU-s/GB | the longest journal at the end, MiB | the most memory of a node so far, MiB |",
-             "|---|---|---|---|---|---|---|---|---|---|---|---|"]
+             f" ones; new topics in turn, on the same nodes. Three nodes have {2 * amounts.rounds - 1} rounds."
+             " Each run is held against that of one partition in its round.", "",
+             f"| nodes | durability | record | {LONG_HEADS} |", "|---" * 12 + "|"]
     for nodes, rounds in ((1, amounts.rounds), (3, 2 * amounts.rounds - 1)):
-        results = {(durability, size): {kind: [] for kind in kinds} for durability in DURABILITIES for size in SIZES}
         with Cluster("martlet", nodes) as cluster:
             warm(cluster, amounts)
-            for (durability, size), of_kinds in results.items():
-                for turn in range(rounds):
-                    for kind in rotated(kinds, turn):
-                        partitions, stay, spread = kind
-                        run = long_run(cluster, partitions, [f"durability={durability}"],
-                                       lambda: by_rdkafka(cluster, size, totals[size], partitions, spread=spread))
-                        of_kinds[kind].append(run)
-                        show(nodes, durability, size, partitions, stay, f"{run.megabytes:.0f} MB/s {run.cpu:.2f}")
-        for (durability, size), of_kinds in results.items():
-            one = median(of_kinds[kinds[0]], "megabytes")
-            lines += [f"| {nodes} | {durability} | {size:,} B | {partitions:,} | {stay} | {long_cells(runs, one)} |"
-                      for (partitions, stay, _), runs in of_kinds.items()]
+            for durability in DURABILITIES:
+                for size in SIZES:
+                    rows = long_rows(cluster, rounds, [f"durability={durability}"],
+                                     lambda partitions: by_rdkafka(cluster, size, totals[size], partitions))
+                    lines += [f"| {nodes} | {durability} | {size:,} B | {row} |" for row in rows]
+                    show(lines[-1])
     return lines
 
 
@@ -269,12 +265,26 @@ def long_run(cluster, partitions, settings, load):
     return run
 
 
-def long_cells(runs, one):
-    """`one` is the MB/s of a single partition."""
+LONG_HEADS = ("partitions | with records | MB/s | of single runs | of one's | in single rounds | CPU-s/GB"
+              " | the longest journal at the end, MiB | the most memory of a node so far, MiB")
+
+
+def long_rows(cluster, rounds, settings, load):
+    """Of one partition and of 1,000, which take turns: the machine's speed changes from minute to minute."""
+    results = {1: [], 1000: []}
+    for turn in range(rounds):
+        for partitions in rotated(list(results), turn):
+            results[partitions].append(long_run(cluster, partitions, settings, lambda: load(partitions)))
+    return [f"{partitions:,} | {long_cells(runs, results[1])}" for partitions, runs in results.items()]
+
+
+def long_cells(runs, ones):
+    """`ones` are the runs of a single partition in the same rounds."""
     rates = [run.megabytes for run in runs]
-    rate = median(runs, "megabytes")
-    return (f"{median(runs, 'used'):,.0f} | {rate:.0f} | {min(rates):.0f} to {max(rates):.0f}"
-            f" | {100 * rate / one:.0f} % | {median(runs, 'cpu'):.2f} | {max(run.journal for run in runs) >> 20}"
+    shares = [100 * run.megabytes / one.megabytes for run, one in zip(runs, ones)]
+    share = " |" if runs is ones else f"{statistics.median(shares):.0f} % | {min(shares):.0f} to {max(shares):.0f}"
+    return (f"{median(runs, 'used'):,.0f} | {median(runs, 'megabytes'):.0f} | {min(rates):.0f} to {max(rates):.0f}"
+            f" | {share} | {median(runs, 'cpu'):.2f} | {max(run.journal for run in runs) >> 20}"
             f" | {max(run.memory for run in runs) >> 20}")
 
 
@@ -286,22 +296,19 @@ def all_alike(amounts):
             lambda cluster, _: by_martlet(cluster, 1024, 2 * amounts.seconds),
         f"rdkafka_performance, {total / 1e9:g} GB, each record by chance":
             lambda cluster, partitions: by_rdkafka(cluster, 1024, total, partitions, spread=SCATTERED),
+        "the same, in batches of 16 KiB at most":
+            lambda cluster, partitions: by_rdkafka(cluster, 1024, total, partitions, spread=SCATTERED_ALIKE),
     }
     lines = ["### Partitions that all grow alike", "",
              "Synced records of 1 KiB; new topics of both kinds in turn, on the same nodes.", "",
-             "| nodes | load | partitions | with records | MB/s | of single runs | of one's | CPU-s/GB"
-             " | the longest journal at the end, MiB | the most memory of a node so far, MiB |",
-             "|---|---|---|---|---|---|---|---|---|---|"]
+             f"| nodes | load | {LONG_HEADS} |", "|---" * 11 + "|"]
     for nodes in (1, 3):
         for name, load in loads.items():
-            results = {1: [], 1000: []}
             with Cluster("martlet", nodes) as cluster:
                 warm(cluster, amounts)
-                for partitions in list(results) * amounts.rounds:
-                    results[partitions].append(long_run(cluster, partitions, (), lambda: load(cluster, partitions)))
-            one = median(results[1], "megabytes")
-            lines += [f"| {nodes} | {name} | {partitions:,} | {long_cells(runs, one)} |"
-                      for partitions, runs in results.items()]
+                rows = long_rows(cluster, amounts.rounds, (), lambda partitions: load(cluster, partitions))
+            lines += [f"| {nodes} | {name} | {row} |" for row in rows]
+            show(lines[-1])
     return lines
 
 
