@@ -142,8 +142,10 @@ final class BlockWriter {
                 // Somebody has cut the file.
                 errno = EIO
                 return false
-            } else if errno == EINVAL, file?.isDirect == true {
-                // Its blocks are larger than ours.
+            } else if errno == EINVAL || errno == ENOSPC, file?.isDirect == true {
+                // Its blocks are larger than ours. Or there is no space, and only the cache tells whose
+                // that is: a full file system refuses the write, which may be tried again, and a device
+                // that holds less than it says fails the sync.
                 file?.mayBeDirect = false
                 guard setDirect(false) else { return false }
             } else if errno != EINTR {
