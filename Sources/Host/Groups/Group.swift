@@ -134,6 +134,7 @@ final class Group {
         }
         #endif
         snapshots.lastBytes = replica.snapshotBytes
+        snapshots.savedIndex = restored.snapshot.index
         // What a snapshot covers is not applied again; its time goes on all the same.
         if let lastTime = replica.source.time { time.observe(lastTime, at: .zero) }
     }
@@ -193,9 +194,18 @@ struct GroupMembership {
 
 /// What a group needs to know of its snapshots.
 struct GroupSnapshots {
-    /// Applied since the last snapshot.
+    /// Applied since the last snapshot; the bytes since a partition's last flush.
     var entriesSince = 0
     var bytesSince = 0
+
+    /// What the last durable one covers; Raft's may be ahead, by a flush without a snapshot.
+    var savedIndex = LogIndex.zero
+
+    /// The shard's `appliedBytes` when the last was begun; nil if that has failed, or was of another start
+    /// or a leader's.
+    ///
+    /// Only behind one that went well are segments and manifests known to agree.
+    var savedAt: Int?
 
     /// Of the last snapshot's file; zero if there is none.
     var lastBytes = 0
@@ -205,8 +215,14 @@ struct GroupSnapshots {
 
     var isSaving: Bool { saving != nil }
 
-    /// The journal waits for one, or the memory for records.
+    /// Whether that is a partition's flush without a snapshot.
+    var isOnlyFlushing = false
+
+    /// The journal waits for one, a follower, or a compaction.
     var isWanted = false
+
+    /// The memory for records waits for a partition's flush, with a snapshot or without.
+    var isFlushWanted = false
 
     /// After one that failed, none is taken for the memory's sake before.
     var retryAt = Tick.zero

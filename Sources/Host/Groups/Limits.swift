@@ -126,6 +126,12 @@ public enum Limits {
     /// From so many partitions with records in memory on, their flushes are short: by default a megabyte.
     static let recordHoldersMany = 128
 
+    /// A flush of less may go without a snapshot; beside more, that costs little.
+    static let shortFlushBytes = 1 << 20
+
+    /// Ten seconds after the last that did, the snapshots are taken.
+    static let ticksUntilOwedSnapshots = 200
+
     /// What partitions keep in their snapshots rather than in segments may be one part in so many of it.
     static let recordRestsShare = 8
 

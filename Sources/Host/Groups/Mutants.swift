@@ -128,11 +128,14 @@ public enum GroupsMutant: Int, CaseIterable, Sendable {
     /// Of the entries that are written to the journal once more the last is left out, and so replaced.
     case carriedEntriesLackTheLast
 
+    /// The journal forgets entries whose records are in segments, though no snapshot knows of those.
+    case flushIsMarkedAsSnapshot
+
     public static let ofStreams: [GroupsMutant] = [
         .newLeaderServesAtOnce, .recordsAreAnsweredBeforeCommit, .decisionsOutliveTheirTerm,
         .batchesHaveTheLatestEpoch, .partitionsHaveTheirOwnTime, .receiptsAreNotAwaited,
         .forecastsForgetWhatIsUnderWay, .replicasTellTheirOwnEnd, .secondBatchMayBeFirst,
-        .answersChangePartitions, .carriedEntriesLackTheLast,
+        .answersChangePartitions, .carriedEntriesLackTheLast, .flushIsMarkedAsSnapshot,
     ]
 }
 

@@ -15,6 +15,11 @@ extension Shard {
         guard group.snapshots.incoming?.isWriting != true else { return }
         if chunk.offset == 0 {
             flushBeforeReceiving(group)
+            // None is taken while one arrives, and the journal would keep all for the one that is owed.
+            guard !group.owesSnapshot else {
+                group.snapshots.isWanted = true
+                return report(chunk.mark, .refused, received: 0, to: node, in: group)
+            }
             group.snapshots.incoming = IncomingSnapshot(
                 mark: chunk.mark,
                 leader: chunk.leader,
@@ -45,8 +50,8 @@ extension Shard {
     /// A partition's segments may take hours, for which its records would hold memory and the journal's
     /// files; and what it has in segments need not be sent.
     private func flushBeforeReceiving(_ group: Group) {
-        guard case .partition = group.machine, !group.raft.isDamaged,
-            group.raft.appliedIndex > group.raft.snapshot.index, !group.snapshots.isSaving
+        guard case .partition = group.machine, !group.raft.isDamaged, group.hasUnsavedEntries,
+            !group.snapshots.isSaving
         else { return }
         group.snapshots.incoming = nil
         group.snapshots.isWanted = true
@@ -79,6 +84,8 @@ extension Shard {
         group.raft.snapshotReceived(mark, from: incoming.leader, term: incoming.term)
         group.snapshots.entriesSince = 0
         group.snapshots.bytesSince = 0
+        group.snapshots.savedIndex = mark.index
+        group.snapshots.savedAt = nil
         // A partition's snapshot does not write again what came with it.
         group.snapshots.lastBytes =
             if case .partition = source { 0 } else { Int(clamping: incoming.received) }

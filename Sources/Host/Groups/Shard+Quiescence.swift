@@ -45,7 +45,8 @@ extension Shard {
     /// After a start thousands wait for their leaders to be elected, tick after tick.
     func isIdle(_ group: Group) -> Bool {
         group.isAtRest && !group.raft.hasReady && group.observed == ObservedLeadership(group.raft)
-            && !group.snapshots.isWanted && !group.snapshots.isSweepDue
+            && !group.snapshots.isWanted && !group.snapshots.isFlushWanted
+            && !group.snapshots.isSweepDue
     }
 
     private func isSilent(_ replica: ReplicaID) -> Bool {

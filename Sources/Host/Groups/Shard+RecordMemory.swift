@@ -119,7 +119,7 @@ extension Shard {
         guard excess > 0 else { return }
         waiting.sort { ($0.byteCount, $1.place) > ($1.byteCount, $0.place) }
         for (byteCount, place) in waiting {
-            groups[place].snapshots.isWanted = true
+            groups[place].snapshots.isFlushWanted = true
             touch(place)
             excess -= byteCount
             guard excess > 0 else { return }

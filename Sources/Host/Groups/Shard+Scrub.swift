@@ -80,8 +80,7 @@ extension Shard {
     /// Whichever groups have entries in the file, none needs it once they have snapshots.
     private func replaceJournalFiles() {
         var isCovered = true
-        for group in groups
-        where !group.isVacant && group.raft.appliedIndex > group.raft.snapshot.index {
+        for group in groups where !group.isVacant && group.hasUnsavedEntries {
             replace(group.id)
             isCovered = false
         }

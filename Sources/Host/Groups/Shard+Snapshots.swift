@@ -14,9 +14,9 @@ extension Shard {
     func considerSnapshot(_ group: Group) {
         sweepSegments(of: group)
         let snapshots = group.snapshots
-        guard !snapshots.isSaving, snapshots.incoming == nil, !snapshots.isFileInUse,
-            snapshots.isWanted || isSnapshotDue(group) || lacksFiles(group)
-        else { return }
+        guard !snapshots.isSaving, snapshots.incoming == nil, !snapshots.isFileInUse else { return }
+        let isNeeded = snapshots.isWanted || isSnapshotDue(group) || lacksFiles(group)
+        guard isNeeded || snapshots.isFlushWanted else { return }
         #if MARTLET_MUTANTS
         let index = misnamedIndex(of: group)
         #else
@@ -29,16 +29,20 @@ extension Shard {
             term: term,
             configuration: configuration(at: index, of: group)
         )
+        let isPutOff = !isNeeded && mayPutOffSnapshot(of: group)
         group.snapshots.saving = mark
         group.snapshots.isWanted = false
-        group.snapshots.entriesSince = 0
+        group.snapshots.isFlushWanted = false
         group.snapshots.bytesSince = 0
         if case .partition(let machine) = group.machine {
             machine.prepareSnapshot(
                 asLeader: group.raft.isLeader,
                 keepingRest: !lacksMemory(forRestOf: machine)
             )
+            if isPutOff { return flush(machine, of: group, upTo: mark) }
         }
+        group.snapshots.entriesSince = 0
+        group.snapshots.savedAt = putOffSnapshots.appliedBytes
         effects.snapshotJobs.append(.save(group.id, mark, group.machine.source))
     }
 
@@ -98,12 +102,12 @@ extension Shard {
     /// take snapshots without end. Nor of partitions while the journal is no longer than what they alone
     /// make it: thousands of them, each flushed in its turn, would always be holding one another up.
     func wantSnapshots(of ids: [GroupID], pinning bytes: Int) {
-        let isLong = bytes > settings.recordMemoryBytes * Limits.recordMemoryExcess
+        let isLong = bytes > journalBytesOfPartitions
         for id in ids {
             withGroup(id) { group in
                 if case .partition = group.machine, !isLong { return }
                 guard !group.snapshots.isSaving else { return }
-                let hasNews = group.raft.appliedIndex > group.raft.snapshot.index
+                let hasNews = group.hasUnsavedEntries
                 if hasNews, group.snapshots.lastBytes <= bytes { group.snapshots.isWanted = true }
                 if isLong, !hasNews || group.snapshots.incoming != nil { carryForward(group) }
             }
@@ -138,10 +142,14 @@ extension Shard {
         switch completion {
         case .snapshotSaved(let id, let mark, let byteCount, let segments):
             saved(mark, byteCount, segments, of: id)
+        case .recordsFlushed(let id, let mark, let segments):
+            withGroup(id) { flushed(mark, segments, in: $0) }
         case .snapshotNotSaved(let id, let mark, let reason):
             withGroup(id) { group in
                 guard group.snapshots.saving == mark else { return }
                 group.snapshots.saving = nil
+                group.snapshots.isOnlyFlushing = false
+                group.snapshots.savedAt = nil
                 group.snapshots.retryAt = tick + settings.storageRetryTicks
                 countUnsaved(group)
                 putOffCompaction(of: group)
@@ -156,9 +164,7 @@ extension Shard {
                 pause(mark, to: target, in: group)
                 // What cannot be read now may never be: a save that failed after its file had its
                 // name has left the file before it unreadable.
-                if group.raft.appliedIndex > group.raft.snapshot.index {
-                    group.snapshots.isWanted = true
-                }
+                if group.hasUnsavedEntries { group.snapshots.isWanted = true }
             }
             effects.facts.append(.snapshotFailed(id, reason))
         case .snapshotChunkReceived(let id, let mark, let received):
@@ -197,6 +203,7 @@ extension Shard {
             }
             group.snapshots.saving = nil
             group.snapshots.lastBytes = byteCount
+            group.snapshots.savedIndex = max(group.snapshots.savedIndex, mark.index)
             group.raft.snapshotTaken(mark)
             if case .partition(let machine) = group.machine { releaseSaved(machine, of: group) }
             noteMark(mark, in: group)

@@ -89,6 +89,7 @@ extension Shard {
             if entry.term > group.appliedTerm { proposeLost(before: entry.term, in: group) }
             if entry.kind == .command { apply(entry, in: group) }
             group.snapshots.bytesSince += entry.payload.count
+            putOffSnapshots.appliedBytes += entry.payload.count
         }
         group.snapshots.entriesSince += entries.count
         group.raft.applied(upTo: last.index)
@@ -197,7 +198,7 @@ extension Shard {
         case .scrubbed(let report): accept(report)
         case .rotFound(let finding): mend(finding)
         case .segmentsSwept: break
-        case .snapshotSaved, .snapshotNotSaved, .snapshotRead, .snapshotUnreadable,
+        case .snapshotSaved, .recordsFlushed, .snapshotNotSaved, .snapshotRead, .snapshotUnreadable,
             .snapshotChunkReceived, .snapshotReceived, .snapshotChunkRefused, .snapshotsDropped,
             .snapshotsDistrusted:
             completedSnapshot(completion)

@@ -107,6 +107,8 @@ public final class Shard {
     /// Whether segments were being written for want of memory, as of the last tick.
     var isFlushingRecords = false
 
+    var putOffSnapshots = PutOffSnapshots()
+
     /// Whose segments are written anew.
     var compactions = CompactionQueue()
 
@@ -287,6 +289,7 @@ public final class Shard {
         passTickForScrub()
         passTickForReturns()
         passTickForRecords()
+        passTickForPutOffSnapshots()
         passTickForLevels()
         passTickForHistory()
         goOnCompacting()

@@ -35,6 +35,10 @@ public struct ShardSettings: Sendable {
     /// What all partitions together may have of their records in memory.
     public var recordMemoryBytes = Limits.recordMemoryBytes
 
+    /// A short flush puts off its snapshot while the node has applied less than so many times that memory
+    /// since the partition's last: the journal is longer by as much, and a start reads it.
+    public var snapshotAgeInRecordMemories = 2
+
     /// Of how many dropped groups the files are deleted before snapshots and segments have their turn again.
     public var groupsDeletedTogether = 16
 

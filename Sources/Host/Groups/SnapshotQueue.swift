@@ -44,6 +44,10 @@ extension Shard {
             case .reading, .throttled, .sent: readIfThrottled(place, in: group)
             case .queued:
                 group.snapshots.outgoing[place].lastProgress = tick
+                guard !group.owesSnapshot else {
+                    wantOwedSnapshot(of: group)
+                    return true
+                }
                 guard throttle.isOpen, running[lane, default: 0] < Limits.partitionsSentTogetherMax
                 else { return true }
                 // The newest, by the time that it is read: jobs are done in their order.
@@ -53,5 +57,12 @@ extension Shard {
             running[lane, default: 0] += 1
             return true
         }
+    }
+
+    /// What the follower lacks is in no file yet.
+    private func wantOwedSnapshot(of group: Group) {
+        guard tick >= group.snapshots.retryAt, let place = place(of: group.id) else { return }
+        group.snapshots.isWanted = true
+        touch(place)
     }
 }

@@ -82,6 +82,7 @@ extension SnapshotThread {
         }
         try receiver.publish()
         forgetParcels(of: group)
+        flushed[group] = nil
         if case .partition = source { try partitions.settle(group, on: SegmentManifest()) }
         return .snapshotReceived(group, mark, source)
     }

@@ -9,7 +9,10 @@ internal import Streams
 struct SnapshotToSave {
     let group: GroupID
     let mark: SnapshotMark
-    let source: SnapshotSource
+    var source: SnapshotSource
+
+    /// Whether only a partition's records are to be written for now.
+    var isPutOff = false
 }
 
 // Saving. What was asked for together shares its syncs: thousands of partitions each have little to
@@ -20,10 +23,7 @@ extension SnapshotThread {
     ///
     /// Only a failure that stops the node speaks for all.
     public func run(_ jobs: [SnapshotJob]) -> [StorageCompletion] {
-        let saves = jobs.compactMap { job -> SnapshotToSave? in
-            guard case .save(let group, let mark, let source) = job else { return nil }
-            return SnapshotToSave(group: group, mark: mark, source: source)
-        }
+        let saves = jobs.compactMap(\.save)
         if saves.count == jobs.count { return save(saves) }
         let drops = jobs.compactMap { job -> GroupID? in
             if case .drop(let group) = job { group } else { nil }
@@ -37,7 +37,9 @@ extension SnapshotThread {
     /// that are replaced stay until the shard says that nobody reads them any more.
     func save(_ saves: [SnapshotToSave]) -> [StorageCompletion] {
         do throws(StorageError) {
-            return write(try flush(saves))
+            let all = try flush(saves)
+            var written = write(all.filter { !$0.isPutOff }).makeIterator()
+            return all.compactMap { $0.isPutOff ? putOff($0) : written.next() }
         } catch .full(let path) {
             return refuse(saves, .full(path: path))
         } catch .damaged(let path, let offset, let reason) {
@@ -48,6 +50,11 @@ extension SnapshotThread {
         } catch {
             return [.failed("\(error)")]
         }
+    }
+
+    private func putOff(_ save: SnapshotToSave) -> StorageCompletion {
+        flushed[save.group] = save.source.segments
+        return .recordsFlushed(save.group, save.mark, save.source.segments)
     }
 
     private func refuse(
@@ -85,16 +92,15 @@ extension SnapshotThread {
         return saves.map { save in
             guard case .partition(var replica) = save.source else { return save }
             replica.segments = partitions.manifest(of: save.group) ?? replica.segments
-            return SnapshotToSave(
-                group: save.group,
-                mark: save.mark,
-                source: .partition(replica)
-            )
+            var save = save
+            save.source = .partition(replica)
+            return save
         }
     }
 
     /// If one cannot be written, none of them counts.
     func write(_ saves: [SnapshotToSave]) -> [StorageCompletion] {
+        guard !saves.isEmpty else { return [] }
         var writers: [SnapshotWriter<Storage>] = []
         do throws(StorageError) {
             for save in saves {
@@ -122,6 +128,7 @@ extension SnapshotThread {
         _ save: SnapshotToSave,
         as snapshot: SnapshotDescriptor
     ) throws(StorageError) -> StorageCompletion {
+        flushed[save.group] = nil
         try snapshots.removeOlder(than: snapshot)
         if case .partition(let replica) = save.source, mistrusted.remove(save.group) != nil {
             try partitions.settle(save.group, on: replica.segments)
@@ -150,21 +157,31 @@ extension SnapshotJob {
                 parts.append([job])
                 recordBytes = 0
             }
-            if case .save(_, _, .partition(let replica)) = job {
-                recordBytes += replica.partition.byteCount
-            }
+            recordBytes += job.replica?.partition.byteCount ?? 0
         }
         return parts
     }
 
     private func sharesSyncs(with other: SnapshotJob) -> Bool {
-        switch (self, other) {
-        case (.save(_, _, .partition(let one)), .save(_, _, .partition(let another))):
-            // A compaction takes longer, and fails alone.
-            !one.isBeingCompacted && !another.isBeingCompacted
-        case (.drop, .drop): true
-        default: false
+        if case (.drop, .drop) = (self, other) { return true }
+        // A compaction takes longer, and fails alone.
+        return replica?.isBeingCompacted == false && other.replica?.isBeingCompacted == false
+    }
+
+    /// Nil if it is neither a snapshot nor a flush.
+    fileprivate var save: SnapshotToSave? {
+        switch self {
+        case .save(let group, let mark, let source):
+            SnapshotToSave(group: group, mark: mark, source: source)
+        case .flush(let group, let mark, let replica):
+            SnapshotToSave(group: group, mark: mark, source: .partition(replica), isPutOff: true)
+        case .sweep, .scrub, .read, .receive, .drop, .distrust: nil
         }
+    }
+
+    /// The partition whose records it writes.
+    private var replica: PartitionReplica? {
+        if case .partition(let replica)? = save?.source { replica } else { nil }
     }
 }
 

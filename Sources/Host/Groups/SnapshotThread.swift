@@ -27,6 +27,9 @@ public final class SnapshotThread<Storage: Disk> {
     /// snapshot does not name goes.
     var mistrusted: Set<GroupID> = []
 
+    /// What partitions have in segments that were flushed since their last snapshots: readers go by it.
+    var flushed: [GroupID: SegmentManifest] = [:]
+
     struct Receiving {
         var mark: SnapshotMark
         var receiver: SnapshotReceiver<Storage>
@@ -58,8 +61,7 @@ public final class SnapshotThread<Storage: Disk> {
     public func run(_ job: SnapshotJob) -> StorageCompletion {
         switch job {
         case .scrub(let byteCount, let files): scrub(byteCount, files)
-        case .save(let group, let mark, let source):
-            save([SnapshotToSave(group: group, mark: mark, source: source)])[0]
+        case .save, .flush: run([job])[0]
         case .sweep(let group, let manifest): sweep(group, manifest)
         case .read(let group, let mark, let offset, let target):
             read(group, mark, offset: offset, target: target)
@@ -107,16 +109,22 @@ public final class SnapshotThread<Storage: Disk> {
         return .scrubbed(report)
     }
 
-    /// What this disk's own last snapshot names; nil if there is none that can be read.
+    /// What this disk's own last snapshot names, and flushes have added since; nil if neither is known.
     func savedSegments(of group: GroupID) -> SegmentManifest? {
-        guard let latest = try? snapshots.latest(of: group) else { return nil }
-        return (try? segments(in: latest)) ?? SegmentManifest()
+        guard let latest = try? snapshots.latest(of: group) else { return flushed[group] }
+        let named = (try? segments(in: latest)) ?? SegmentManifest()
+        // A save that failed after its file had its name is the newer.
+        guard let added = flushed[group], added.endOffset ?? .zero > named.endOffset ?? .zero else {
+            return named
+        }
+        return added
     }
 
     func drop(_ groups: [GroupID]) -> [StorageCompletion] {
         for group in groups {
             receivers.removeValue(forKey: group)?.abandon()
             forgetParcels(of: group)
+            flushed[group] = nil
         }
         do throws(StorageError) {
             try partitions.drop(groups, with: snapshots)
@@ -129,6 +137,7 @@ public final class SnapshotThread<Storage: Disk> {
     private func distrust(_ group: GroupID) -> StorageCompletion {
         receivers.removeValue(forKey: group)?.abandon()
         forgetParcels(of: group)
+        flushed[group] = nil
         mistrusted.insert(group)
         do throws(StorageError) {
             try partitions.close(group)

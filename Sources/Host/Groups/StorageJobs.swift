@@ -27,6 +27,9 @@ public enum JournalJob: Sendable {
 public enum SnapshotJob: Sendable {
     case save(GroupID, SnapshotMark, SnapshotSource)
 
+    /// Write a partition's records to segments, as for a snapshot, and no snapshot.
+    case flush(GroupID, SnapshotMark, PartitionReplica)
+
     /// Readers of the partition go by this manifest: segments that it does not name go.
     case sweep(GroupID, SegmentManifest)
 
@@ -109,6 +112,11 @@ public enum StorageCompletion: Sendable {
         byteCount: Int,
         segments: SegmentManifest = SegmentManifest()
     )
+
+    /// A partition's segments are durable as far as this says; a start goes by its last snapshot.
+    case recordsFlushed(GroupID, SnapshotMark, SegmentManifest)
+
+    /// Also of a flush.
     case snapshotNotSaved(GroupID, SnapshotMark, String)
     case segmentsSwept(GroupID)
     case snapshotRead(

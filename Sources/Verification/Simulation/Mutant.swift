@@ -160,6 +160,12 @@ extension Mutant {
             options.journalFileBytes = 4_096
             options.shard.snapshotEntries = 1
             options.clients = 8
+        case .groups(.flushIsMarkedAsSnapshot):
+            // Only memory asks for flushes, and it does so all the time.
+            options.shard.recordMemoryBytes = 4_000
+            options.shard.snapshotAgeInRecordMemories = 200
+            options.shard.snapshotEntries = 200_000
+            options.shard.snapshotBytes = 256 << 20
         case .partition(.earlierEpochsAreTaken):
             // Producers fence each other off, with requests still on their way.
             options.streams.transactionalProducers = 4

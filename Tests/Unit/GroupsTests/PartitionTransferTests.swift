@@ -41,27 +41,17 @@ import Testing
         var last: SnapshotMark?
         while let mark = takeSaves(at: node).last {
             cluster[node].shard.completed(
-                .snapshotSaved(partition, mark, byteCount: 100, segments: try segments(upTo: end))
+                .snapshotSaved(
+                    partition,
+                    mark,
+                    byteCount: 100,
+                    segments: try SegmentManifest(upTo: end)
+                )
             )
             cluster.tick(2)
             last = mark
         }
         return try #require(last)
-    }
-
-    /// One segment of 900 bytes with all records up to `end`.
-    private func segments(upTo end: Int64) throws -> SegmentManifest {
-        var writer = ByteWriter()
-        writer.byte(0)
-        writer.integer(UInt32(1))
-        writer.integer(Int64(0))
-        writer.integer(UInt32(0))
-        writer.integer(end)
-        writer.integer(UInt64(900))
-        writer.integer(Int64(1_000))
-        writer.integer(Int64(1_000))
-        writer.integer(UInt32(0))
-        return try SegmentManifest(decoding: writer.slice)
     }
 
     /// Node 1 finds its only segment gone.
@@ -70,7 +60,7 @@ import Testing
             group: partition,
             query: .latest(from: .zero),
             waiter: .ofStreams(1, request: request),
-            segments: try segments(upTo: 20)
+            segments: try SegmentManifest(upTo: 20)
         )
         let error = StorageError.damaged(path: "0.log", offset: 0, reason: "the file is gone")
         cluster[1].shard.completed(RecordReadOutcome(read: read, found: .failure(error)))

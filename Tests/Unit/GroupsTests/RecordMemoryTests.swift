@@ -19,7 +19,7 @@ import Testing
         let isFlushed = (0..<2_000).contains { turn in
             cluster.produce(1, to: partitions[turn % count], at: 1)
             cluster.tick()
-            return cluster[1].snapshotJobs.contains { if case .save = $0 { true } else { false } }
+            return cluster[1].snapshotJobs.contains { if case .flush = $0 { true } else { false } }
         }
         try #require(isFlushed)
         return cluster[1].shard.recordBytes * 8 / Self.memoryBytes

@@ -36,6 +36,47 @@ import Testing
     }
 
     @Test(arguments: steps)
+    func aStartKnowsNothingOfFlushesWithoutASnapshot(step: Int) throws {
+        var story = try PartitionStory(seed: UInt64(step))
+        try story.append(10)
+        try story.expectSaved()
+        try story.append(30)
+        try story.expectFlushed()
+        try story.append(35)
+        story.disk.changesUntilPowerFails = step
+        _ = story.flush()
+        try story.restart(losingPower: step % 3 > 0)
+        #expect(story.replica.partition.highWatermark == Offset(10))
+        #expect(try story.unknownFiles() == [])
+        try story.replay()
+        try story.expectSaved()
+    }
+
+    /// Memory has let go of those records, and readers go by the segments.
+    @Test(arguments: 1..<8)
+    func aLeadersSnapshotThatBreaksOffLeavesWhatWasFlushed(pieces: Int) throws {
+        var leader = try PartitionStory(seed: 1)
+        var follower = leader.emptyCopy(seed: 2)
+        try leader.append(10)
+        follower.adopt(leader)
+        try follower.expectSaved()
+        try leader.append(30)
+        try follower.append(30)
+        try follower.expectFlushed()
+        try leader.append(70)
+        try leader.expectSaved()
+        var left = pieces
+        #expect(throws: Unexpected.self) {
+            try follower.receive(from: leader) {
+                left -= 1
+                if left == 0 { throw Unexpected() }
+            }
+        }
+        try follower.expectWhole()
+        try follower.expectSaved()
+    }
+
+    @Test(arguments: steps)
     func aCompactionThatBreaksOffLeavesTheOldOrTheNew(step: Int) throws {
         var story = try PartitionStory(seed: UInt64(step))
         try story.append(60)
@@ -367,6 +408,20 @@ struct PartitionStory {
         if let end = segments.endOffset { replica.partition.release(before: end) }
         guard case .segmentsSwept = thread.run(.sweep(group, segments)) else { return false }
         return true
+    }
+
+    /// The same without a snapshot.
+    mutating func flush() -> Bool {
+        guard case .recordsFlushed(_, _, let segments) = thread.run(.flush(group, mark, replica))
+        else { return false }
+        replica.segments = segments
+        if let end = segments.endOffset { replica.partition.release(before: end) }
+        return true
+    }
+
+    mutating func expectFlushed() throws {
+        #expect(flush())
+        try expectWhole()
     }
 
     /// A step of the scrubber's, and of a new pass if there are `files`.

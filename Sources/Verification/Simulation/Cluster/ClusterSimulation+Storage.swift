@@ -114,6 +114,7 @@ extension ClusterSimulation {
             observer.coveredDurably(mark.index, mark.term, in: group, on: nodes[place].id)
             let configuration = ObservedConfiguration(observing: mark.configuration)
             try observer.snapshotSays(configuration, at: mark.index, of: group)
+        case .recordsFlushed: self.mark(.snapshotPutOff)
         case .snapshotUnreadable: self.mark(.snapshotUnreadable)
         case .snapshotChunkRefused: self.mark(.snapshotChunkRefused)
         case .appended, .full, .pinned, .coldFiles, .scrubbed, .rotFound, .groupsDropped,
@@ -133,7 +134,7 @@ extension ClusterSimulation {
             running.isAppendRetried = false
         case .full: running.isAppendRetried = true
         case .pinned, .coldFiles, .scrubbed, .rotFound, .groupsDropped, .groupsNotDropped,
-            .snapshotSaved,
+            .snapshotSaved, .recordsFlushed,
             .snapshotNotSaved, .segmentsSwept, .snapshotRead,
             .snapshotUnreadable, .snapshotChunkReceived, .snapshotReceived,
             .snapshotChunkRefused, .snapshotsDropped, .snapshotsDistrusted, .failed:
@@ -229,6 +230,7 @@ extension SnapshotJob {
         case .scrub(let byteCount, let files?):
             "scrubs \(byteCount) bytes of \(files.count) files and its snapshots"
         case .save(let group, let mark, _): "saves snapshot \(mark.index) of group \(group)"
+        case .flush(let group, let mark, _): "flushes group \(group) up to \(mark.index)"
         case .read(let group, let mark, let offset, let target):
             "reads snapshot \(mark.index) of group \(group) at \(offset) for node \(target)"
         case .receive(let group, let mark, let offset, let total, let bytes):
@@ -249,7 +251,8 @@ extension StorageCompletion {
         case .full, .groupsNotDropped: "no space"
         case .snapshotReceived: "whole"
         case .appended, .pinned, .snapshotSaved, .snapshotRead, .snapshotChunkReceived,
-            .snapshotsDropped, .snapshotsDistrusted, .groupsDropped, .segmentsSwept:
+            .snapshotsDropped, .snapshotsDistrusted, .groupsDropped, .segmentsSwept,
+            .recordsFlushed:
             "ok"
         case .rotFound(let finding): "\(finding.damage)"
         case .coldFiles(let files): "\(files.count) files"

@@ -36,7 +36,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     // What nodes come to.
     case restarted, recoveredInFullyNewJournal, recoveredBehindSnapshot
     case snapshotTaken, snapshotInstalled, snapshotFailed, snapshotUnreadable, snapshotTorn
-    case snapshotChunkRefused, snapshotsCrossed, snapshotsSavedTogether
+    case snapshotChunkRefused, snapshotsCrossed, snapshotsSavedTogether, snapshotPutOff
     case storageFull, storageFullEnded, stoppedByStorage, damageFound, repaired, rotFound
     case replicaBegunAnew
     case diskRefused

@@ -98,6 +98,8 @@ extension SimulationOptions {
         var random = SeededGenerator(seed: seed, subsystem: "streams' memory")
         shard.recordMemoryBytes = random.pick([4_000, 40_000, shard.recordMemoryBytes])
         shard.groupsDeletedTogether = random.pick([1, shard.groupsDeletedTogether])
+        // Here most of what is applied are no records, and would age every snapshot before the next flush.
+        shard.snapshotAgeInRecordMemories = random.pick([200, shard.snapshotAgeInRecordMemories])
         // Days that pass at once end everything that a coordinator or a partition remembers.
         faults.removeAll { $0 == .clockLeaps }
         level = max(level, .streams)
