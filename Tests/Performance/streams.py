@@ -340,6 +340,26 @@ def away(amounts):
             f" node {most >> 20} MiB of memory."]
 
 
+def killed(amounts):
+    """A start reads all of the journal, which is longest where many partitions put off their snapshots."""
+    total = 4 * amounts.written_bytes
+    lines = ["### A node that was killed", "",
+             f"One node, right after {total / 1e9:g} GB, each record to a partition by chance.", "",
+             "| partitions | its journal, MiB | until each has a leader, s | the most memory, MiB | once it rests |",
+             "|---|---|---|---|---|"]
+    for partitions in (1, 1000):
+        with Cluster("martlet", 1) as cluster, Topic(cluster, partitions):
+            node = cluster.nodes[0]
+            by_rdkafka(cluster, 1024, total, partitions, spread=SCATTERED)
+            node.end(signal.SIGKILL)
+            journal = journal_bytes(node)
+            seconds = start_again(cluster)
+            settle(cluster)
+            lines.append(f"| {partitions:,} | {journal >> 20} | {seconds:.1f} | {node.most_resident_bytes >> 20}"
+                         f" | {node.resident_bytes >> 20} |")
+    return lines
+
+
 def serving_seconds(cluster):
     """CPU of the threads that a fetch goes through, on all nodes: the event loops, and the workers that check
     what is sent. Not among them are those of journal and segments, where the scrubber runs."""
@@ -533,7 +553,7 @@ def memory(amounts):
 
 
 PARTS = {"disk": disk, "produce": produce, "many": many_against_one, "alike": all_alike, "away": away,
-         "consume": consume, "peers": beside_peers, "rest": at_rest, "memory": memory}
+         "killed": killed, "consume": consume, "peers": beside_peers, "rest": at_rest, "memory": memory}
 
 
 def main():
