@@ -91,7 +91,8 @@ extension ReplicatedGroup {
         moves.origin = []
         moves.leaving = []
         moves.changes += 1
-        founders = []
+        // Until one of them has left, the log need not say who votes.
+        if !founders.allSatisfy(replicas.contains) { founders = [] }
     }
 }
 

@@ -37,7 +37,7 @@ public struct Waiter: Sendable, Hashable {
     var isOwn: Bool { client == .max }
 
     var membersPlace: Int? {
-        isOwn && (1..<Self.moveBit).contains(request) ? Int(request) - 1 : nil
+        isOwn && (1..<Self.leavingBit).contains(request) ? Int(request) - 1 : nil
     }
 
     /// The shard itself, which wants to know that it still leads the group at `place`, as that has moved.
@@ -49,11 +49,19 @@ public struct Waiter: Sendable, Hashable {
         isOwn && request & Self.moveBit != 0 ? Int(request & ~Self.moveBit) : nil
     }
 
+    /// The shard itself, which wants to know whether replicas that have moved away are still to go.
+    static func leaving(read: UInt64) -> Waiter { Waiter(client: .max, request: read | leavingBit) }
+
+    var leavingRead: UInt64? {
+        isOwn && request & Self.leavingBit != 0 ? request & ~Self.leavingBit : nil
+    }
+
     /// The shard itself, which wants to know all nodes that have told of themselves.
     static let nodes = Waiter(client: .max, request: 1 << 63)
 
-    /// Far more groups than a shard can have.
+    /// Far more groups than a shard can have, and reads than it makes.
     private static let moveBit: UInt64 = 1 << 62
+    private static let leavingBit: UInt64 = 1 << 61
 }
 
 /// An answer for a waiter.

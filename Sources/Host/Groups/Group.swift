@@ -57,6 +57,9 @@ final class Group {
     /// Whether the journal knows this replica as damaged.
     var isMarkedDamaged = false
 
+    /// Whether it is repaired only because the group is moving here, which is nothing to worry anybody.
+    var isArriving = false
+
     /// For how many ticks it has been damaged and without a leader who could repair it.
     var ticksWithoutRepair = 0
 
@@ -140,14 +143,6 @@ final class Group {
     }
 
     var isLeader: Bool { raft.isLeader }
-
-    /// Whether it has come to some of the members since the group began, and no leader has told it yet
-    /// who votes.
-    ///
-    /// Who was here before may have voted in this very term, which the disk has rightly forgotten; and who
-    /// was away since would be elected by replicas with nothing in them. Nobody needs such a vote: who
-    /// joins learns first.
-    var isUntold: Bool { replicas != nil && raft.configuration.voters.isEmpty }
 
     /// The node that leads, if this replica knows it.
     var leaderNode: NodeID? { raft.leader.map { NodeID($0.number) } }

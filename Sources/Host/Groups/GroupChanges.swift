@@ -28,6 +28,9 @@ struct WantedGroup {
     /// Who else may hold something of it until it has moved.
     private let leaving: [NodeID]
 
+    /// Who was to hold it before the move that is under way.
+    private let origin: [NodeID]
+
     /// In words, for complaints.
     let name: String
 
@@ -40,6 +43,7 @@ struct WantedGroup {
         changes = 0
         move = nil
         leaving = []
+        origin = []
         name = "keyspace \(keyspace.name)"
     }
 
@@ -60,12 +64,15 @@ struct WantedGroup {
         changes = group.moves.changes
         move = group.moves.current
         leaving = group.moves.leaving
+        origin = group.moves.origin
         self.name = name
     }
 
     func isHeld(by node: NodeID) -> Bool {
         replicas.map { $0.contains(node) || leaving.contains(node) } ?? true
     }
+
+    func isArriving(at node: NodeID) -> Bool { move != nil && !origin.contains(node) }
 
     static func all(_ image: MetadataImage) -> [WantedGroup] {
         image.keyspaces.map { WantedGroup($0, ledBy: image.plannedLeader(of: $0)) }
@@ -91,6 +98,13 @@ struct GroupChanges {
     ///
     /// Of a damaged log it is not known before that is repaired.
     var knownIndex = LogIndex.zero
+
+    /// Whether the control group has yet to apply some of that, so that where partitions and coordinators
+    /// are to be is not known.
+    ///
+    /// The disk may be of a later time than the log has come to. A founder that has given its replica away
+    /// would begin the group anew, with a vote and an empty log.
+    private(set) var isInThePast = true
 
     /// From where on the log was not followed change by change, so that the whole image is to be
     /// compared: after the start, with a snapshot, and when members that came or went may have moved
@@ -125,7 +139,15 @@ struct GroupChanges {
 
     private mutating func create(_ groups: [WantedGroup], at index: LogIndex) {
         let mayBeLost = mayBeLost(at: index)
-        changes += groups.map { .created($0, mayBeLost: mayBeLost) }
+        let isPast = isInThePast && index <= knownIndex
+        changes += groups.filter { !isPast || $0.replicas == nil }
+            .map { .created($0, mayBeLost: mayBeLost) }
+    }
+
+    /// What was left out so far is taken from the image.
+    mutating func reachPresent() {
+        isInThePast = false
+        compareImage(from: .zero)
     }
 
     /// An image stands for all that the log has said since `index`.

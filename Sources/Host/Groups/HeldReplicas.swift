@@ -35,6 +35,12 @@ struct HeldReplica: Sendable {
 public struct HeldReplicas: Sendable {
     private var replicas: [GroupID: HeldReplica] = [:]
 
+    /// Groups that have a folder.
+    ///
+    /// Of one that was dropped the journal may know nothing any more, when the power brings back its files;
+    /// and those may be damaged.
+    private var folders: Set<GroupID> = []
+
     let disk: DiskCondition
 
     public init() { disk = .sound }
@@ -43,24 +49,28 @@ public struct HeldReplicas: Sendable {
     public init(
         besides seeds: [GroupSeed],
         journal: [RecoveredGroup],
-        snapshots: [LoadedSnapshot],
+        snapshots: LoadedSnapshots,
         on disk: DiskCondition = .sound
     ) {
         self.disk = disk
         for group in journal { replicas[group.group, default: HeldReplica()].logged = group }
-        for snapshot in snapshots {
+        for snapshot in snapshots.loaded {
             replicas[snapshot.group, default: HeldReplica()].snapshot = snapshot
         }
-        for seed in seeds { replicas[seed.id] = nil }
+        folders = Set(snapshots.groups)
+        for seed in seeds { _ = take(seed.id) }
     }
 
     /// In which change of its replicas the group left this disk; nil if it did not, as far as it knows.
     func changeOfDrop(_ group: GroupID) -> UInt64? { replicas[group]?.logged?.changeOfDrop }
 
     /// Whether the disk has anything of the group, and be it the leftovers of one that is dropped.
-    func has(_ group: GroupID) -> Bool { replicas[group] != nil }
+    func has(_ group: GroupID) -> Bool { replicas[group] != nil || folders.contains(group) }
 
-    var groups: [GroupID] { replicas.keys.sorted() }
+    var groups: [GroupID] { folders.union(replicas.keys).sorted() }
 
-    mutating func take(_ group: GroupID) -> HeldReplica? { replicas.removeValue(forKey: group) }
+    mutating func take(_ group: GroupID) -> HeldReplica? {
+        folders.remove(group)
+        return replicas.removeValue(forKey: group)
+    }
 }

@@ -131,11 +131,21 @@ public enum GroupsMutant: Int, CaseIterable, Sendable {
     /// The journal forgets entries whose records are in segments, though no snapshot knows of those.
     case flushIsMarkedAsSnapshot
 
+    /// A start opens replicas by where they were to be at the time to which it has applied its log so far.
+    case pastPlacesAreFollowed
+
+    /// A replica is deleted as soon as the node reads that it has moved away, however long ago.
+    case movedReplicaGoesAtOnce
+
+    /// A replica that has come back votes and stands while it gets its log anew.
+    case returnedReplicaHasVoice
+
     public static let ofStreams: [GroupsMutant] = [
         .newLeaderServesAtOnce, .recordsAreAnsweredBeforeCommit, .decisionsOutliveTheirTerm,
         .batchesHaveTheLatestEpoch, .partitionsHaveTheirOwnTime, .receiptsAreNotAwaited,
         .forecastsForgetWhatIsUnderWay, .replicasTellTheirOwnEnd, .secondBatchMayBeFirst,
         .answersChangePartitions, .carriedEntriesLackTheLast, .flushIsMarkedAsSnapshot,
+        .pastPlacesAreFollowed, .movedReplicaGoesAtOnce, .returnedReplicaHasVoice,
     ]
 }
 

@@ -17,8 +17,13 @@ public struct LoadedSnapshots: Sendable {
     /// One a group at most; those without any are not among them.
     public internal(set) var loaded: [LoadedSnapshot] = []
 
+    /// All that have a folder, be there nothing of use in it.
+    var groups: [GroupID] = []
+
     /// Damaged files, which were set aside: peers have what they held.
     public internal(set) var damages: [StorageError] = []
+
+    public init() {}
 }
 
 extension Recovery {
@@ -34,6 +39,7 @@ extension Recovery {
     ) throws(RecoveryError) -> LoadedSnapshots {
         var found = LoadedSnapshots()
         let others = try attempt { () throws(StorageError) in try store.groups() }
+        found.groups = others
         let partitions = PartitionStorage(on: store.disk, in: store.directory)
         for group in Set(seeds.map(\.id) + others).sorted() {
             // What a crash has left of a partition that was being dropped means nothing.

@@ -31,7 +31,7 @@ struct DistantLeaders {
 extension Shard {
     /// The node that leads a group, whoever holds it, and its term; nil if nobody is known to.
     public func leader(of group: GroupID) -> (node: NodeID, term: Term)? {
-        if let status = status(group) {
+        if let status = status(group), !leaving.contains(group) {
             return status.leader.map { ($0, status.term) }
         }
         return distantLeaders[group].map { ($0.node, $0.term) }
@@ -47,7 +47,8 @@ extension Shard {
 
     func note(_ node: NodeID, leads group: GroupID, in term: Term) {
         // What is not known yet is told again; what was made up would be kept for ever.
-        guard place(of: group) == nil, metadata?.hasGiven(group) ?? false else { return }
+        guard place(of: group) == nil || leaving.contains(group), metadata?.hasGiven(group) ?? false
+        else { return }
         distantLeaders.note(node, leads: group, in: term)
     }
 

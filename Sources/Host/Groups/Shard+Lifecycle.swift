@@ -11,7 +11,7 @@ internal import RaftCore
 extension Shard {
     /// Opens and drops groups as the control group's log says.
     func followGroups() {
-        guard groupChanges.areDue else { return }
+        if groupChanges.isInThePast, hasAppliedItsPast { groupChanges.reachPresent() }
         for change in groupChanges.takeAll() {
             switch change {
             case .created(let group, let mayBeLost): open(group, mayBeLost: mayBeLost)
@@ -23,7 +23,19 @@ extension Shard {
             }
         }
         if let start = groupChanges.takeImage() { compareGroups(from: start) }
+        for (group, change) in leaving.takeConfirmed() { drop(group, in: change) }
         dropFromDisk()
+    }
+
+    /// Whether the control group has applied all that the node may have followed before it started.
+    ///
+    /// A log that has become shorter since has lost only what was never committed.
+    private var hasAppliedItsPast: Bool {
+        #if MARTLET_MUTANTS
+        if settings.mutant == .pastPlacesAreFollowed { return true }
+        #endif
+        guard let raft = place(of: .control).map({ groups[$0].raft }) else { return true }
+        return !raft.isDamaged && raft.appliedIndex >= min(groupChanges.knownIndex, raft.lastIndex)
     }
 
     /// What is wanted of a group that is here may have changed.
@@ -47,7 +59,9 @@ extension Shard {
         guard let image = metadata else { return }
         let mayBeLost = groupChanges.mayBeLost(at: start)
         let all = WantedGroup.all(image)
-        for group in all { open(group, mayBeLost: mayBeLost) }
+        for group in all where group.replicas == nil || !groupChanges.isInThePast {
+            open(group, mayBeLost: mayBeLost)
+        }
         let wanted = Set(all.map(\.id))
         for group in groupIDs + groupChanges.held.groups
         where image.hasGiven(group) && !wanted.contains(group) {
@@ -65,11 +79,15 @@ extension Shard {
 
     private func open(_ wanted: WantedGroup, mayBeLost: Bool) {
         guard wanted.isHeld(by: node) else {
-            if places[wanted.id] != nil || groupChanges.held.has(wanted.id) {
-                drop(wanted.id, in: wanted.changes)
+            guard places[wanted.id] != nil || groupChanges.held.has(wanted.id) else { return }
+            #if MARTLET_MUTANTS
+            if settings.mutant == .movedReplicaGoesAtOnce {
+                return drop(wanted.id, in: wanted.changes)
             }
-            return
+            #endif
+            return leaving.insert(wanted.id, in: wanted.changes)
         }
+        leaving.remove(wanted.id)
         if let place = places[wanted.id] { return follow(wanted, at: place) }
         // Once all of the replica that it had is deleted, another may begin.
         guard departures[wanted.id] == nil else { return }
@@ -79,7 +97,7 @@ extension Shard {
             return
         }
         let found = groupChanges.held.take(wanted.id)
-        let replica: RecoveredReplica
+        var replica: RecoveredReplica
         do throws(RecoveryError) {
             replica = try Recovery.replica(
                 of: seed(of: wanted),
@@ -90,7 +108,10 @@ extension Shard {
         } catch {
             return stop("\(wanted.name): \(error)")
         }
+        let isBlank = mayHaveForgotten(wanted, replica.restored)
+        if isBlank { replica.restored.repair = nextRepair() }
         let group = Group(replica, on: node, boots: boots, settings: settings, seed: seed)
+        group.isArriving = replica.isDamaged ? wanted.isArriving(at: node) : isBlank
         group.replicas = wanted.replicas
         group.plannedLeader = wanted.plannedLeader
         group.move = wanted.move
@@ -98,9 +119,24 @@ extension Shard {
         places.insert(group.id, at: groups.count)
         groups.append(group)
         takeUp(group)
-        if groupChanges.held.disk.isJournalDamaged, found == nil, !mayBeLost { vouch(for: group) }
+        if groupChanges.held.disk.isJournalDamaged, found == nil, !group.raft.isDamaged {
+            vouch(for: group)
+        }
         if (wanted.plannedLeader ?? wanted.founders.first) == node { group.raft.standEarly() }
         touch(groups.count - 1)
+    }
+
+    /// Whether a replica may be that of a group which was here before, and has come back.
+    ///
+    /// Its node has voted and acknowledged, and knows nothing of that; and the log that it gets anew leads
+    /// through configurations in which it votes. So it has no voice until it is repaired, as if the disk had
+    /// lost it.
+    private func mayHaveForgotten(_ wanted: WantedGroup, _ replica: RestoredReplica) -> Bool {
+        #if MARTLET_MUTANTS
+        if settings.mutant == .returnedReplicaHasVoice { return false }
+        #endif
+        return wanted.replicas != nil && !wanted.founders.contains(node)
+            && replica.entries.isEmpty && replica.snapshot.index == .zero
     }
 
     /// Who was not there when it began hears from its leader who belongs to it.
@@ -124,7 +160,8 @@ extension Shard {
         departures[id] = change
         returns.forget(id)
         _ = groupChanges.held.take(id)
-        distantLeaders.forget(id)
+        leaving.remove(id)
+        if change == .max { distantLeaders.forget(id) }
         if let place = place(of: id) {
             retire(groups[place], at: place, .unknownGroup)
             effects.droppedGroups.append(id)

@@ -174,6 +174,10 @@ extension Shard {
             noteNodesKnown()
             return true
         }
+        if let read = waiter.leavingRead {
+            leaving.completeRead(read)
+            return true
+        }
         if let place = waiter.movePlace {
             tellArrival(of: groups[place])
             return true

@@ -32,7 +32,6 @@ extension Shard {
                 return with(id) { $0.raft.decline(message) }
             }
             with(id) { group in
-                if case .requestVote = message.body, group.isUntold { return }
                 if lacksMemory(for: message, in: group) { return counters.appendsDeclined += 1 }
                 group.raft.step(message)
             }
@@ -57,9 +56,9 @@ extension Shard {
     /// It may be lost, doubled or late, as all that nodes say to each other.
     public func send(_ note: ByteSlice, to node: NodeID) { send(.note(note), to: node) }
 
-    /// What is said of groups is not for a node that may not answer.
+    /// What is said of groups is not for a node that may not answer, nor for a replica that is leaving.
     private func with(_ id: GroupID, _ body: (Group) -> Void) {
-        guard voice.isProven, let place = place(of: id) else { return }
+        guard voice.isProven, let place = place(of: id), !leaving.contains(id) else { return }
         body(groups[place])
         touch(place)
     }

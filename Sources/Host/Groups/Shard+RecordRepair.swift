@@ -11,11 +11,10 @@ extension Shard {
         let voters = group.raft.configuration.voters
         guard voters.contains(where: { $0 != ReplicaID(node.number) }) else { return false }
         guard !group.raft.isDamaged else { return true }
-        repairsBegun += 1
         var restored = RestoredReplica(bootstrap: group.raft.configuration)
         restored.hardState = group.raft.hardState
         restored.hardState.commitIndex = .zero
-        restored.repair = RepairID(ofStart: boots, repairsBegun)
+        restored.repair = nextRepair()
         let replica = RecoveredReplica(
             id: group.id,
             source: .partition(PartitionReplica()),
@@ -38,9 +37,4 @@ extension Shard {
         takeUp(group)
         touch(groups.count - 1)
     }
-}
-
-extension RepairID {
-    /// Higher than any of an earlier start's.
-    init(ofStart boots: UInt64, _ number: UInt64 = 0) { self.init(boots << 16 | number) }
 }

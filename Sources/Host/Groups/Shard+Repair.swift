@@ -6,6 +6,11 @@ internal import RaftCore
 // journal must know of it from before the first byte that is fetched until the last is durable: a
 // node that is restarted in between is as damaged as before.
 extension Shard {
+    func nextRepair() -> RepairID {
+        repairsBegun += 1
+        return RepairID(ofStart: boots, repairsBegun)
+    }
+
     /// What is left of the group's log ends here; what comes now follows it.
     func beginRepair(of group: Group) {
         group.isMarkedDamaged = true
@@ -22,7 +27,7 @@ extension Shard {
             commitIndex: raft.commitIndex
         )
         journal.gather(cut, state)
-        effects.facts.append(.damaged(group.id, raft.lastIndex))
+        if !group.isArriving { effects.facts.append(.damaged(group.id, raft.lastIndex)) }
     }
 
     /// A group that begins after the damage has lost nothing by it.
@@ -41,13 +46,14 @@ extension Shard {
         group.isMarkedDamaged = false
         if group.id == .control { groupChanges.knownIndex = group.raft.knownIndex }
         journal.gather(JournalStanding(group: group.id, isWhole: true))
+        guard !group.isArriving else { return group.isArriving = false }
         counters.groupsRepaired += 1
         effects.facts.append(.repaired(group.id, group.raft.durableIndex))
     }
 
     /// A damaged group that finds no leader stands still, alone: no majority has a voice.
     func passTickForRepair(_ group: Group) {
-        guard group.raft.isDamaged, !group.hasKnownLeader else {
+        guard group.raft.isDamaged, !group.isArriving, !group.hasKnownLeader else {
             group.ticksWithoutRepair = 0
             return
         }
@@ -81,7 +87,12 @@ extension Shard {
     public var haltedGroupCount: Int { groups.count { isHalted($0) } }
 
     /// How many groups are being repaired here.
-    public var damagedGroupCount: Int { groups.count { $0.raft.isDamaged } }
+    public var damagedGroupCount: Int { groups.count { $0.raft.isDamaged && !$0.isArriving } }
+}
+
+extension RepairID {
+    /// Higher than any of an earlier start's.
+    init(ofStart boots: UInt64, _ number: UInt64 = 0) { self.init(boots << 32 | number) }
 }
 
 extension Raft {

@@ -38,6 +38,7 @@ public final class Shard {
     /// which they left this node.
     var departures: [GroupID: UInt64] = [:]
 
+    var leaving = LeavingReplicas()
     var deletions = DeletionQueue()
 
     /// Who was offered the lead of which group.
@@ -92,7 +93,7 @@ public final class Shard {
     var partitionReadLast: GroupID?
     #endif
 
-    /// Repairs of groups that were whole when the node started.
+    /// Repairs other than of what the start has found damaged.
     var repairsBegun: UInt64 = 0
 
     /// Of records in memory, as `countRecords` counts them.
@@ -288,6 +289,7 @@ public final class Shard {
         passTickForVoice()
         passTickForScrub()
         passTickForReturns()
+        passTickForLeavingReplicas()
         passTickForRecords()
         passTickForPutOffSnapshots()
         passTickForLevels()

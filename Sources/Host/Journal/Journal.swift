@@ -384,7 +384,10 @@ public final class Journal<Storage: Disk> {
     private func note(_ cut: JournalCut) {
         damagedGroups.insert(cut.group)
         for place in files.indices { files[place].void(cut.group, from: cut.index.next) }
-        guard let mark = lastMarks[cut.group], cut.index < mark.index else { return }
+        // As a start will read it: behind a cut at zero even the mark of a return would be news, and replace the log.
+        guard let mark = lastMarks[cut.group], cut.index < mark.index || cut.index == .zero else {
+            return
+        }
         lastMarks[cut.group] = cut.mark
     }
 

@@ -34,6 +34,8 @@ public enum Invariant: String, Sendable, CaseIterable {
     case quorumOverlap = "R7"
 
     /// Who was removed from the cluster before a leader was elected, that one takes into no group.
+    ///
+    /// A replica that has moved away is deleted, and none that votes.
     case removal = "R10"
 
     /// State restored from a snapshot equals the state that applied every entry.

@@ -33,8 +33,10 @@ struct ObservedLog: Sendable, Equatable {
 
     /// Whether the entries begin with all that the log has from `first` on, and that is something.
     func isRepeated(by entries: [ObservedEntry], from first: LogIndex) -> Bool {
-        first > snapshotIndex && first <= lastIndex
-            && entries.map(\.term).starts(with: terms.suffix(lastIndex - first + 1))
+        guard first <= lastIndex, first + entries.count > lastIndex else { return false }
+        let start = max(first, snapshotIndex.next)
+        return entries.dropFirst(start - first).map(\.term)
+            .starts(with: terms.suffix(lastIndex - start + 1))
     }
 
     /// Whether a snapshot stands for the entry.

@@ -102,6 +102,20 @@ extension RaftObserver {
         )
     }
 
+    /// A node deletes its replica of a group that goes on elsewhere; no quorum may count on it.
+    public mutating func deletes(_ group: GroupID, on node: NodeID) throws(Violation) {
+        let record = groups[place(group)]
+        let latest = record.configurations.last { record.hasCommitted($0.name) }
+        let configuration = latest?.configuration ?? founders(of: group)
+        guard !(configuration.voters + configuration.outgoing).contains(node) else {
+            throw Violation(
+                .removal,
+                "node \(node) deletes its replica of group \(group), in which it votes"
+            )
+        }
+        replicas[place(group, node)] = ReplicaRecord(group: group, node: node)
+    }
+
     /// Somebody has applied that the cluster has removed a node, and that is for good.
     public mutating func removed(_ node: NodeID) {
         if !removed.contains(node) { removed.append(node) }

@@ -166,6 +166,12 @@ extension Mutant {
             options.shard.snapshotAgeInRecordMemories = 200
             options.shard.snapshotEntries = 200_000
             options.shard.snapshotBytes = 256 << 20
+        case .groups(.pastPlacesAreFollowed), .groups(.movedReplicaGoesAtOnce),
+            .groups(.returnedReplicaHasVoice):
+            // Partitions go and come back, while nodes start anew or hear little of the control group.
+            options.faults = [.partitions, .kill, .quickRestart]
+            options.network = .calm
+            options.addMoves()
         case .partition(.earlierEpochsAreTaken):
             // Producers fence each other off, with requests still on their way.
             options.streams.transactionalProducers = 4

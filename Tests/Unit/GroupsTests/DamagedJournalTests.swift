@@ -38,7 +38,12 @@ import Testing
                 snapshots: [],
                 on: Self.lossy
             ),
-            held: HeldReplicas(besides: seeds, journal: [logged], snapshots: [], on: Self.lossy),
+            held: HeldReplicas(
+                besides: seeds,
+                journal: [logged],
+                snapshots: LoadedSnapshots(),
+                on: Self.lossy
+            ),
             seed: 1
         )
         shard.advance(to: Instant(1))

@@ -17,7 +17,7 @@ import Testing
     private let lossy = HeldReplicas(
         besides: [],
         journal: [],
-        snapshots: [],
+        snapshots: LoadedSnapshots(),
         on: DiskCondition(hasPeers: true, isJournalDamaged: true)
     )
 

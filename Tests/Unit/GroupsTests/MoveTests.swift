@@ -3,8 +3,6 @@ import Controller
 import Groups
 import Journal
 import Model
-import PeerWire
-import RaftCore
 import Testing
 
 /// Partitions that go from some nodes to others.
@@ -92,7 +90,7 @@ import Testing
     }
 
     /// Else somebody who was away since, with a log of the past, would be elected by empty replicas.
-    @Test func whoHasComeBackDoesNotVoteBeforeItIsTold() {
+    @Test func whoHasComeBackHasNoVoiceUntilItIsRepaired() {
         move(to: [3])
         cluster[3].isCutOff = true
         cluster.tick(100)
@@ -101,22 +99,26 @@ import Testing
         )
         cluster.tick(20)
         #expect(cluster[1].shard.groupIDs.contains(partition))
-        var writer = PeerFrameWriter(source: NodeID(2))
-        let request = RequestVote(isPreVote: false, lastIndex: LogIndex(9), lastTerm: Term(1))
-        writer.append(
-            .raft(
-                partition,
-                Message(
-                    source: ReplicaID(2),
-                    target: ReplicaID(1),
-                    term: Term(9),
-                    body: .requestVote(request)
-                )
-            )
-        )
-        cluster[1].shard.receive(writer.finish().joined, from: NodeID(2))
-        cluster.settle()
-        #expect(cluster[1].shard.status(partition)?.term == .zero)
+        #expect(cluster[1].shard.status(partition)?.isDamaged == true)
+        // Nobody is to be alarmed by that.
+        cluster.tick(400)
+        #expect(cluster[1].shard.damagedGroupCount == 0)
+        #expect(cluster[1].shard.haltedGroupCount == 0)
+        cluster[3].isCutOff = false
+        cluster.tick(400)
+        #expect(holders == [1, 2])
+        #expect(cluster[1].shard.status(partition)?.isDamaged == false)
+    }
+
+    /// The group would stand still halfway.
+    @Test func itIsNotLeftToAVoterThatIsDown() {
+        move(to: [1, 2, 3])
+        cluster[3].isCutOff = true
+        cluster.tick(100)
+        move(to: [3])
+        #expect(cluster[1].shard.members(partition)?.voters == cluster.nodes)
+        move(to: [])
+        #expect(record?.moves.areUnderWay == false)
     }
 
     @Test func aMoveToANodeThatIsDownCanBeCalledOff() {

@@ -77,8 +77,8 @@ import Testing
     }
 
     /// Its replicas may come back to this node; what they had here before is not theirs.
-    @Test(arguments: [false, true])
-    func aGroupThatIsHereAgainBeginsAnew(isRestarted: Bool) throws {
+    @Test(arguments: [false, true], [false, true])
+    func aGroupThatIsHereAgainBeginsAnew(isRestarted: Bool, isCut: Bool) throws {
         var journal = try open().journal
         for index: UInt64 in 1...50 { try journal.write(batch(entry(2, index))) }
         #expect(try journal.drop([DroppedGroup(GroupID(2), in: 3)]))
@@ -95,6 +95,7 @@ import Testing
                 state: JournalState(term: Term(9), votedFor: 0, commitIndex: .zero)
             )
         ]
+        if isCut { beginning.cuts = [JournalCut(group: GroupID(2), index: .zero, term: .zero)] }
         try journal.write(beginning)
         // So many that the file in which it began anew is not the last.
         for index: UInt64 in 2...200 { try journal.write(batch(entry(2, index, term: 9))) }

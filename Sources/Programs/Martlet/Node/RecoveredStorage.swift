@@ -89,12 +89,7 @@ struct RecoveredStorage: Sendable {
                 snapshots: snapshots.loaded,
                 on: disk
             )
-            held = HeldReplicas(
-                besides: seeds,
-                journal: groups,
-                snapshots: snapshots.loaded,
-                on: disk
-            )
+            held = HeldReplicas(besides: seeds, journal: groups, snapshots: snapshots, on: disk)
         } catch {
             throw Complaint(
                 failure: "cannot recover from \(root)",

@@ -64,7 +64,9 @@ extension ClusterSimulation {
             try send(frame, from: place)
         }
         if dies(at: .framesSent, place) { return }
-        try observeProgress(place, running, wroteAll: !wasAppendUnderWay)
+        // That a move is concluded is proposed within a turn, and goes to the journal with the next.
+        let mayHaveProposed = options.streams.movePause > 0 && running.shard.hasWork
+        try observeProgress(place, running, wroteAll: !wasAppendUnderWay && !mayHaveProposed)
         try compareStreams(place, running)
         for completion in effects.completions { try take(completion, from: place) }
         for completion in effects.streamCompletions { takeOfStreams(completion, from: place) }

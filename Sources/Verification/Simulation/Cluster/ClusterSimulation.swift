@@ -176,6 +176,7 @@ public final class ClusterSimulation {
         if options.keyspacePause > 0 { queue.schedule(.workWithKeyspaces, at: 300_000_000) }
         if options.accessPause > 0 { queue.schedule(.changeAccess, at: 200_000_000) }
         if options.streams.isOn { queue.schedule(.streams(.found), at: 200_000_000) }
+        if options.streams.movePause > 0 { queue.schedule(.streams(.move), at: 1_000_000_000) }
         if options.streams.keys > 0 { queue.schedule(.streams(.compact), at: 500_000_000) }
         for place in streams.clients.indices {
             queue.schedule(.streams(.wake(place)), at: 300_000_000 + UInt64(place) * 1_000)

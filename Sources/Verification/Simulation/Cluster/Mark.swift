@@ -73,6 +73,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     case transactionsOffsetFound, generationAssigned, memberSentAway, offsetCommitted
     case lateCommitRefused, compactedRecordsSkipped, topicGrown, partitionRevoked
     case recordsPromised, promisedRecordsLost, followerLackedMemory, entriesCarriedForward
+    case partitionMoved, replicaLeft, replicaCameBack
 
     public var isFault: Bool { rawValue < Mark.transferAsked.rawValue }
 }

@@ -89,16 +89,18 @@ final class RunningNode {
         var replicas: [RecoveredReplica]
         let held: HeldReplicas
         do throws(RecoveryError) {
-            let loaded = try Recovery.snapshots(of: seeds, in: store, hasPeers: disk.hasPeers)
-                .loaded
+            let found = try Recovery.snapshots(of: seeds, in: store, hasPeers: disk.hasPeers)
+            let loaded = found.loaded
             replicas = try Recovery.replicas(
                 of: seeds,
                 journal: groups,
                 snapshots: loaded,
                 on: disk
             )
-            self.held = try Recovery.replicas(of: passing, journal: groups, snapshots: loaded)
-            held = HeldReplicas(besides: seeds, journal: groups, snapshots: loaded, on: disk)
+            let dropped = groups.filter(\.isDropped).map(\.group)
+            let kept = passing.filter { !dropped.contains($0.id) }
+            self.held = try Recovery.replicas(of: kept, journal: groups, snapshots: loaded)
+            held = HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk)
         } catch {
             throw .recovery(error)
         }

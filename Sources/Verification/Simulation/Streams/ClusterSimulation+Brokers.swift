@@ -343,7 +343,8 @@ extension ClusterSimulation {
         guard phase == .faulty, streams.world.random.happens(permille: 100) else {
             return tell(telling)
         }
-        let delay = streams.world.random.heavyTailed(400_000_000)
+        // No later than clients are given to finish once all is healed.
+        let delay = min(streams.world.random.heavyTailed(400_000_000), 30_000_000_000)
         queue.schedule(.streams(.tell(telling)), at: now + delay)
     }
 

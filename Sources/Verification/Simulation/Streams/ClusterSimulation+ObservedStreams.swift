@@ -10,6 +10,7 @@ internal import Streams
 extension ClusterSimulation {
     /// Tells the observer of the groups as soon as somebody knows of them.
     func observeStreams(_ running: RunningNode) {
+        observeMoves(running)
         let known = streams.world.partitions.count
         guard options.streams.isOn, known == 0 || known < options.streams.partitionsMax,
             let image = running.shard.metadata
@@ -129,6 +130,7 @@ extension ClusterSimulation {
     /// What still differs between replicas; nil if nothing.
     func streamsDifference() throws(Violation) -> Violation? {
         guard options.streams.isOn else { return nil }
+        if let move = unfinishedMove { return move }
         for group in streams.groups {
             if let difference = replicaDifference(group.group) { return difference }
         }
@@ -136,8 +138,11 @@ extension ClusterSimulation {
             guard let running = nodes[place].running else { continue }
             for number in streams.world.partitions.indices {
                 try comparePartition(number, place, running, isThorough: true)
-                let partition = running.shard.partition(streams.world.partitions[number].group)
-                guard let open = partition?.openTransactions.first else { continue }
+                let group = streams.world.partitions[number].group
+                // Who is to leave may hear no more of it.
+                guard holds(group, nodes[place]),
+                    let open = running.shard.partition(group)?.openTransactions.first
+                else { continue }
                 return Violation(
                     .transactionAtomicity,
                     "nobody ends the transaction of producer \(open.producerID) in "

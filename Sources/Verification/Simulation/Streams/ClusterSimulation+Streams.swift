@@ -21,6 +21,9 @@ struct SimulatedStreams {
     /// All groups of partitions and coordinators, with who is to hold them.
     var groups: [ReplicatedGroup] = []
 
+    /// The nodes that have given a replica of each group away; looked up only.
+    var formerHolders: [GroupID: Set<NodeID>] = [:]
+
     /// Who waits for an answer; looked up only.
     var calls: [UInt64: Asker] = [:]
 
@@ -77,6 +80,9 @@ enum StreamsEvent {
 
     /// Whoever leads a partition looks whether it is worth compacting.
     case compact
+
+    /// Whoever operates the cluster asks for a partition to be elsewhere.
+    case move
     case wake(Int)
     case request(StreamsRequest, UInt64, node: Int, boot: UInt64)
     case answer(StreamsAnswer, UInt64)
@@ -87,7 +93,7 @@ enum StreamsEvent {
     var node: Int? {
         switch self {
         case .request(_, _, let node, _), .records(_, let node, _): node
-        case .found, .compact, .wake, .answer, .tell: nil
+        case .found, .compact, .move, .wake, .answer, .tell: nil
         }
     }
 }
@@ -99,6 +105,7 @@ extension ClusterSimulation {
         switch event {
         case .found: foundStreams()
         case .compact: compactPartitions()
+        case .move: movePartition()
         case .wake(let place): try wakeClient(place)
         case .request(let request, let number, let node, let boot):
             guard running(node, boot) != nil else { return }

@@ -10,6 +10,12 @@ struct StreamsOptions: Sendable {
     /// How many the topic has in the end.
     var partitionsMax = 0
     var replicas = 1
+
+    /// How long it is from one move of a partition to the next, in nanoseconds; zero: there are none.
+    var movePause: UInt64 = 0
+
+    /// On how few nodes a move may leave it.
+    var replicasMin = 3
     var producers = 0
     var transactionalProducers = 0
 
@@ -85,7 +91,7 @@ struct StreamsOptions: Sendable {
 
     /// How many nodes may be lost for good: every group needs a majority of its own.
     func lossesMax(of nodes: Int) -> Int {
-        ((isOn ? min(nodes, 3) : nodes) - 1) / 2
+        ((isOn ? min(nodes, replicasMin) : nodes) - 1) / 2
     }
 }
 
@@ -103,5 +109,17 @@ extension SimulationOptions {
         // Days that pass at once end everything that a coordinator or a partition remembers.
         faults.removeAll { $0 == .clockLeaps }
         level = max(level, .streams)
+        var chance = SeededGenerator(seed: seed, subsystem: "whether partitions move")
+        if chance.happens(permille: 400) { addMoves() }
+    }
+
+    /// Partitions go from node to node.
+    mutating func addMoves() {
+        guard nodes > 1 else { return }
+        var random = SeededGenerator(seed: seed, subsystem: "streams' moves")
+        streams.movePause = random.pick([300_000_000, 1_000_000_000, 4_000_000_000])
+        streams.replicasMin = nodes > 3 ? random.pick([1, 3]) : 1
+        // Nobody could repair an only replica.
+        if streams.replicasMin == 1 { faults.removeAll { $0 == .bitRot } }
     }
 }
