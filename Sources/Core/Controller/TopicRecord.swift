@@ -58,8 +58,8 @@ public struct TopicRecord: Sendable, Equatable {
 public struct ReplicatedGroup: Sendable, Equatable {
     public var group: GroupID
 
-    /// Who voted when it began, first who is to lead first; nobody once it has moved, as whoever is new
-    /// by then hears from the leader who votes.
+    /// Who voted when it began, first who is to lead first; nobody once one of them has left it, as
+    /// whoever is new by then hears from the leader who votes.
     public var founders: [NodeID]
 
     /// Who is to hold it now, first who is to lead.
