@@ -115,14 +115,19 @@ extension Shard {
         group.replicas = wanted.replicas
         group.plannedLeader = wanted.plannedLeader
         group.move = wanted.move
-        group.time.begin(at: now)
-        places.insert(group.id, at: groups.count)
-        groups.append(group)
-        takeUp(group)
+        insert(group)
         if groupChanges.held.disk.isJournalDamaged, found == nil, !group.raft.isDamaged {
             vouch(for: group)
         }
         if (wanted.plannedLeader ?? wanted.founders.first) == node { group.raft.standEarly() }
+    }
+
+    /// Gives a place to a group that begins while the shard runs.
+    func insert(_ group: Group) {
+        group.time.begin(at: now)
+        places.insert(group.id, at: groups.count)
+        groups.append(group)
+        takeUp(group)
         touch(groups.count - 1)
     }
 

@@ -23,18 +23,11 @@ extension Shard {
         )
         retire(group, at: place, .timedOut)
         effects.snapshotJobs.append(.distrust(group.id))
-        takePlace(of: group, Group(replica, on: node, boots: boots, settings: settings, seed: seed))
+        let blank = Group(replica, on: node, boots: boots, settings: settings, seed: seed)
+        blank.replicas = group.replicas
+        blank.plannedLeader = group.plannedLeader
+        blank.move = group.move
+        insert(blank)
         return true
-    }
-
-    private func takePlace(of old: Group, _ group: Group) {
-        group.replicas = old.replicas
-        group.plannedLeader = old.plannedLeader
-        group.move = old.move
-        group.time.begin(at: now)
-        places.insert(group.id, at: groups.count)
-        groups.append(group)
-        takeUp(group)
-        touch(groups.count - 1)
     }
 }

@@ -3,6 +3,8 @@ internal import Model
 internal import RaftCore
 
 /// What a group's leader makes of its group next, so that it becomes what the cluster wants.
+///
+/// Those vote who are to, and do already or have caught up; the others learn.
 struct WantedMembers: Equatable {
     let voters: [ReplicaID]
     let learners: [ReplicaID]
@@ -11,34 +13,32 @@ struct WantedMembers: Equatable {
     /// learns on.
     let areComplete: Bool
 
-    /// Those vote who are to, and do already or have caught up.
-    ///
-    /// The others learn, and so do former members that are `departing`.
-    ///
-    /// Voters that are to leave stay until those who can vote are a majority of those who are to: with
-    /// fewer, what is committed would for a while be on too few disks. A group that is asked to move goes only where a
-    /// majority keeps up: it would stand still halfway, and could not be called back.
-    ///
     /// `replicas` are the members that are to hold the group; all, with those that learn, if nil.
+    ///
+    /// Former members that are `departing` learn.
     init(
         _ image: MetadataImage,
         replicas: [NodeID]?,
         _ raft: Raft,
         departing: [ReplicaID]
     ) {
-        let wanted = (replicas ?? image.votingMembers).map { ReplicaID($0.number) }.sorted()
         let current = raft.configuration.voters
-        let ready = wanted.filter {
-            current.contains($0)
-                || Self.isReady($0, raft) && (replicas == nil || Self.isPresent($0, raft))
+        let wanted = (replicas ?? image.votingMembers).map { ReplicaID($0.number) }.sorted()
+        var ready = wanted.filter { current.contains($0) || Self.isReady($0, raft) }
+        var able = ready
+        var learning: [ReplicaID] = []
+        if replicas == nil {
+            learning = image.learningMembers.map { ReplicaID($0.number) }
+        } else {
+            // A group moves only to where a majority keeps up: it would stand still halfway, and
+            // could not be called back.
+            ready.removeAll { !current.contains($0) && !Self.isPresent($0, raft) }
+            able = ready.filter { $0 == raft.replica || raft.isCaughtUp($0) }
         }
-        let able =
-            replicas == nil ? ready : ready.filter { $0 == raft.replica || raft.isCaughtUp($0) }
-        let isEnough = able.count >= wanted.count / 2 + 1
-        let staying = isEnough ? [] : current.filter { !ready.contains($0) }
+        // Voters that are to leave stay until a majority of those who are to vote can: with fewer, what
+        // is committed would for a while be on too few disks.
+        let staying = able.count > wanted.count / 2 ? [] : current.filter { !ready.contains($0) }
         let voters = (ready + staying).sorted()
-        let learning =
-            replicas == nil ? image.learningMembers.map { ReplicaID($0.number) } : []
         self.voters = voters
         learners = (wanted + learning + departing).filter { !voters.contains($0) }.sorted()
         areComplete = voters == wanted && departing.isEmpty

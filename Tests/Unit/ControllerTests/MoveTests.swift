@@ -65,6 +65,17 @@ import Testing
         _ = controller.apply(Self.move([]))
     }
 
+    /// They may have no entry yet that says who votes.
+    @Test func foundersAreRememberedUntilOneHasLeft() throws {
+        var controller = Self.controller()
+        _ = controller.apply(Self.move(Self.nodes(3)))
+        _ = controller.apply(Self.move([]))
+        _ = controller.apply(.moveConcluded(try Self.group(controller).group, change: 2))
+        let group = try Self.group(controller)
+        #expect(!group.moves.areUnderWay)
+        #expect(group.founders == Self.nodes(1, 2))
+    }
+
     @Test func anotherOrderIsAnotherLeaderAndNoMove() throws {
         var controller = Self.controller()
         _ = controller.apply(Self.move(Self.nodes(2, 1)))

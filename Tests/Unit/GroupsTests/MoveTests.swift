@@ -3,6 +3,7 @@ import Controller
 import Groups
 import Journal
 import Model
+import Streams
 import Testing
 
 /// Partitions that go from some nodes to others.
@@ -14,10 +15,14 @@ import Testing
         cluster.createTopic(replicas: 2, at: 1)
     }
 
-    private func move(to nodes: [UInt64]) {
-        cluster[1].shard.propose(
+    private func askForMove(to nodes: [UInt64], at node: UInt64 = 1) {
+        cluster[node].shard.propose(
             .partitionMoved(topic: "orders", partition: 0, to: nodes.map { NodeID($0) })
         )
+    }
+
+    private func move(to nodes: [UInt64]) {
+        askForMove(to: nodes)
         cluster.tick(200)
         deleteSnapshots()
         cluster.tick(200)
@@ -71,14 +76,10 @@ import Testing
 
     /// The disk must have forgotten the first replica, snapshots too, before there is a second.
     @Test func itDoesNotComeBackBeforeItHasGone() {
-        cluster[1].shard.propose(
-            .partitionMoved(topic: "orders", partition: 0, to: [NodeID(3)])
-        )
+        askForMove(to: [3])
         cluster.tick(200)
         #expect(holders == [3])
-        cluster[2].shard.propose(
-            .partitionMoved(topic: "orders", partition: 0, to: [NodeID(1), NodeID(3)])
-        )
+        askForMove(to: [1, 3], at: 2)
         // What was found damaged before is set aside, not deleted.
         cluster[1].shard.completed(.snapshotsDistrusted(partition))
         cluster.tick(200)
@@ -94,9 +95,7 @@ import Testing
         move(to: [3])
         cluster[3].isCutOff = true
         cluster.tick(100)
-        cluster[1].shard.propose(
-            .partitionMoved(topic: "orders", partition: 0, to: [NodeID(1), NodeID(2)])
-        )
+        askForMove(to: [1, 2])
         cluster.tick(20)
         #expect(cluster[1].shard.groupIDs.contains(partition))
         #expect(cluster[1].shard.status(partition)?.isDamaged == true)
@@ -108,6 +107,60 @@ import Testing
         cluster.tick(400)
         #expect(holders == [1, 2])
         #expect(cluster[1].shard.status(partition)?.isDamaged == false)
+    }
+
+    /// The control group's log begins with the partition elsewhere.
+    @Test func aStartKeepsWhatHasComeToItsNode() throws {
+        cluster.produce(5, to: partition, at: 1)
+        move(to: [3])
+        try cluster.reboot(3)
+        cluster.tick(400)
+        #expect(holders == [3])
+        #expect(cluster[3].drops == 0)
+        #expect(cluster[3].shard.partition(partition)?.highWatermark == Offset(5))
+    }
+
+    /// It would have a vote and an empty log.
+    @Test func aStartDoesNotFoundAgainWhatItsNodeGaveAway() throws {
+        move(to: [3])
+        try cluster.reboot(1, without: [partition])
+        cluster[1].isCutOff = true
+        cluster.tick(100)
+        #expect(holders == [3])
+    }
+
+    /// What it has heard last may be long out of date, and others may count on its replica by now.
+    @Test func aNodeThatCannotAskKeepsItsReplica() {
+        askForMove(to: [1])
+        for _ in 0..<200 where cluster[1].shard.members(partition)?.voters != [NodeID(1)] {
+            cluster.tick()
+        }
+        cluster[2].isMute = true
+        cluster.tick(400)
+        let heard = cluster[2].shard.metadata?.replicatedGroup(partition)
+        #expect(heard?.holders == [NodeID(1)])
+        #expect(holders == [1, 2])
+        askForMove(to: [1, 2])
+        cluster.tick(100)
+        cluster[2].isMute = false
+        cluster.tick(400)
+        #expect(cluster[2].drops == 0)
+        #expect(cluster[1].shard.members(partition)?.voters == [NodeID(1), NodeID(2)])
+    }
+
+    /// The group would wait for a voter that has nothing.
+    @Test func aLateWordOfAFormerReplicaMakesNoVoter() {
+        cluster.produce(200, to: partition, at: 1)
+        let late = cluster[2].sent.filter { $0.target == NodeID(1) }.suffix(5)
+        move(to: [1])
+        cluster[2].isCutOff = true
+        askForMove(to: [1, 2])
+        for _ in 0..<200 {
+            for frame in late { cluster[1].shard.receive(frame.bytes.joined, from: NodeID(2)) }
+            cluster.tick()
+        }
+        #expect(cluster[1].shard.isCaughtUp(NodeID(2), with: partition))
+        #expect(cluster[1].shard.members(partition)?.voters == [NodeID(1)])
     }
 
     /// The group would stand still halfway.

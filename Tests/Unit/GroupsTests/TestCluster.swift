@@ -63,6 +63,23 @@ final class TestCluster {
             self.shard = shard
             batch = shard.life.batch
         }
+
+        /// What a start would find of `appended`, where no snapshot was taken.
+        var logged: [RecoveredGroup] {
+            var groups: [GroupID: RecoveredGroup] = [:]
+            for batch in appended {
+                for state in batch.states {
+                    groups[state.group, default: RecoveredGroup(group: state.group)].state =
+                        state.state
+                }
+                for entry in batch.entries {
+                    var group = groups[entry.group] ?? RecoveredGroup(group: entry.group)
+                    group.entries = group.entries.filter { $0.index < entry.index } + [entry]
+                    groups[entry.group] = group
+                }
+            }
+            return groups.values.sorted { $0.group < $1.group }
+        }
     }
 
     let nodes: [NodeID]
@@ -133,15 +150,36 @@ final class TestCluster {
         damaged: [GroupID] = [],
         held: HeldReplicas = HeldReplicas()
     ) {
+        let recovered = seeds.map {
+            damaged.contains($0.id) ? Self.lost($0) : RecoveredReplica(new: $0)
+        }
+        start(number, recovered, held: held, life: life)
+    }
+
+    /// Starts a node anew with what it has given to its journal, but of the groups in `forgotten`.
+    func reboot(_ number: UInt64, without forgotten: [GroupID] = []) throws {
+        let journal = self[number].logged.filter { !forgotten.contains($0.group) }
+        start(
+            number,
+            try Recovery.replicas(of: seeds, journal: journal, snapshots: []),
+            held: HeldReplicas(besides: seeds, journal: journal, snapshots: LoadedSnapshots()),
+            life: .unknown
+        )
+    }
+
+    private func start(
+        _ number: UInt64,
+        _ recovered: [RecoveredReplica],
+        held: HeldReplicas,
+        life: NodeLife
+    ) {
         let old = self[number].shard
         let shard = Shard(
             node: NodeID(number),
             peers: nodes,
             boots: old.boots + 1,
             settings: settings,
-            recovered: seeds.map {
-                damaged.contains($0.id) ? Self.lost($0) : RecoveredReplica(new: $0)
-            },
+            recovered: recovered,
             held: held,
             life: life,
             seed: number + 1_000 * (old.boots + 1)

@@ -64,9 +64,7 @@ extension ClusterSimulation {
             try send(frame, from: place)
         }
         if dies(at: .framesSent, place) { return }
-        // That a move is concluded is proposed within a turn, and goes to the journal with the next.
-        let mayHaveProposed = options.streams.movePause > 0 && running.shard.hasWork
-        try observeProgress(place, running, wroteAll: !wasAppendUnderWay && !mayHaveProposed)
+        try observeProgress(place, running, wroteAll: !wasAppendUnderWay)
         try compareStreams(place, running)
         for completion in effects.completions { try take(completion, from: place) }
         for completion in effects.streamCompletions { takeOfStreams(completion, from: place) }
@@ -237,7 +235,10 @@ extension ClusterSimulation {
                 isDiskChanged || running.statuses[number] != status
             else { continue }
             running.statuses[number] = status
-            try observe(status, of: group, on: node, wroteAll: wroteAll)
+            // That a move is concluded is proposed within a turn, and goes to the journal with the next.
+            let mayHaveProposed =
+                group == .control && options.streams.movePause > 0 && running.shard.hasWork
+            try observe(status, of: group, on: node, wroteAll: wroteAll && !mayHaveProposed)
         }
         for group in observedPassing {
             guard let status = running.shard.status(group),
