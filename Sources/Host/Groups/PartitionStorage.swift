@@ -151,7 +151,7 @@ extension PartitionStorage {
         }
     }
 
-    /// Deletes the groups' files and folders, snapshots among them, with a few syncs for all.
+    /// Deletes the groups' files and folders, snapshots among them, for good and with a few syncs for all.
     func drop(
         _ groups: [GroupID],
         with snapshots: SnapshotStore<Storage>
@@ -161,13 +161,16 @@ extension PartitionStorage {
         for group in groups { try snapshots.drop(group) }
         try onDisk { (disk) throws(DiskError) in
             // No snapshot may come back when the sign is gone.
-            try syncExisting(signed.map { snapshots.folder(of: $0.group) })
+            try syncExisting(groups.map(snapshots.folder))
             for (group, names) in signed {
                 for name in names where name != Self.signOfDropping {
                     try disk.delete("\(folder(group))/\(name)")
                 }
                 try disk.delete("\(folder(group))/\(Self.signOfDropping)")
             }
+            // Nor may the sign, be it one that the process before has deleted: a start would take it for
+            // that of a replica that has moved here since.
+            try syncExisting(groups.map(folder))
             for group in groups {
                 try disk.deleteDirectoryIfEmpty(snapshots.folder(of: group))
                 try disk.deleteDirectoryIfEmpty(folder(group))
@@ -176,7 +179,7 @@ extension PartitionStorage {
         }
     }
 
-    /// A disk that filled up may have a partition's segments, and no room for the folder of its snapshots.
+    /// A group may have no segments; on a disk that filled up it may have those, and no folder of snapshots.
     private func syncExisting(_ folders: [String]) throws(DiskError) {
         do throws(DiskError) {
             try disk.sync([], folders)

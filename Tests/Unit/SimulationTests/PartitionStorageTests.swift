@@ -134,6 +134,17 @@ import Testing
         }
     }
 
+    /// The partition may move to this disk again, and nothing from before may be taken for its own.
+    @Test(arguments: UInt64(0)..<16)
+    func nothingOfWhatWasDroppedComesBackWithThePower(seed: UInt64) throws {
+        var story = try PartitionStory(seed: seed)
+        try story.append(60)
+        try story.expectSaved()
+        _ = story.thread.run(.drop(story.group))
+        story.disk.losePower()
+        #expect(story.disk.files.isEmpty)
+    }
+
     @Test(arguments: steps)
     func aSnapshotOfALeaderComesWholeOrNotAtAll(step: Int) throws {
         var leader = try PartitionStory(seed: UInt64(step))
