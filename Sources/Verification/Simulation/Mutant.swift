@@ -166,12 +166,6 @@ extension Mutant {
             options.shard.snapshotAgeInRecordMemories = 200
             options.shard.snapshotEntries = 200_000
             options.shard.snapshotBytes = 256 << 20
-        case .groups(.pastPlacesAreFollowed), .groups(.movedReplicaGoesAtOnce),
-            .groups(.returnedReplicaHasVoice):
-            // Partitions go and come back, while nodes start anew or hear little of the control group.
-            options.faults = [.partitions, .kill, .quickRestart]
-            options.network = .calm
-            options.addMoves()
         case .partition(.earlierEpochsAreTaken):
             // Producers fence each other off, with requests still on their way.
             options.streams.transactionalProducers = 4
@@ -180,6 +174,34 @@ extension Mutant {
             // Many an end comes again while the producer is in its next transaction.
             options.streams.repeatsPermille = 400
             options.streams.transactionalProducers = 4
+        case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction:
+            provoke(ofMoves: &options)
+        }
+    }
+
+    private func provoke(ofMoves options: inout SimulationOptions) {
+        switch self {
+        case .groups(.pastPlacesAreFollowed):
+            // Nodes start anew all the time, with a long log of moves behind them.
+            options.doLittleButMove(every: 40_000_000)
+            options.streams.replicas = 1
+            options.faults = [.kill, .quickRestart, .faultPoints]
+            options.faultPause = 100_000_000
+            options.shard.raft.applyBytesMax = 1
+        case .groups(.movedReplicaGoesAtOnce):
+            // Who was away has caught up with a partition long before he has with the control group.
+            options.doLittleButMove(every: 100_000_000)
+            options.faults = [.kill, .partitions]
+            options.faultPause = 600_000_000
+            options.recordPause = 3_000_000
+            options.shard.raft.electionTicks = 10
+            options.sendEntryByEntry()
+        case .groups(.returnedReplicaHasVoice):
+            // A replica that gets its log anew loses its leader amid old configurations.
+            options.doLittleButMove(every: 100_000_000)
+            options.streams.batches = 150
+            options.faults = [.partitions, .sieges]
+            options.sendEntryByEntry()
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction:
             return
         }
@@ -255,6 +277,28 @@ extension SimulationOptions {
         options.shard.compactionMutant = mutant.compaction
         options.shard.raft.mutant = mutant.raft
         return options
+    }
+
+    /// No snapshot shortens a log, and few clients are in the way.
+    fileprivate mutating func doLittleButMove(every nanoseconds: UInt64) {
+        moveAllTheTime(every: nanoseconds)
+        network = .calm
+        shard.tickNanoseconds = 10_000_000
+        shard.raft.electionTicks = 5
+        shard.snapshotEntries = 200_000
+        shard.snapshotBytes = 256 << 20
+        streams.batches = 20
+        streams.transactionalProducers = 0
+        streams.members = 0
+        streams.consumers = 0
+    }
+
+    /// Catching up takes as many round trips as there are entries.
+    fileprivate mutating func sendEntryByEntry() {
+        shard.raft.appendBytesMax = 1
+        shard.raft.inflightAppendsMax = 1
+        network.typicalDelay = 2_000_000
+        network.delayMax = .max
     }
 }
 #endif

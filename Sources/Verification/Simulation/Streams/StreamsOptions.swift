@@ -111,15 +111,36 @@ extension SimulationOptions {
         level = max(level, .streams)
         var chance = SeededGenerator(seed: seed, subsystem: "whether partitions move")
         if chance.happens(permille: 400) { addMoves() }
+        var haste = SeededGenerator(seed: seed, subsystem: "whether partitions move all the time")
+        if haste.happens(permille: 150) {
+            moveAllTheTime(every: haste.pick([40_000_000, 100_000_000]))
+        }
+    }
+
+    /// A short run of three nodes, in which partitions are often back before they have quite gone.
+    mutating func moveAllTheTime(every nanoseconds: UInt64) {
+        nodes = 3
+        founders = 3
+        clients = 1
+        faultSeconds = 8
+        streams.partitions = 3
+        streams.partitionsMax = 3
+        streams.replicas = 3
+        streams.movePause = nanoseconds
+        allowOnlyReplicas()
     }
 
     /// Partitions go from node to node.
-    mutating func addMoves() {
+    private mutating func addMoves() {
         guard nodes > 1 else { return }
         var random = SeededGenerator(seed: seed, subsystem: "streams' moves")
         streams.movePause = random.pick([300_000_000, 1_000_000_000, 4_000_000_000])
-        streams.replicasMin = nodes > 3 ? random.pick([1, 3]) : 1
-        // Nobody could repair an only replica.
-        if streams.replicasMin == 1 { faults.removeAll { $0 == .bitRot } }
+        if nodes == 3 || random.pick([true, false]) { allowOnlyReplicas() }
+    }
+
+    /// A move may leave a partition on one node, where nobody could repair it.
+    private mutating func allowOnlyReplicas() {
+        streams.replicasMin = 1
+        faults.removeAll { $0 == .bitRot }
     }
 }
