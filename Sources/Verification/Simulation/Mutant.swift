@@ -183,14 +183,14 @@ extension Mutant {
         switch self {
         case .groups(.pastPlacesAreFollowed):
             // Nodes start anew all the time, with a long log of moves behind them.
-            options.doLittleButMove(every: 40_000_000)
+            options.concentrateOnMoves(every: 40_000_000)
             options.streams.replicas = 1
             options.faults = [.kill, .quickRestart, .faultPoints]
             options.faultPause = 100_000_000
             options.shard.raft.applyBytesMax = 1
         case .groups(.movedReplicaGoesAtOnce):
             // Who was away has caught up with a partition long before he has with the control group.
-            options.doLittleButMove(every: 100_000_000)
+            options.concentrateOnMoves(every: 100_000_000)
             options.faults = [.kill, .partitions]
             options.faultPause = 600_000_000
             options.recordPause = 3_000_000
@@ -198,7 +198,7 @@ extension Mutant {
             options.sendEntryByEntry()
         case .groups(.returnedReplicaHasVoice):
             // A replica that gets its log anew loses its leader amid old configurations.
-            options.doLittleButMove(every: 100_000_000)
+            options.concentrateOnMoves(every: 100_000_000)
             options.streams.batches = 150
             options.faults = [.partitions, .sieges]
             options.sendEntryByEntry()
@@ -280,7 +280,7 @@ extension SimulationOptions {
     }
 
     /// No snapshot shortens a log, and few clients are in the way.
-    fileprivate mutating func doLittleButMove(every nanoseconds: UInt64) {
+    fileprivate mutating func concentrateOnMoves(every nanoseconds: UInt64) {
         moveAllTheTime(every: nanoseconds)
         network = .calm
         shard.tickNanoseconds = 10_000_000
