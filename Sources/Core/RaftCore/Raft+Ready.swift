@@ -56,11 +56,11 @@ extension Raft {
 
 // What is on disk, and what waits for it.
 extension Raft {
-    /// Whether the disk was told of the current term and vote.
+    /// Whether the disk was told of the current term and vote, and of the end of a repair.
     ///
     /// The commit index may lag behind: it is a hint, written along with what is written anyway.
     private var isStateWritten: Bool {
-        writtenState.term == state.term && writtenState.votedFor == state.votedFor
+        writtenState.term == state.term && writtenState.votedFor == state.votedFor && !isNewlyWhole
     }
 
     /// Whether the current term and vote are on disk.
@@ -123,6 +123,7 @@ extension Raft {
         state.commitIndex = min(commitIndex, log.durableIndex)
         guard !isStateWritten || (withEntries && writtenState != state) else { return nil }
         writtenState = state
+        isNewlyWhole = false
         #if MARTLET_MUTANTS
         if settings.mutant == .votesTwiceAfterRestart {
             return HardState(term: state.term, votedFor: nil, commitIndex: state.commitIndex)

@@ -114,12 +114,16 @@ extension Raft {
     }
 
     /// Ends the repair if its point is reached.
+    ///
+    /// The leader hears of it after the next write. Else it might make a voter of a replica that is
+    /// damaged again after a crash, and a group that needs its vote would have no leader to repair it.
     mutating func finishRepair() {
         guard case .known(let index, let term, let leader) = repair?.stage,
             holdsDurably(index, term)
         else { return }
         repair = nil
         repairedIndex = index
+        isNewlyWhole = true
         acknowledge(index, to: leader)
     }
 

@@ -63,6 +63,9 @@ public struct Raft: Sendable {
     /// The point that ended a repair in the current term: its leader must hear of it (`Raft+Repair`).
     var repairedIndex: LogIndex?
 
+    /// Whether a repair has ended since the last write, with which the host records that.
+    var isNewlyWhole = false
+
     /// Present while this replica runs for election, or leads; never both.
     ///
     /// Not cases of one enum with payloads: Swift cannot change a payload in place, and a leader's

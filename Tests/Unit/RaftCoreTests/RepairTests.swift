@@ -100,6 +100,16 @@ import Testing
         #expect(!raft.isDamaged)
     }
 
+    /// A crash before would leave it damaged, and the leader may count on its vote by then.
+    @Test func thatItIsWholeIsSaidAfterAWrite() {
+        var raft = damaged(log: log(1, 1, 1))
+        raft.hear(point(3), from: two)
+        #expect(!raft.isDamaged)
+        let ready = raft.takeReady()
+        #expect(ready.messages.isEmpty)
+        #expect(ready.persist?.messages.to(two) == [.accepted(3)])
+    }
+
     @Test func aPointOfAnEarlierRepairEndsNothing() {
         var raft = damaged(log: log(1, 1, 1))
         raft.hear(point(1, repair: 6), from: two)
@@ -160,6 +170,24 @@ import Testing
         #expect(appends.first?.previousIndex == LogIndex(1))
         #expect(appends.first?.entries.map(\.index.number) == [2, 3, 4, 5, 6])
         #expect(raft.lastIndex == LogIndex(6))
+    }
+
+    /// It may have been told of the first, and would be whole before a second.
+    @Test func whoLeavesAndComesBackKeepsItsPoint() {
+        var raft = leader(of: [one], learners: [two])
+        _ = raft.settle()
+        raft.hear(repairing(0), from: two)
+        _ = raft.settle()
+        let end = raft.lastIndex.number
+        for learners in [[], [two]] {
+            _ = raft.changeMembers(voters: [one], learners: learners)
+            _ = raft.settle()
+        }
+        #expect(raft.lastIndex == LogIndex(end + 2))
+        raft.hear(repairing(0), from: two)
+        #expect(raft.settle().to(two).contains(point(end)))
+        raft.hear(.accepted(end), from: two)
+        #expect(raft.heldIndex(of: two) == LogIndex(end))
     }
 
     @Test func whatADamagedReplicaHoldsCountsForNoMajority() {

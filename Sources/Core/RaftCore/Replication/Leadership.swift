@@ -11,6 +11,9 @@ struct Leadership: Sendable {
     /// The other replicas, voters and learners, in order of their IDs.
     private(set) var followers: [Progress]
 
+    /// Who has left in this term, and had been repaired or was still.
+    private var departed: [Progress] = []
+
     var reads = ReadQueue()
 
     /// Present while leadership is being handed over.
@@ -104,8 +107,14 @@ struct Leadership: Sendable {
     mutating func follow(_ others: [ReplicaID], _ beginning: (ReplicaID) -> Progress) {
         let known = followers
         followers = others.map { replica in
-            known.first { $0.replica == replica } ?? beginning(replica)
+            if let staying = known.first(where: { $0.replica == replica }) { return staying }
+            var new = beginning(replica)
+            if let former = departed.first(where: { $0.replica == replica }) {
+                new.resumeRepair(of: former)
+            }
+            return new
         }
+        departed = (departed + known).filter { $0.wasDamaged && !others.contains($0.replica) }
         #if MARTLET_MUTANTS
         if keepsDeparted { followers += known.filter { !others.contains($0.replica) } }
         #endif

@@ -183,6 +183,16 @@ extension Progress {
     /// Its last repair, and where that ends if it is under way.
     var repairState: (id: RepairID, point: LogIndex?) { (lastRepair, repair?.point) }
 
+    var wasDamaged: Bool { lastRepair != RepairID(0) }
+
+    /// It has left and is back, and may know where its repair ends.
+    ///
+    /// It would be whole there, and nothing that it then says short of a later point would be heard.
+    mutating func resumeRepair(of former: Progress) {
+        lastRepair = former.lastRepair
+        repair = former.repair
+    }
+
     /// It has lost what it had, but for what it says that it holds.
     mutating func beginRepair(_ id: RepairID, upTo point: LogIndex, heldIndex: LogIndex) {
         lastRepair = id
