@@ -117,11 +117,17 @@ extension Shard {
 
     /// A leader that is gone sends no more; what it began must not keep this node from taking
     /// snapshots of its own.
+    ///
+    /// One that still leads may be waiting for its throttle, for however long, and would do so again at
+    /// the same chunk.
     func giveUpIncoming(_ group: Group) {
         guard let incoming = group.snapshots.incoming, !incoming.isWriting,
             incoming.lastProgress + settings.snapshotStallTicks < tick
         else { return }
-        group.snapshots.incoming = nil
+        let isAwaited =
+            group.raft.leader == incoming.leader && group.raft.term == incoming.term
+            && group.raft.commitIndex < incoming.mark.index
+        if !isAwaited { group.snapshots.incoming = nil }
     }
 
     func refuseIncoming(_ mark: SnapshotMark, in group: Group) {

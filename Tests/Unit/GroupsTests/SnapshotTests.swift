@@ -106,6 +106,25 @@ import Testing
         #expect(saves(cluster[follower], .defaultKeyspace) == 1)
     }
 
+    /// It would begin anew, and be as late at the same chunk.
+    @Test func aLeaderThatIsThrottledIsWaitedFor() throws {
+        let cluster = TestCluster(nodes: 3)
+        let leader = cluster.electLeader()
+        let follower = cluster[cluster.follower(of: leader)]
+        cluster.tick(2)
+        let term = try #require(follower.shard.status(.defaultKeyspace)).term
+        for offset: UInt64 in [0, 3] {
+            let next = frame(of: [chunk(leader, offset: offset, term: term)], from: leader)
+            follower.shard.receive(next, from: NodeID(leader))
+            cluster.settle()
+            follower.shard.completed(
+                .snapshotChunkReceived(.defaultKeyspace, transferred, received: offset + 3)
+            )
+            cluster.tick(3 * ShardSettings().snapshotStallTicks)
+        }
+        #expect(follower.snapshotJobs.count { if case .receive = $0 { true } else { false } } == 2)
+    }
+
     private var transferred: SnapshotMark {
         SnapshotMark(
             index: LogIndex(1_000),
@@ -114,10 +133,11 @@ import Testing
         )
     }
 
-    private func chunk(_ leader: UInt64, offset: UInt64 = 0) -> PeerItem {
+    private func chunk(_ leader: UInt64, offset: UInt64 = 0, term: Term = Term(1 << 40)) -> PeerItem
+    {
         let chunk = SnapshotChunk(
             mark: transferred,
-            term: Term(1 << 40),
+            term: term,
             leader: ReplicaID(leader),
             offset: offset,
             totalBytes: 1 << 20,
