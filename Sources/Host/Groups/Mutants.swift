@@ -131,7 +131,7 @@ public enum GroupsMutant: Int, CaseIterable, Sendable {
     /// The journal forgets entries whose records are in segments, though no snapshot knows of those.
     case flushIsMarkedAsSnapshot
 
-    /// A start opens replicas by where they were to be at the time to which it has applied its log so far.
+    /// A start opens and deletes replicas by where they were to be as far as it has applied its log.
     case pastPlacesAreFollowed
 
     /// A replica is deleted as soon as the node reads that it has moved away, however long ago.

@@ -81,7 +81,11 @@ extension Shard {
         guard wanted.isHeld(by: node) else {
             guard places[wanted.id] != nil || groupChanges.held.has(wanted.id) else { return }
             #if MARTLET_MUTANTS
-            if settings.mutant == .movedReplicaGoesAtOnce {
+            let isPast =
+                status(.control).map { $0.appliedIndex <= groupChanges.knownIndex } ?? false
+            if settings.mutant == .movedReplicaGoesAtOnce
+                || settings.mutant == .pastPlacesAreFollowed && isPast
+            {
                 return drop(wanted.id, in: wanted.changes)
             }
             #endif

@@ -17,9 +17,12 @@ extension RaftObserver {
         let place = place(group, node)
         let groupPlace = self.place(group)
         // To write again what is on disk, up to its end, takes nothing back.
-        if !replicas[place].durable.isRepeated(by: entries, from: first) {
+        if first > replicas[place].lastWritten
+            || !replicas[place].durable.isRepeated(by: entries, from: first)
+        {
             try checkAppendOnly(first, replicas[place])
         }
+        replicas[place].lastWritten = first + (entries.count - 1)
         let term = replicas[place].log.term(at: first)
         if let term, term != entries.first?.term { suffixesCut += 1 }
         for (offset, entry) in entries.enumerated() {

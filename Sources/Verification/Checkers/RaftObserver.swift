@@ -81,6 +81,9 @@ public struct RaftObserver: Sendable {
         var durableMax = LogIndex.zero
         var applied = LogIndex.zero
 
+        /// The last entry that it gave to its journal; a snapshot does not count.
+        var lastWritten = LogIndex.zero
+
         /// What was on the disk before it lost something, until that is made up for: it may have
         /// been acknowledged, and the acknowledgement still be on its way.
         var lost: [ObservedLog] = []
