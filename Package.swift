@@ -241,6 +241,19 @@ func closure(of names: [String]) -> Set<String> {
 
 let built = closure(of: wanted)
 
+/// These modules and all that they use, however indirectly.
+///
+/// A target is compiled again only for changes to what it names, and optimization across modules inlines
+/// the layout of types from further down: a module that was kept would crash.
+func reach(of names: [String]) -> [Target.Dependency] {
+    var found = Set<String>()
+    var open = names
+    while let name = open.popLast() {
+        if found.insert(name).inserted { open += byName[name]?.uses ?? [] }
+    }
+    return found.sorted().map { .target(name: $0) }
+}
+
 let settings: [SwiftSetting] = [
     .swiftLanguageMode(.v6),
     .treatAllWarnings(as: .error),
@@ -254,7 +267,7 @@ var targets: [Target] = []
 var usedPackages: [Target.Dependency] = []
 
 for module in modules where built.contains(module.name) {
-    let dependencies = module.uses.map { Target.Dependency.target(name: $0) } + module.packages
+    let dependencies = reach(of: module.uses) + module.packages
     let path =
         module.name.hasPrefix("Generate")
         ? "Tools/\(module.name)"
@@ -292,8 +305,7 @@ for module in modules where built.contains(module.name) {
         targets.append(
             .testTarget(
                 name: "\(module.name)Tests",
-                dependencies: tested.map { .target(name: $0) } + module.packages
-                    + module.testPackages,
+                dependencies: reach(of: tested) + module.packages + module.testPackages,
                 path: "Tests/Unit/\(module.name)Tests",
                 exclude: module.testVectors,
                 swiftSettings: settings
@@ -311,7 +323,7 @@ if wanted.contains("FuzzTargets") {
     targets += [
         .target(
             name: "FuzzTargets",
-            dependencies: fuzzed.map { .target(name: $0) } + [nioCore],
+            dependencies: reach(of: fuzzed) + [nioCore],
             path: "Tests/Fuzz/Targets",
             swiftSettings: settings
         ),
