@@ -58,8 +58,8 @@ SHORT ?=
 KILLS ?= 100
 
 .PHONY: help setup libraries build run test check format scenarios simulate replay probes mutants \
-	model-mutants conformance demo-load demo-streams bench bench-streams robustness failover slowness \
-	hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
+	model-mutants conformance demo-load demo-streams bench bench-kv bench-streams robustness failover \
+	slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check
 
 help: ## list the verbs
@@ -186,11 +186,15 @@ demo-load: setup build ## a package index into three nodes while the leader is k
 demo-streams: setup build ## a package index through a topic while leaders are killed: COUNT=60000
 	$(PYTHON) Tests/Conformance/demo_streams.py --count $(COUNT)
 
-bench: setup build ## beside etcd 3.5.1, into docs/performance.md; QUICK=1 for a short run
-	$(PYTHON) Tests/Performance/bench.py $(if $(QUICK),--quick)
-	@echo "That was the half that speaks etcd's protocol; make bench-streams measures topics."
+# One after the other, whatever -j says: each needs the machine to itself.
+bench: ## keys and topics beside their peers, into docs/performance.md; QUICK=1 for a short run
+	$(MAKE) bench-kv
+	$(MAKE) bench-streams
 
-bench-streams: setup build ## topics beside NATS JetStream and RabbitMQ, into the same page; QUICK=1, ROUNDS=1
+bench-kv: setup build ## of that, keys beside etcd 3.5.1; QUICK=1
+	$(PYTHON) Tests/Performance/bench.py $(if $(QUICK),--quick)
+
+bench-streams: setup build ## of that, topics beside NATS JetStream and RabbitMQ; QUICK=1, ROUNDS=1
 	@Tools/setup-streams $(VENV)-streams
 	$(PYTHON) Tests/Performance/streams.py $(if $(QUICK),--quick) $(if $(filter file,$(origin ROUNDS)),,--rounds $(ROUNDS))
 
