@@ -33,6 +33,17 @@ import Testing
         #expect(batch.states.map(\.group).contains(.defaultKeyspace))
     }
 
+    /// The leader hears that it is whole once that state is durable, and may count on its vote from then on.
+    @Test func theEndOfARepairIsWrittenWithTheStateThatRaftWaitsFor() throws {
+        let sound = TestCluster(nodes: 3)
+        let follower = sound.follower(of: sound.electLeader())
+        sound.restart(follower, life: .unknown, damaged: [.defaultKeyspace])
+        sound.tick(RaftSettings().electionTicks * 5)
+        let batch = try #require(sound[follower].appended.last { !$0.standings.isEmpty })
+        #expect(batch.standings.map(\.group) == [.defaultKeyspace])
+        #expect(batch.states.map(\.group).contains(.defaultKeyspace))
+    }
+
     @Test func readsOfItAreRefusedAtOnce() {
         tickUntilHalted()
         cluster[1].shard.read(.defaultKeyspace, for: Waiter(client: 1, request: 7))

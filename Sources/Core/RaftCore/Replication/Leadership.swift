@@ -11,8 +11,8 @@ struct Leadership: Sendable {
     /// The other replicas, voters and learners, in order of their IDs.
     private(set) var followers: [Progress]
 
-    /// Who has left in this term, and had been repaired or was still.
-    private var departed: [Progress] = []
+    /// Of those who have left in this term.
+    private var pastRepairs: [PastRepair] = []
 
     var reads = ReadQueue()
 
@@ -109,12 +109,11 @@ struct Leadership: Sendable {
         followers = others.map { replica in
             if let staying = known.first(where: { $0.replica == replica }) { return staying }
             var new = beginning(replica)
-            if let former = departed.first(where: { $0.replica == replica }) {
-                new.resumeRepair(of: former)
-            }
+            if let past = pastRepairs.first(where: { $0.replica == replica }) { new.resume(past) }
             return new
         }
-        departed = (departed + known).filter { $0.wasDamaged && !others.contains($0.replica) }
+        pastRepairs += known.compactMap(\.pastRepair)
+        pastRepairs.removeAll { others.contains($0.replica) }
         #if MARTLET_MUTANTS
         if keepsDeparted { followers += known.filter { !others.contains($0.replica) } }
         #endif

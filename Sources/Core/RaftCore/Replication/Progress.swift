@@ -183,14 +183,18 @@ extension Progress {
     /// Its last repair, and where that ends if it is under way.
     var repairState: (id: RepairID, point: LogIndex?) { (lastRepair, repair?.point) }
 
-    var wasDamaged: Bool { lastRepair != RepairID(0) }
+    /// What its leader keeps of it when it leaves; nil if it has not been damaged.
+    var pastRepair: PastRepair? {
+        guard lastRepair != RepairID(0) else { return nil }
+        return PastRepair(replica: replica, id: lastRepair, remainder: repair)
+    }
 
     /// It has left and is back, and may know where its repair ends.
     ///
     /// It would be whole there, and nothing that it then says short of a later point would be heard.
-    mutating func resumeRepair(of former: Progress) {
-        lastRepair = former.lastRepair
-        repair = former.repair
+    mutating func resume(_ past: PastRepair) {
+        lastRepair = past.id
+        repair = past.remainder
     }
 
     /// It has lost what it had, but for what it says that it holds.
@@ -207,6 +211,15 @@ extension Progress {
 struct FollowersRepair: Sendable {
     /// The entry that ends it.
     let point: LogIndex
+}
+
+/// The last repair of a follower that has left.
+struct PastRepair: Sendable {
+    let replica: ReplicaID
+    let id: RepairID
+
+    /// Present if it was not over.
+    let remainder: FollowersRepair?
 }
 
 // What was sent to it.
