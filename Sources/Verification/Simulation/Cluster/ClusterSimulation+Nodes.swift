@@ -63,6 +63,10 @@ extension ClusterSimulation {
             if 2 * number >= effects.frames.count, dies(at: .halfOfFrames, place) { return }
             try send(frame, from: place)
         }
+        // After the frames: a replica's last words were true when it said them, earlier in this turn.
+        for case .drop(let groups) in effects.journalJobs {
+            try observeLeaving(groups, place, running)
+        }
         if dies(at: .framesSent, place) { return }
         try observeProgress(place, running, wroteAll: !wasAppendUnderWay)
         try compareStreams(place, running)

@@ -17,7 +17,6 @@ extension ClusterSimulation {
             try observeExpiry(batch, running)
             running.isAppendUnderWay = true
         }
-        if case .drop(let groups) = job { try observeLeaving(groups, place, running) }
         running.journalJobs.append(job)
         guard !running.isJournalBusy else { return }
         running.isJournalBusy = true
