@@ -140,12 +140,16 @@ public enum GroupsMutant: Int, CaseIterable, Sendable {
     /// A replica that has come back votes and stands while it gets its log anew.
     case returnedReplicaHasVoice
 
+    /// A follower gives a snapshot up whose next chunk only waits for the leader's throttle.
+    case throttledLeaderIsGivenUp
+
     public static let ofStreams: [GroupsMutant] = [
         .newLeaderServesAtOnce, .recordsAreAnsweredBeforeCommit, .decisionsOutliveTheirTerm,
         .batchesHaveTheLatestEpoch, .partitionsHaveTheirOwnTime, .receiptsAreNotAwaited,
         .forecastsForgetWhatIsUnderWay, .replicasTellTheirOwnEnd, .secondBatchMayBeFirst,
         .answersChangePartitions, .carriedEntriesLackTheLast, .flushIsMarkedAsSnapshot,
         .pastPlacesAreFollowed, .movedReplicaGoesAtOnce, .returnedReplicaHasVoice,
+        .throttledLeaderIsGivenUp,
     ]
 }
 

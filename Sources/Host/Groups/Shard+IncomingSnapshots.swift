@@ -124,6 +124,9 @@ extension Shard {
         guard let incoming = group.snapshots.incoming, !incoming.isWriting,
             incoming.lastProgress + settings.snapshotStallTicks < tick
         else { return }
+        #if MARTLET_MUTANTS
+        if settings.mutant == .throttledLeaderIsGivenUp { return group.snapshots.incoming = nil }
+        #endif
         let isAwaited =
             group.raft.leader == incoming.leader && group.raft.term == incoming.term
             && group.raft.commitIndex < incoming.mark.index

@@ -202,6 +202,17 @@ extension Mutant {
             options.streams.batches = 150
             options.faults = [.partitions, .sieges]
             options.sendEntryByEntry()
+        case .groups(.throttledLeaderIsGivenUp):
+            // Who was away needs snapshots, and a chunk is worth more ticks of the throttle than it waits.
+            options.concentrateOnMoves(every: 300_000_000)
+            options.streams.replicas = 1
+            options.faults = [.partitions, .sieges]
+            options.faultPause = 100_000_000
+            options.snapshotChunkBytes = 30_000
+            options.shard.snapshotBytesPerSecond = 400_000
+            options.shard.snapshotStallTicks = 5
+            options.shard.snapshotEntries = 10
+            options.shard.raft.catchUpEntries = 0
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction:
             return
         }
