@@ -37,14 +37,7 @@ final class Group {
     var leases = LeaseWatch()
     var membership = GroupMembership()
 
-    /// The members that are to hold it; all if nil.
-    var replicas: [NodeID]?
-
-    /// The change that brings it to them, for as long as the cluster has not heard that it is there.
-    var move: UInt64?
-
-    /// Who is to lead it, if that is possible; nil if nobody is planned.
-    var plannedLeader: NodeID?
+    var placement = GroupPlacement()
 
     /// What it must have on its disk before this node offers it the lead.
     var successorsIndex = LogIndex.zero
@@ -146,6 +139,18 @@ final class Group {
 
     /// The node that leads, if this replica knows it.
     var leaderNode: NodeID? { raft.leader.map { NodeID($0.number) } }
+}
+
+/// Where the cluster wants a group.
+struct GroupPlacement {
+    /// The members that are to hold it; all if nil.
+    var replicas: [NodeID]?
+
+    /// The change that brings it to them, for as long as the cluster has not heard that it is there.
+    var move: UInt64?
+
+    /// Who is to lead it, if that is possible; nil if nobody is planned.
+    var plannedLeader: NodeID?
 }
 
 /// Who led when people were last told.

@@ -15,15 +15,10 @@ struct WantedGroup {
     /// Who voted when it began, first who is to lead first.
     let founders: [NodeID]
 
-    /// Who holds it; all members if nil.
-    let replicas: [NodeID]?
+    let placement: GroupPlacement
 
-    /// Who is to lead it, if that is possible.
-    let plannedLeader: NodeID?
-
-    /// How often its replicas have changed by request, and which of the changes is under way.
+    /// How often its replicas have changed by request.
     let changes: UInt64
-    let move: UInt64?
 
     /// Who else may hold something of it until it has moved.
     private let leaving: [NodeID]
@@ -38,10 +33,8 @@ struct WantedGroup {
         id = keyspace.group
         kind = .keyspace
         founders = keyspace.founders
-        replicas = nil
-        plannedLeader = leader
+        placement = GroupPlacement(plannedLeader: leader)
         changes = 0
-        move = nil
         leaving = []
         origin = []
         name = "keyspace \(keyspace.name)"
@@ -59,20 +52,22 @@ struct WantedGroup {
         id = group.group
         self.kind = kind
         founders = group.founders
-        replicas = group.replicas
-        plannedLeader = group.replicas.first
+        placement = GroupPlacement(
+            replicas: group.replicas,
+            move: group.moves.current,
+            plannedLeader: group.replicas.first
+        )
         changes = group.moves.changes
-        move = group.moves.current
         leaving = group.moves.leaving
         origin = group.moves.origin
         self.name = name
     }
 
     func isHeld(by node: NodeID) -> Bool {
-        replicas.map { $0.contains(node) || leaving.contains(node) } ?? true
+        placement.replicas.map { $0.contains(node) || leaving.contains(node) } ?? true
     }
 
-    func isArriving(at node: NodeID) -> Bool { move != nil && !origin.contains(node) }
+    func isArriving(at node: NodeID) -> Bool { placement.move != nil && !origin.contains(node) }
 
     static func all(_ image: MetadataImage) -> [WantedGroup] {
         image.keyspaces.map { WantedGroup($0, ledBy: image.plannedLeader(of: $0)) }
@@ -140,7 +135,7 @@ struct GroupChanges {
     private mutating func create(_ groups: [WantedGroup], at index: LogIndex) {
         let mayBeLost = mayBeLost(at: index)
         let isPast = isInThePast && index <= knownIndex
-        changes += groups.filter { !isPast || $0.replicas == nil }
+        changes += groups.filter { !isPast || $0.placement.replicas == nil }
             .map { .created($0, mayBeLost: mayBeLost) }
     }
 

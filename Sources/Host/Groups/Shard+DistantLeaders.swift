@@ -63,7 +63,7 @@ extension Shard {
     }
 
     func tellLeadership(of group: Group, to node: NodeID) {
-        guard let replicas = group.replicas, !replicas.contains(node) else { return }
+        guard let replicas = group.placement.replicas, !replicas.contains(node) else { return }
         send(.leads(group.id, group.raft.term), to: node)
     }
 }

@@ -41,10 +41,9 @@ extension Shard {
     /// What is wanted of a group that is here may have changed.
     private func follow(_ wanted: WantedGroup, at place: Int) {
         let group = groups[place]
-        group.plannedLeader = wanted.plannedLeader
-        group.move = wanted.move
-        guard group.replicas != wanted.replicas else { return }
-        group.replicas = wanted.replicas
+        let former = group.placement.replicas
+        group.placement = wanted.placement
+        guard former != wanted.placement.replicas else { return }
         group.membership.agreedVersion = nil
         group.membership.concludedAt = nil
         if group.isLeader { group.raft.wake() }
@@ -59,7 +58,7 @@ extension Shard {
         guard let image = metadata else { return }
         let mayBeLost = groupChanges.mayBeLost(at: start)
         let all = WantedGroup.all(image)
-        for group in all where group.replicas == nil || !groupChanges.isInThePast {
+        for group in all where group.placement.replicas == nil || !groupChanges.isInThePast {
             open(group, mayBeLost: mayBeLost)
         }
         let wanted = Set(all.map(\.id))
@@ -116,14 +115,14 @@ extension Shard {
         if isBlank { replica.restored.repair = nextRepair() }
         let group = Group(replica, on: node, boots: boots, settings: settings, seed: seed)
         group.isArriving = replica.isDamaged ? wanted.isArriving(at: node) : isBlank
-        group.replicas = wanted.replicas
-        group.plannedLeader = wanted.plannedLeader
-        group.move = wanted.move
+        group.placement = wanted.placement
         insert(group)
         if groupChanges.held.disk.isJournalDamaged, found == nil, !group.raft.isDamaged {
             vouch(for: group)
         }
-        if (wanted.plannedLeader ?? wanted.founders.first) == node { group.raft.standEarly() }
+        if (wanted.placement.plannedLeader ?? wanted.founders.first) == node {
+            group.raft.standEarly()
+        }
     }
 
     /// Gives a place to a group that begins while the shard runs.
@@ -144,7 +143,7 @@ extension Shard {
         #if MARTLET_MUTANTS
         if settings.mutant == .returnedReplicaHasVoice { return false }
         #endif
-        return wanted.replicas != nil && !wanted.founders.contains(node)
+        return wanted.placement.replicas != nil && !wanted.founders.contains(node)
             && replica.entries.isEmpty && replica.snapshot.index == .zero
     }
 

@@ -40,14 +40,14 @@ extension Shard {
         let image = control.controller.image
         let wanted = WantedMembers(
             image,
-            replicas: group.replicas,
+            replicas: group.placement.replicas,
             group.raft,
             departing: departing(from: group, image)
         )
         guard controlGroupHas(wanted, for: group) else { return }
         guard wanted.differ(from: group.raft.configuration) else {
             guard wanted.areComplete else { return }
-            if let move = group.move { return concludeMove(move, of: group, at: place) }
+            if let move = group.placement.move { return concludeMove(move, of: group, at: place) }
             group.membership.agreedVersion = control.membersVersion
             return
         }
@@ -70,9 +70,9 @@ extension Shard {
 
     /// This node led the group after it had heard of the move.
     private func tellArrival(of group: Group) {
-        let voters = group.replicas?.map { ReplicaID($0.number) }.sorted()
-        guard let move = group.move, move == group.membership.concludedMove, group.isLeader,
-            group.raft.isSettled, group.raft.configuration.replicas == voters
+        let voters = group.placement.replicas?.map { ReplicaID($0.number) }.sorted()
+        guard let move = group.placement.move, move == group.membership.concludedMove,
+            group.isLeader, group.raft.isSettled, group.raft.configuration.replicas == voters
         else { return }
         propose(.moveConcluded(group.id, change: move), for: .none)
     }
@@ -299,7 +299,7 @@ extension Shard {
         guard image.member(id)?.isLearner ?? false else { return nil }
         let replica = ReplicaID(id.number)
         let isReady = groups.allSatisfy {
-            $0.isVacant || $0.replicas != nil
+            $0.isVacant || $0.placement.replicas != nil
                 || $0.raft.configuration.replicas.contains(replica)
                     && (!$0.isLeader || $0.raft.isCaughtUp(replica))
         }
@@ -334,7 +334,9 @@ extension Shard {
     /// How many groups of this node the member is to vote in and does not yet, as far as is committed.
     public func groupsWithout(voteOf member: NodeID) -> Int {
         groups.count { group in
-            guard !group.isVacant, group.replicas?.contains(member) ?? true else { return false }
+            guard !group.isVacant, group.placement.replicas?.contains(member) ?? true else {
+                return false
+            }
             let configuration = group.raft.committedConfiguration
             return configuration.isJoint
                 || !configuration.voters.contains(ReplicaID(member.number))

@@ -24,9 +24,7 @@ extension Shard {
         retire(group, at: place, .timedOut)
         effects.snapshotJobs.append(.distrust(group.id))
         let blank = Group(replica, on: node, boots: boots, settings: settings, seed: seed)
-        blank.replicas = group.replicas
-        blank.plannedLeader = group.plannedLeader
-        blank.move = group.move
+        blank.placement = group.placement
         insert(blank)
         return true
     }

@@ -26,7 +26,7 @@ extension Shard {
         var successors: [GroupID: ReplicaID] = [:]
         var ready: [GroupID] = []
         for group in groups where group.isLeader && group.raft.successor == nil {
-            guard let planned = group.plannedLeader, planned != node,
+            guard let planned = group.placement.plannedLeader, planned != node,
                 case let successor = ReplicaID(planned.number),
                 group.raft.configuration.voters.contains(successor),
                 group.raft.isCaughtUp(successor),

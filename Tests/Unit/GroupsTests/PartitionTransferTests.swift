@@ -106,7 +106,7 @@ import Testing
         #expect(shard.status(partition)?.isDamaged == true)
         // What the cluster wants of the group holds for the new replica, too.
         let replaced = try #require(shard.place(of: partition))
-        #expect(shard.groups[replaced].plannedLeader == NodeID(1))
+        #expect(shard.groups[replaced].placement.plannedLeader == NodeID(1))
     }
 
     /// Its leader goes on with the other one, and would fill its memory without end.
