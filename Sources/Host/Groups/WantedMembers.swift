@@ -22,26 +22,37 @@ struct WantedMembers: Equatable {
         _ raft: Raft,
         departing: [ReplicaID]
     ) {
-        let current = raft.configuration.voters
         let wanted = (replicas ?? image.votingMembers).map { ReplicaID($0.number) }.sorted()
-        var ready = wanted.filter { current.contains($0) || Self.isReady($0, raft) }
-        var able = ready
-        var learning: [ReplicaID] = []
-        if replicas == nil {
-            learning = image.learningMembers.map { ReplicaID($0.number) }
-        } else {
-            // A group moves only to where a majority keeps up: it would stand still halfway, and
-            // could not be called back.
-            ready.removeAll { !current.contains($0) && !Self.isPresent($0, raft) }
-            able = ready.filter { $0 == raft.replica || raft.isCaughtUp($0) }
-        }
-        // Voters that are to leave stay until a majority of those who are to vote can: with fewer, what
-        // is committed would for a while be on too few disks.
-        let staying = able.count > wanted.count / 2 ? [] : current.filter { !ready.contains($0) }
-        let voters = (ready + staying).sorted()
+        let learning = replicas == nil ? image.learningMembers.map { ReplicaID($0.number) } : []
+        let voters =
+            replicas == nil
+            ? Self.voters(followingMembers: wanted, raft) : Self.voters(movingTo: wanted, raft)
         self.voters = voters
         learners = (wanted + learning + departing).filter { !voters.contains($0) }.sorted()
         areComplete = voters == wanted && departing.isEmpty
+    }
+
+    /// Each votes as soon as it can. Voters that are to leave stay until a majority of those who are to
+    /// vote can: with fewer, what is committed would for a while be on too few disks.
+    private static func voters(followingMembers wanted: [ReplicaID], _ raft: Raft) -> [ReplicaID] {
+        let current = raft.configuration.voters
+        let ready = wanted.filter { current.contains($0) || isReady($0, raft) }
+        guard ready.count <= wanted.count / 2 else { return ready }
+        return (ready + current.filter { !ready.contains($0) }).sorted()
+    }
+
+    /// The voters change in one step, when all who arrive can vote: between three and three there are
+    /// never two, of whom none may fail.
+    ///
+    /// And only to where a majority keeps up: the group would stand still halfway, and could not be
+    /// called back.
+    private static func voters(movingTo wanted: [ReplicaID], _ raft: Raft) -> [ReplicaID] {
+        let current = raft.configuration.voters
+        let haveArrived = wanted.allSatisfy {
+            current.contains($0) || isReady($0, raft) && isPresent($0, raft)
+        }
+        let able = wanted.count { $0 == raft.replica || raft.isCaughtUp($0) }
+        return haveArrived && able > wanted.count / 2 ? wanted : current
     }
 
     private static func isReady(_ replica: ReplicaID, _ raft: Raft) -> Bool {

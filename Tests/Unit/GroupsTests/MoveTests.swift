@@ -174,6 +174,22 @@ import Testing
         #expect(record?.moves.areUnderWay == false)
     }
 
+    /// Between three voters and three there are never two.
+    @Test func itBearsTheLossOfANodeWhileItMoves() {
+        let cluster = TestCluster(nodes: 5)
+        cluster.createTopic(replicas: 3, at: 1)
+        cluster[5].isCutOff = true
+        cluster.tick(100)
+        let target = [NodeID(1), NodeID(2), NodeID(5)]
+        cluster[1].shard.propose(.partitionMoved(topic: "orders", partition: 0, to: target))
+        cluster.tick(200)
+        #expect(cluster[1].shard.members(partition)?.learners == [NodeID(5)])
+        cluster[2].isCutOff = true
+        cluster.tick(200)
+        cluster.produce(1, to: partition, at: 1)
+        #expect(cluster[1].shard.partition(partition)?.highWatermark == Offset(1))
+    }
+
     @Test func aMoveToANodeThatIsDownCanBeCalledOff() {
         cluster[3].isCutOff = true
         cluster.tick(50)

@@ -241,6 +241,12 @@ extension ClusterSimulation {
                 lines.append("  node \(node.id) group \(group): \(status) of \(members)")
             }
         }
+        for group in streams.groups where group.moves.areUnderWay {
+            for node in nodes {
+                guard let members = node.running?.shard.members(group.group) else { continue }
+                lines.append("  node \(node.id) group \(group.group), which moves: \(members)")
+            }
+        }
         return lines.joined(separator: "\n")
     }
 
