@@ -60,7 +60,12 @@ extension Shard {
     /// With that everybody else deletes what he has. So this node first makes sure that it leads: after a
     /// pause it may not have heard of the next leader, under whom the group has gone elsewhere, and from
     /// there it may have been called back.
+    ///
+    /// And it waits for a voter that may have been away since the group began: afterwards that one could not
+    /// tell that it never had a replica, and would have no voice when it is needed.
     private func concludeMove(_ move: UInt64, of group: Group, at place: Int) {
+        let voters = group.raft.configuration.voters
+        guard voters.allSatisfy({ group.raft.heldIndex(of: $0) ?? .zero > .zero }) else { return }
         let last = group.membership.concludedAt
         guard last.map({ tick >= $0 + settings.requestTimeoutTicks }) ?? true else { return }
         group.membership.concludedAt = tick

@@ -190,6 +190,25 @@ import Testing
         #expect(cluster[1].shard.partition(partition)?.highWatermark == Offset(1))
     }
 
+    /// It would come back without a voice, and nothing but the two others could give it one.
+    @Test func aFounderThatHasNeverHeldItIsWaitedFor() {
+        let cluster = TestCluster(nodes: 5)
+        cluster[5].isCutOff = true
+        cluster.createTopic(replicas: 5, at: 1)
+        cluster.tick(100)
+        let target = [NodeID(1), NodeID(2), NodeID(5)]
+        cluster[1].shard.propose(.partitionMoved(topic: "orders", partition: 0, to: target))
+        cluster.tick(400)
+        #expect(cluster[1].shard.members(partition)?.voters == target)
+        var record: ReplicatedGroup? {
+            cluster[1].shard.metadata?.topic(named: "orders")?.partitions.first
+        }
+        #expect(record?.moves.areUnderWay == true)
+        cluster[5].isCutOff = false
+        cluster.tick(400)
+        #expect(record?.moves.areUnderWay == false)
+    }
+
     @Test func aMoveToANodeThatIsDownCanBeCalledOff() {
         cluster[3].isCutOff = true
         cluster.tick(50)
