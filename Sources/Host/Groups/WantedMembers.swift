@@ -32,8 +32,10 @@ struct WantedMembers: Equatable {
         areComplete = voters == wanted && departing.isEmpty
     }
 
-    /// Each votes as soon as it can. Voters that are to leave stay until a majority of those who are to
-    /// vote can: with fewer, what is committed would for a while be on too few disks.
+    /// Each votes as soon as it can.
+    ///
+    /// Voters that are to leave stay until a majority of those who are to vote can: with fewer, what is
+    /// committed would for a while be on too few disks.
     private static func voters(followingMembers wanted: [ReplicaID], _ raft: Raft) -> [ReplicaID] {
         let current = raft.configuration.voters
         let ready = wanted.filter { current.contains($0) || isReady($0, raft) }
