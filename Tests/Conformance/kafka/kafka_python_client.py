@@ -90,8 +90,15 @@ other.join()
 check("who is left has all partitions", until(
     "a second rebalance ends", lambda: consumer.poll(200) or consumer.assignment() == set(ends)))
 consumer.close()
-groups = admin.list_groups() if hasattr(admin, "list_groups") else admin.list_consumer_groups()
-check("the group is listed", "kp" in str(groups), groups)
+
+
+def listed():
+    """It asks the brokers that it knows of one by one, and misses a coordinator that is handed over."""
+    admin.list_topics()
+    return admin.list_groups() if hasattr(admin, "list_groups") else admin.list_consumer_groups()
+
+
+check("the group is listed", until("it is", lambda: "kp" in str(listed())))
 
 admin.delete_topics(["events"])
 check("a deleted topic is gone", "events" not in admin.list_topics())
