@@ -292,25 +292,31 @@ struct IncomingSnapshot {
 /// The leader's own clock drives it, from where the log left it: it starts once an entry of the
 /// leader's own term is applied, when all earlier stamps are known.
 struct GroupTimeKeeper {
-    /// The highest stamp applied, and when this node applied it.
+    /// The highest stamp applied.
     private var applied = GroupTime.zero
-    private var appliedAt = Instant.zero
+
+    /// What the time was at an instant of this node's clock.
+    private var origin = (time: GroupTime.zero, at: Instant.zero)
     private var drivesSince: Term?
 
     /// The clock starts; before, no time has passed here.
-    mutating func begin(at now: Instant) { appliedAt = now }
+    mutating func begin(at now: Instant) { origin.at = now }
 
+    /// A leader is not set back by its own stamps, which are as old as their commit took.
+    ///
+    /// Its time would crawl under load; and it would fall back and leap as a backlog is applied, so that
+    /// a session that was extended in between ends at once.
     mutating func observe(_ time: GroupTime, at now: Instant) {
         guard time > applied else { return }
         applied = time
-        appliedAt = now
+        if drivesSince == nil || time > estimate(at: now) { origin = (time, now) }
     }
 
     /// A leader that has applied an entry of its own term drives the time from here.
     mutating func lead(in term: Term, at now: Instant) {
         guard drivesSince != term else { return }
         drivesSince = term
-        appliedAt = now
+        origin = (applied, now)
     }
 
     mutating func stopLeading() { drivesSince = nil }
@@ -320,9 +326,9 @@ struct GroupTimeKeeper {
         drivesSince == term ? estimate(at: now) : applied
     }
 
-    /// A reader's best guess: what was applied, and what has passed here since.
+    /// The leader's time; a reader's best guess: what was applied, and what has passed here since.
     func estimate(at now: Instant) -> GroupTime {
-        guard now > appliedAt else { return applied }
-        return applied + Int64((now.number - appliedAt.number) / 1_000_000)
+        guard now > origin.at else { return origin.time }
+        return origin.time + Int64((now.number - origin.at.number) / 1_000_000)
     }
 }
