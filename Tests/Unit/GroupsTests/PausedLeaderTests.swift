@@ -36,12 +36,12 @@ import Testing
 
     /// It has the members that are wanted, as far as it knows; but the others have written without it,
     /// to a node that would now delete everything.
-    @Test func doesNotConcludeAMoveThatWasCalledOff() {
+    @Test func doesNotConcludeAMoveBackToWhereItLeftTheGroup() {
         begin()
-        move(to: [2, 3, 4, 5])
+        move(to: [2, 3, 4])
         cluster.tick(200)
         #expect(cluster[4].shard.members(partition)?.voters == [2, 3, 4].map { NodeID($0) })
-        move(to: [])
+        move(to: [1, 2, 3])
         cluster[1].isDeafTo = [NodeID(2), NodeID(3)]
         cluster[1].isDeaf = false
         cluster[1].isMute = false
