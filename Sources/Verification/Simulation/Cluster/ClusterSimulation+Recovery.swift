@@ -61,8 +61,8 @@ extension ClusterSimulation {
         let ticks =
             20 * shard.raft.electionTicks + 3 * shard.requestTimeoutTicks
             + 4 * shard.snapshotStallTicks + 100
-        // What a disk has begun it ends, however slow it was.
-        let stall = SimulationOptions.diskLatencyMax
+        // What a disk has begun it ends, however slow it was; a snapshot takes two of its syncs.
+        let stall = 2 * SimulationOptions.diskLatencyMax
         let local = UInt64(ticks) * shard.tickNanoseconds + 20_000_000_000 + stall + scrubTime
         return local / options.clockRates.lowerBound * 1_000_000
     }

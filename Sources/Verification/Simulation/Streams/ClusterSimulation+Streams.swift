@@ -182,7 +182,9 @@ extension ClusterSimulation {
 
     private func wakeClient(_ place: Int) throws(Violation) {
         guard phase != .finished else { return }
-        let pause = streams.world.random.heavyTailed(options.streams.clientPause)
+        var pause = streams.world.random.heavyTailed(options.streams.clientPause)
+        // Once all is healed, what takes long is held against the cluster.
+        if phase != .faulty { pause = min(pause, 8 * options.streams.clientPause) }
         queue.schedule(.streams(.wake(place)), at: now + pause)
         guard clientsWork, !streams.world.partitions.isEmpty else { return }
         try streams.wake(place)
