@@ -302,14 +302,21 @@ struct GroupTimeKeeper {
     /// The clock starts; before, no time has passed here.
     mutating func begin(at now: Instant) { origin.at = now }
 
-    /// A leader is not set back by its own stamps, which are as old as their commit took.
-    ///
-    /// Its time would crawl under load; and it would fall back and leap as a backlog is applied, so that
-    /// a session that was extended in between ends at once.
+    /// The time is the stamp's from here on, also at the leader, which is set back by as long as the commit
+    /// took: a stamp may be a tick older than its request, and no lease must end early for that.
     mutating func observe(_ time: GroupTime, at now: Instant) {
         guard time > applied else { return }
         applied = time
-        if drivesSince == nil || time > estimate(at: now) { origin = (time, now) }
+        origin = (time, now)
+    }
+
+    /// The same, but a leader is not set back.
+    ///
+    /// For deadlines that it keeps beside the log. As a backlog is applied its time would fall back and
+    /// leap, and a session that was extended in between would end at once.
+    mutating func observeSteadily(_ time: GroupTime, at now: Instant) {
+        guard drivesSince != nil, time <= estimate(at: now) else { return observe(time, at: now) }
+        applied = max(applied, time)
     }
 
     /// A leader that has applied an entry of its own term drives the time from here.

@@ -101,7 +101,11 @@ extension Shard {
     private func apply(_ entry: Entry, in group: Group) {
         guard let header = try? CommandHeader(decoding: entry.payload) else { return }
         let body = CommandHeader.body(of: entry.payload)
-        group.time.observe(header.time, at: now)
+        if case .coordinator = group.machine {
+            group.time.observeSteadily(header.time, at: now)
+        } else {
+            group.time.observe(header.time, at: now)
+        }
         switch group.machine {
         case .control(let machine):
             let delta = machine.apply(header, body)

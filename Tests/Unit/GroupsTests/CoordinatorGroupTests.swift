@@ -75,6 +75,26 @@ import Testing
         for node in 1...3 as ClosedRange<UInt64> { #expect(committed(at: node, in: cluster) == 7) }
     }
 
+    /// A session that was extended while the time was set back would end at the next leap.
+    @Test func aSlowCommitDoesNotSetTheLeadersTimeBack() throws {
+        let cluster = cluster()
+        let node = try #require(leader(cluster))
+        var time: GroupTime { cluster[node].shard.groupTime(Self.group) }
+        cluster.tick(3)
+        for member in cluster.members { member.isDiskHanging = true }
+        commit(5, at: node, as: 1, in: cluster)
+        cluster.tick(3)
+        let before = time
+        #expect(committed(at: node, in: cluster) == nil)
+        for number in cluster.nodes.map(\.number) {
+            cluster[number].isDiskHanging = false
+            cluster.finishAppend(at: number)
+        }
+        cluster.settle()
+        #expect(committed(at: node, in: cluster) == 5)
+        #expect(time == before)
+    }
+
     @Test func whoDoesNotLeadIsRefused() throws {
         let cluster = cluster()
         let old = try #require(leader(cluster))
