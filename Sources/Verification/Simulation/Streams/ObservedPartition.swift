@@ -114,8 +114,9 @@ struct ObservedPartition {
     /// Everything but batches, as a snapshot has it.
     private static func outline(of partition: Streams.Partition) -> UInt32 {
         var partition = partition
-        // Each replica compacts when it likes, and then forgets who was aborted there.
-        partition.forgetCompacted(before: partition.compaction.end)
+        // Each replica compacts when it likes, and then forgets who was aborted there; that decides, too,
+        // when it forgets those before the log start, of whom nobody is told.
+        partition.forgetCompacted(before: max(partition.compaction.end, partition.logStartOffset))
         #if MARTLET_MUTANTS
         // What a snapshot forgets is to show, not to be forgotten here, too.
         partition.mutant = nil
