@@ -228,30 +228,25 @@ let fuzzed = [
     "Transport",
 ]
 
-func closure(of names: [String]) -> Set<String> {
-    var found = Set<String>()
-    var open = names
-    if names.contains("FuzzTargets") { open += fuzzed }
-    while let name = open.popLast() {
-        guard found.insert(name).inserted, let module = byName[name] else { continue }
-        open += module.uses + (names.contains(name) && module.hasTests ? module.testUses : [])
-    }
-    return found
-}
-
-let built = closure(of: wanted)
-
 /// These modules and all that they use, however indirectly.
-///
-/// A target is compiled again only for changes to what it names, and optimization across modules inlines
-/// the layout of types from further down: a module that was kept would crash.
-func reach(of names: [String]) -> [Target.Dependency] {
+func closure(of names: [String]) -> Set<String> {
     var found = Set<String>()
     var open = names
     while let name = open.popLast() {
         if found.insert(name).inserted { open += byName[name]?.uses ?? [] }
     }
-    return found.sorted().map { .target(name: $0) }
+    return found
+}
+
+let usedByTests = wanted.compactMap { byName[$0] }.filter(\.hasTests).flatMap(\.testUses)
+let built = closure(of: wanted + usedByTests + (wanted.contains("FuzzTargets") ? fuzzed : []))
+
+/// What a target depends on that uses these modules.
+///
+/// A target is compiled again only for changes to what it names, and optimization across modules inlines
+/// the layout of types from further down: a module that was kept would crash.
+func reach(of names: [String]) -> [Target.Dependency] {
+    closure(of: names).sorted().map { .target(name: $0) }
 }
 
 let settings: [SwiftSetting] = [
