@@ -93,7 +93,7 @@ consumer.close()
 
 
 def listed():
-    """It asks the brokers that it knows of one by one, and misses a coordinator that is handed over."""
+    """It asks the brokers that it knows of one by one, so it may miss a coordinator."""
     admin.list_topics()
     return admin.list_groups() if hasattr(admin, "list_groups") else admin.list_consumer_groups()
 
