@@ -1,0 +1,105 @@
+"""Shared fixtures. $MARTLET names the binary under test; the default is bin/martlet."""
+
+import re
+import shutil
+import signal
+import uuid
+from contextlib import ExitStack
+
+import pytest
+
+from harness import Cluster
+from harness.java import Java
+
+CRASH_SIGNALS = {signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGSEGV, signal.SIGTRAP}
+_live_clusters = []
+
+
+def _cluster_factory(request, folders):
+    failures = request.session.testsfailed
+
+    def clean_up(cluster):
+        _live_clusters.remove(cluster)
+        for node in cluster.nodes:
+            crashed = node.process and -node.process.returncode in CRASH_SIGNALS
+            assert not crashed, f"{node.name} crashed:\n{node.log[-6000:]}"
+        if request.session.testsfailed == failures:
+            shutil.rmtree(cluster.folder, ignore_errors=True)
+
+    with ExitStack() as stack:
+
+        def make(size=3, start=True, **options):
+            cluster = Cluster(folders.mktemp("cluster"), size, **options)
+            _live_clusters.append(cluster)
+            stack.callback(clean_up, cluster)
+            stack.enter_context(cluster)
+            return cluster.start() if start else cluster
+
+        yield make
+
+
+@pytest.fixture
+def make_cluster(request, tmp_path_factory):
+    """A factory of clusters that last for one test. It takes `start` and the options of `Cluster`."""
+    yield from _cluster_factory(request, tmp_path_factory)
+
+
+@pytest.fixture(scope="module")
+def make_module_cluster(request, tmp_path_factory):
+    """Like `make_cluster`, for module-scoped fixtures."""
+    yield from _cluster_factory(request, tmp_path_factory)
+
+
+@pytest.fixture(scope="module")
+def single(make_module_cluster):
+    """One plaintext node, shared by the tests of a module."""
+    return make_module_cluster(1)
+
+
+@pytest.fixture(scope="module")
+def secured(make_module_cluster):
+    """Three nodes with TLS and authentication, shared by the tests of a module."""
+    return make_module_cluster(3, secured=True)
+
+
+@pytest.fixture(scope="module")
+def degraded(make_module_cluster):
+    """Like `secured`, with n3 killed."""
+    cluster = make_module_cluster(3, secured=True)
+    cluster.nodes[2].kill()
+    for node in cluster.running:
+        node.wait_ready()
+    return cluster
+
+
+@pytest.fixture(scope="session")
+def java(tmp_path_factory):
+    return Java(tmp_path_factory.mktemp("classes"))
+
+
+@pytest.fixture
+def name(request):
+    """A unique name that is valid for a topic, a group or a keyspace."""
+    return re.sub("[^a-z0-9]+", "-", request.node.name.lower())[5:40] + "-" + uuid.uuid4().hex[:6]
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport():
+    report = yield
+    if report.failed:
+        for cluster in _live_clusters:
+            for node in cluster.nodes:
+                report.sections.append((f"{node.folder}/log", "\n".join(node.log.splitlines()[-15:])))
+    return report
+
+
+def pytest_unconfigure(config):
+    """End with the summary line that every check step prints."""
+    if reporter := config.pluginmanager.get_plugin("terminalreporter"):
+
+        def count(*outcomes):
+            return sum(len(reporter.stats.get(outcome, [])) for outcome in outcomes)
+
+        skipped = count("skipped", "xfailed")
+        summary = f"{count('passed')} passed, {count('failed', 'error')} failed"
+        reporter.write_line(summary + (f", {skipped} skipped" if skipped else ""))

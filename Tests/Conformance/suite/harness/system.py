@@ -1,0 +1,116 @@
+"""Ports, child processes and polling."""
+
+import os
+import random
+import signal
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+SUITE = Path(__file__).resolve().parents[1]
+ROOT = SUITE.parents[2]
+
+# Below Linux's ephemeral range, so an outgoing connection cannot take the port of a stopped node.
+PORTS = range(10000, 20000)
+_reservations: dict[int, socket.socket] = {}
+
+
+def reserve_port(port: int) -> bool:
+    """Claim an unused port until `release_port` or exit. An abstract socket is the inter-process lock."""
+    lock = socket.socket(socket.AF_UNIX)
+    try:
+        lock.bind(f"\0martlet-test-port-{port}")
+        with socket.socket() as probe:
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            probe.bind(("127.0.0.1", port))
+    except OSError:
+        lock.close()
+        return False
+    _reservations[port] = lock
+    return True
+
+
+def release_port(port: int) -> None:
+    if lock := _reservations.pop(port, None):
+        lock.close()
+
+
+def free_port() -> int:
+    for _ in PORTS:
+        if reserve_port(port := random.SystemRandom().choice(PORTS)):
+            return port
+    raise RuntimeError(f"no free port in {PORTS}")
+
+
+def wait_until(condition, what="the condition", timeout=60, ignore=(), interval=0.1):
+    """Return the first truthy result of `condition`, retrying after the exception types in `ignore`."""
+    deadline = time.monotonic() + timeout
+    while True:
+        try:
+            if last := condition():
+                return last
+        except ignore as error:
+            last = error
+        if time.monotonic() > deadline:
+            raise AssertionError(f"timed out after {timeout} s waiting for {what}; last result: {last!r}")
+        time.sleep(interval)
+
+
+def environment(extra=None):
+    """The caller's environment without proxies: everything under test is on loopback."""
+    inherited = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")}
+    return inherited | (extra or {})
+
+
+def run(*command, check=True, input="", timeout=120, env=None, cwd=None):
+    """Run a command and capture its output as text. With `check`, a failure shows that output."""
+    words = [str(word) for word in command]
+    done = subprocess.run(
+        words,
+        input=input,
+        capture_output=True,
+        errors="replace",
+        timeout=timeout,
+        env=environment(env),
+        cwd=cwd,
+    )
+    if check and done.returncode != 0:
+        raise AssertionError(
+            f"{' '.join(words)}: exit {done.returncode}\n{done.stdout[-6000:]}{done.stderr[-6000:]}"
+        )
+    return done
+
+
+class Process(subprocess.Popen):
+    """A background process whose output is appended to a file. Leaving its `with` block kills it."""
+
+    def __init__(self, command, log_path, env=None, **options):
+        self.log_path = Path(log_path)
+        with self.log_path.open("ab") as log:
+            options = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log} | options
+            super().__init__([str(word) for word in command], env=environment(env), **options)
+
+    def __exit__(self, *_):
+        self.stop(signal.SIGKILL)
+
+    @property
+    def log(self):
+        return self.log_path.read_text(errors="replace")
+
+    def stop(self, how=signal.SIGTERM, timeout=60):
+        """Send a signal and return the exit code."""
+        self.send_signal(how)
+        try:
+            return self.wait(timeout)
+        finally:
+            self.kill()
+
+    def finish(self, timeout=120):
+        """Wait for a successful exit and return the output."""
+        try:
+            code = self.wait(timeout)
+        except subprocess.TimeoutExpired:
+            code = f"pending after {timeout} s"
+        assert code == 0, f"{self.log_path.name}: exit {code}\n{self.log[-6000:]}"
+        return self.log
