@@ -13,7 +13,7 @@ from kafka.protocol.metadata import MetadataRequest
 from .certificates import Authority
 from .etcd import EtcdClient, etcd_program, rpc
 from .kafka import MECHANISM, RawKafka
-from .system import ROOT, Process, free_port, release_port, run, wait_until
+from .system import ROOT, Process, free_port, release_port, reserve_port, run, wait_until
 
 MARTLET = Path(os.environ.get("MARTLET") or ROOT / "bin" / "martlet").absolute()
 
@@ -25,13 +25,15 @@ KAFKA_COMMANDS = ("topic", "produce", "consume", "group")
 class Node:
     """One server. `binary`, `flags`, `env`, `wrapper`, `data` and `identity` apply at the next start."""
 
-    def __init__(self, cluster, name):
+    def __init__(self, cluster, name, ports=None):
         self.cluster = cluster
         self.name = name
         self.folder = cluster.folder / name
         self.folder.mkdir()
         self.data = self.folder / "data"
-        self.ports = {role: free_port() for role in ("etcd", "kafka", "peer", "http")}
+        for port in (ports or {}).values():
+            wait_until(lambda port=port: reserve_port(port), f"port {port} to be free", 240)
+        self.ports = ports or {role: free_port() for role in ("etcd", "kafka", "peer", "http")}
         self.binary = cluster.binary
         self.flags = list(cluster.flags)
         self.env = {}
@@ -115,10 +117,19 @@ class Cluster:
 
     `secured` turns on TLS on every port, etcd authentication and SCRAM. `dns_only` leaves the IP address
     out of the certificates. With `client_certs`, the etcd port requires a certificate, whose CN is the user.
+    `ports` fixes the ports, by node name and role.
     """
 
     def __init__(
-        self, folder, size=3, secured=False, dns_only=False, client_certs=False, flags=(), binary=MARTLET
+        self,
+        folder,
+        size=3,
+        secured=False,
+        dns_only=False,
+        client_certs=False,
+        flags=(),
+        binary=MARTLET,
+        ports=None,
     ):
         self.folder = Path(folder)
         self.secured = secured
@@ -130,7 +141,7 @@ class Cluster:
         self.client_identity = self.ca.issue(USER) if client_certs else None
         self.auth_enabled = False
         self._resources = ExitStack()
-        self.nodes = [Node(self, f"n{number}") for number in range(1, size + 1)]
+        self.nodes = [Node(self, f"n{n}", ports and ports[f"n{n}"]) for n in range(1, size + 1)]
         for node in self.nodes:
             node.membership = ["--cluster", ",".join(f"{other.name}={other.peer}" for other in self.nodes)]
 
@@ -192,9 +203,12 @@ class Cluster:
     def new_node(self):
         """A stopped node that joins this cluster when it is started. Add its `peer` as a member first."""
         node = Node(self, f"n{len(self.nodes) + 1}")
-        node.membership = ["--join", ",".join(other.url for other in self.running)]
+        node.membership = self._join_flags()
         self.nodes.append(node)
         return node
+
+    def _join_flags(self):
+        return ["--join", ",".join(node.url for node in self.running)]
 
     def join(self):
         """Add a voting member and start it."""
@@ -203,9 +217,10 @@ class Cluster:
         node.start()
         return node
 
-    def replace(self, old, *flags, timeout=240):
+    def replace(self, old, *flags, new=None, timeout=240):
         """Run `martlet cluster replace`, then kill the old node at once. Returns the new node."""
-        new = self.new_node()
+        new = new or self.new_node()
+        new.membership = self._join_flags()
         command = self.cli_command("cluster", "replace", old.name, new.peer, *flags)
         with Process(command, new.folder / "replace.log", {"MARTLET_PASSWORD": PASSWORD}) as cli:
             wait_until(

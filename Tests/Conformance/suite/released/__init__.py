@@ -1,0 +1,1 @@
+"""Data written by released versions, one folder per commit, and the code that wrote it."""

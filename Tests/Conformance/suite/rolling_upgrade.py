@@ -1,0 +1,46 @@
+"""A rolling upgrade from $RELEASED_MARTLET under load.
+
+`make upgrade` runs this file. It has no `test_` prefix because it needs a second build.
+"""
+
+import os
+from contextlib import ExitStack
+
+import pytest
+
+from harness import MARTLET
+from harness.workloads import JavaPipeline, Keys, package_index, wait_for_progress
+from released import state
+
+
+@pytest.mark.timeout(1800)
+def test_a_rolling_upgrade_loses_nothing(make_cluster, java):
+    packages = package_index(int(os.environ.get("PACKAGE_COUNT", 0)) or None)
+    cluster = make_cluster(3, secured=True, client_certs=True, binary=os.environ["RELEASED_MARTLET"])
+    state.write(cluster, "before")
+    written = {"before": state.read(cluster, "before")}
+    with ExitStack() as stack:
+        loads = [
+            stack.enter_context(JavaPipeline(cluster)).start(java, packages),
+            stack.enter_context(Keys(cluster)).start(packages),
+        ]
+        wait_for_progress(loads, "before the upgrade")
+        for node in cluster.nodes:
+            assert node.stop() == 0
+            wait_for_progress(loads, f"with {node} stopped")
+            node.binary = MARTLET
+            node.start()
+            wait_for_progress(loads, f"with {node} upgraded")
+            # The old nodes must be able to apply every kind of command that a new node proposes.
+            cluster.cli("cluster", "transfer-leader", node.name)
+            state.write(cluster, node.name)
+            written[node.name] = state.read(cluster, node.name)
+            assert cluster.running == cluster.nodes
+
+        cluster.binary = MARTLET
+        cluster.replace(cluster.nodes[0])
+        wait_for_progress(loads, "after a replacement")
+        for load in loads:
+            load.stop()
+            load.verify()
+    assert {prefix: state.read(cluster, prefix) for prefix in written} == written
