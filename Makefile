@@ -5,6 +5,7 @@ SHELL := /bin/bash
 
 VENV := .build-venv
 PYTHON := $(VENV)/bin/python
+SUITE := Tests/Conformance/suite
 FORMATTED := Package.swift Sources Tests Tools
 
 # Nobody debugs what CI builds, and its hour is short.
@@ -21,7 +22,7 @@ BUILT := .build-release/release
 
 # One build for the tests under the address sanitizer, the fuzzer and the audit: it is optimized and
 # counts edges for libFuzzer, which is linked into the program Fuzz alone. The other is optimized, too,
-# or a seed of the simulation would take minutes; but for CI's few tests, where building is what takes long.
+# or a seed of the simulation would take minutes; but for the few tests of SHORT=1, where building is what takes long.
 LIBFUZZER = $(shell swiftc -print-target-info | sed -nE 's/.*"runtimeResourcePath": "(.*)".*/\1/p')
 ADDRESS = -c release --scratch-path .build-address --sanitize=address -Xswiftc -enable-testing \
 	-Xswiftc -Xfrontend -Xswiftc -sanitize=fuzzer -Xlinker -L$(LIBFUZZER)/clang/lib/linux $(SYMBOLS)
@@ -29,7 +30,7 @@ THREAD = $(if $(SHORT),,-c release -Xswiftc -enable-testing) --scratch-path .bui
 	--sanitize=thread $(SYMBOLS)
 FUZZ := .build-address/release/Fuzz
 
-# With SHORT=1 the sanitizers get what CI has time to build: Raft's scenarios, the units that have threads
+# With SHORT=1 the sanitizers get a subset that builds quickly: Raft's scenarios, the units that have threads
 # or call the system, and some seeds of the simulation; the address sanitizer the fuzzer's corpus, too.
 SHORT_MODULES := Journal,RaftCore,Simulation,SystemEnvironment
 SHORT_TESTS := ScenarioTests|JournalTests|GroupsTests|SystemEnvironmentTests|ReplaysExactly|FuzzReplay
@@ -40,7 +41,7 @@ COMMA := ,
 # Sizes of a run; those of CI are in .ci/run.
 SECONDS ?= 600
 AUDIT_SEEDS ?= 1000
-PROBE_SEEDS ?= 500
+PROBE_SEEDS ?= 1500
 LEAK_SEEDS ?= 20
 FILTER ?= $(if $(SHORT),$(SHORT_TESTS))
 TARGET ?=
@@ -56,14 +57,19 @@ SEED ?=
 ROUNDS ?= 1
 SHORT ?=
 KILLS ?= 100
+STEPS ?=
+
+# The last release, which `make upgrade` builds unless RELEASED_MARTLET names its binary.
+RELEASED_COMMIT := 5426670
+RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
 .PHONY: help setup libraries build run test check format scenarios simulate replay probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-kv bench-streams robustness failover \
 	slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
-	history-check
+	history-check lint verify test-tools conformance-scripts conformance-suite upgrade
 
 help: ## list the verbs
-	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 setup: ## install what tests and benches need: other people's clients and servers
 	@Tools/setup $(VENV)
@@ -78,7 +84,7 @@ build: ## the release binary, stripped, at bin/martlet
 	swift build $(RELEASE) --product Martlet
 	@mkdir -p bin
 	@strip -o bin/martlet.new $(BUILT)/Martlet
-	@Tools/check-binary $(BUILT)/Martlet bin/martlet.new
+	@Tools/check-binary bin/martlet.new
 	@mv bin/martlet.new bin/martlet
 	@ls -l bin/martlet
 
@@ -87,6 +93,15 @@ run: build ## one node on loopback, no configuration: etcd API on 2379
 
 test: check ## the one command before every push: format, generated code, Tidy, every test
 	swift test --parallel $(SYMBOLS)
+
+verify: ## the long checks, for hours; STEPS='upgrade fuzz' selects some
+	@Tools/verify $(STEPS)
+
+lint: setup ## ruff, mypy and shellcheck, except on the files in Tools/lint-exempt.txt
+	@Tools/lint $(VENV)
+
+test-tools: setup ## tests of the scripts that decide whether a check passed
+	$(PYTHON) -m pytest -q -p no:cacheprovider --timeout 120 Tests/Tools
 
 check: ## the formatter in strict mode, and generated code against its generator
 	swift format lint --strict --parallel --recursive $(FORMATTED)
@@ -104,15 +119,16 @@ simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=
 	$(BUILT)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) $(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(FROM) --seeds $(SEEDS) --twice $(TWICE))
 
-replay: ## the seeds that once failed with Kafka's side or changes of members
+replay: ## the seeds that once failed
 	swift build $(RELEASE) --product Simulator
 	Tools/replay $(BUILT)/Simulator Tests/Simulation/seeds.txt
 
-probes: libraries ## which named situations seeds of all kinds reach together: PROBE_SEEDS=500 of each (FROM=1)
+probes: libraries ## which named situations seeds of all kinds reach together: PROBE_SEEDS=1500 of each (FROM=1)
 	swift build $(RELEASE) --product Simulator
 	@for kind in seeds streams access membership; do \
 		[ $$kind = seeds ] && flag= || flag=--$$kind; \
-		$(BUILT)/Simulator $$flag --seed $(FROM) --seeds $(PROBE_SEEDS) --once >$(BUILT)/probes-$$kind.txt; \
+		$(BUILT)/Simulator $$flag --seed $(FROM) --seeds $(PROBE_SEEDS) --once >$(BUILT)/probes-$$kind.txt \
+			|| { cat $(BUILT)/probes-$$kind.txt; exit 1; }; \
 		tail -n 1 $(BUILT)/probes-$$kind.txt; \
 	done
 	@Tools/probes $(BUILT)/probes-seeds.txt $(BUILT)/probes-streams.txt $(BUILT)/probes-access.txt \
@@ -159,8 +175,21 @@ audit: ## the same trace of each seed in four builds and eight processes: AUDIT_
 		address=.build-address/release/Simulator \
 		thread=.build-thread/$(if $(SHORT),debug,release)/Simulator
 
-conformance: setup build ## other people's clients, the same script against real etcd and Martlet
+conformance: conformance-scripts conformance-suite ## third-party clients against real nodes
+
+conformance-scripts: setup build ## of that, the scripts, many of which compare with real etcd
 	$(PYTHON) Tests/Conformance/run.py --jobs 3
+
+conformance-suite: setup build ## of that, the pytest suite; FILTER=main_job selects tests
+	$(PYTHON) -m pytest $(SUITE) --durations 10 -k '$(FILTER)'
+
+upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade from the last release, under load
+	RELEASED_MARTLET=$(abspath $(RELEASED_MARTLET)) $(PYTHON) -m pytest $(SUITE)/rolling_upgrade.py
+
+.build-released/%/bin/martlet:
+	mkdir -p .build-released/$*
+	set -o pipefail; git archive $* | tar -x -C .build-released/$*
+	$(MAKE) -C .build-released/$* build
 
 # How long each kind of faults lasts: SECONDS, if it is given; with SHORT=1 what CI has time for.
 FAULT_SECONDS = $(if $(filter file,$(origin SECONDS)),$(if $(SHORT),6,20),$(SECONDS))

@@ -40,7 +40,7 @@ def _journal_and_snapshot(checks):
         put(cluster.nodes, 300, b"x" * 1024)
         node = follower(cluster)
         node.end()
-        flip(checks, chance, journals(node)[0], used=300 * 1024)
+        flip(chance, journals(node)[0], used=300 * 1024)
         put([other for other in cluster.nodes if other is not node], 50, b"y" * 1024)
         repaired(checks, cluster, node, "journal")
 
@@ -50,7 +50,7 @@ def _journal_and_snapshot(checks):
         rest = [other for other in cluster.nodes if other is not leader]
         cluster.wait_ready(rest)
         put(rest, 10, b"z")
-        checks.check("damage: a repaired node votes and counts", True)
+        checks.equal("damage: a repaired node votes and counts", stored(rest[1], b"z"), 10)
         leader.start()
         cluster.wait_ready([leader])
 
@@ -60,7 +60,7 @@ def _journal_and_snapshot(checks):
         if checks.check("damage: a snapshot was taken", bool(snapshot)):
             node.end()
             snapshot = sorted(node.folder.rglob("groups/2/**/*.snap"))[-1]
-            flip(checks, chance, snapshot, used=snapshot.stat().st_size)
+            flip(chance, snapshot, used=snapshot.stat().st_size)
             repaired(checks, cluster, node, "snapshot")
 
 
@@ -194,7 +194,7 @@ def _exchanged(checks):
         shutil.rmtree(node.data)
         refused(checks, node, "wiped")
         put(rest, 10, b"after")
-        checks.check("damage: the others go on without the node", True)
+        checks.equal("damage: the others go on without the node", stored(rest[1], b"after"), 10)
         admitted(checks, cluster, node, rest)
 
 
@@ -217,7 +217,7 @@ def admitted(checks, cluster, old, rest):
     # Its vote counts in each group, as the command has waited for that.
     rest[1].end()
     put([rest[0], new], 10, b"with the new member")
-    checks.check("damage: the new member votes and counts", True)
+    checks.equal("damage: the new member votes and counts", stored(new, b"with the new member"), 10)
 
 
 def refused(checks, node, what):
@@ -240,7 +240,7 @@ def _at_rest(checks):
         node = follower(cluster)
         cold = journals(node)[0]
         checks.check("damage: the first journal file is cold", len(journals(node)) > 1)
-        flip(checks, chance, cold, used=900 * 1024)
+        flip(chance, cold, used=900 * 1024)
         wait_until(lambda: node.metric("martlet_scrub_damages_total") > 0, 60)
         wait_until(lambda: not cold.exists(), 60)
         checks.check("damage: a running node lets a rotten journal file go", not cold.exists(),
@@ -250,7 +250,7 @@ def _at_rest(checks):
 
         snapshot = wait_until(lambda: next(iter(sorted(node.folder.rglob("groups/2/**/*.snap"))), None), 60)
         found = node.metric("martlet_scrub_damages_total")
-        flip(checks, chance, snapshot, used=snapshot.stat().st_size)
+        flip(chance, snapshot, used=snapshot.stat().st_size)
         rotten = snapshot.read_bytes()
         wait_until(lambda: not snapshot.exists() or snapshot.read_bytes() != rotten, 60)
         checks.check("damage: a running node writes a rotten snapshot anew",
@@ -273,7 +273,7 @@ def _alone(checks):
         node = cluster.nodes[0]
         put(cluster.nodes, 50, b"x" * 1024)
         node.end()
-        flip(checks, random.Random(2), journals(node)[0], used=50 * 1024)
+        flip(random.Random(2), journals(node)[0], used=50 * 1024)
         node.start()
         wait_until(lambda: not node.is_running, 60)
         checks.check("damage: a node that is alone refuses to start", not node.is_running)
@@ -314,7 +314,7 @@ def same(checks, cluster, when):
     checks.equal(f"damage: HashKV is the same on all nodes {when}", len(set(found)), 1)
 
 
-def flip(checks, chance, path, used):
+def flip(chance, path, used):
     """One bit each in some places of the first two thirds of what is used of a file."""
     with open(path, "r+b") as file:
         for _ in range(5):
@@ -323,7 +323,6 @@ def flip(checks, chance, path, used):
             byte = file.read(1)[0]
             file.seek(place)
             file.write(bytes([byte ^ 1 << chance.randrange(8)]))
-    checks.check(f"damage: five bits flip in {path.name}", True)
 
 
 def journals(node):
@@ -333,6 +332,14 @@ def journals(node):
 def follower(cluster):
     leader = cluster.leader()
     return next(node for node in cluster.nodes if node is not leader)
+
+
+def stored(node, value):
+    """How many of the keys that `put` writes hold this value, by a linearizable read."""
+    prefix = PREFIX + b"%d/" % len(value)
+    with grpc.insecure_channel(node.etcd) as channel:
+        found = rpc.KVStub(channel).Range(rpc.RangeRequest(key=prefix, range_end=prefix + b"~"), timeout=20)
+    return sum(pair.value == value for pair in found.kvs)
 
 
 def put(nodes, count, value, keys=None):

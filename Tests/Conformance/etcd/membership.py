@@ -214,8 +214,8 @@ def restart(checks, cluster, nodes):
     for node in nodes:
         node.start()
     cluster.wait_ready(nodes)
-    checks.check("membership: the new nodes start again without the old ones", True)
-    checks.equal("membership: a write is taken", etcdctl(nodes[0], "put", "again", "1")[0], 0)
+    checks.equal("membership: the new nodes restart and accept a write without the old ones",
+                 etcdctl(nodes[0], "put", "again", "1")[0], 0)
 
 
 def zombie(checks, system, cluster, node):

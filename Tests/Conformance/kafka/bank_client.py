@@ -181,7 +181,7 @@ def main():
     while bank.tallies["committed"] == 0:
         bank.hear()
         time.sleep(0.1)
-    check("the first transfers are booked", True)
+    print("started", flush=True)  # Program.has_begun waits for this line.
     threading.Thread(target=lambda: (sys.stdin.readline(), orders.is_stopping.set()), daemon=True).start()
     death = time.monotonic() + SECONDS_PER_DEATH
     while orders.is_alive():

@@ -75,7 +75,8 @@ def rebalances():
     three.close()
     try:
         list(admin.delete_consumer_groups(["new"]).values())[0].result(30)
-        check("a group without members is deleted", True)
+        left = [group.group_id for group in admin.list_consumer_groups().result(30).valid]
+        check("a group without members is deleted", "new" not in left, left)
     except KafkaException as error:
         check("a group without members is deleted", False, error)
 

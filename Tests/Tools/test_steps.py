@@ -1,0 +1,78 @@
+"""The step runner and the probe report never turn a failure into a pass."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+TOOLS = Path(__file__).resolve().parents[2] / "Tools"
+
+
+def run_steps(steps, *selected):
+    script = f"set -u; source '{TOOLS}/steps.sh'; {steps}; finish"
+    return subprocess.run(["bash", "-c", script, "steps", *selected], capture_output=True, text=True)
+
+
+def verdict(done):
+    return done.returncode, done.stdout.splitlines()[-1]
+
+
+@pytest.mark.parametrize(
+    ("command", "code", "summary"),
+    [
+        ("true", 0, "2 passed, 0 failed"),
+        ("false", 1, "1 passed, 1 failed"),
+        ("./missing-program", 1, "1 passed, 1 failed"),
+        ("echo 3 passed, 0 failed", 0, "4 passed, 0 failed"),
+        ("echo 3 passed, 2 failed", 1, "4 passed, 2 failed"),
+        ("sh -c 'echo 3 passed, 0 failed; exit 2'", 1, "4 passed, 1 failed"),
+        ("echo ✔ Test run with 7 tests in 2 suites passed", 0, "8 passed, 0 failed"),
+        (r"printf '✘ Test a failed after\n✘ Test run with 7 tests failed after'", 1, "7 passed, 1 failed"),
+    ],
+)
+def test_results_are_added_and_later_steps_still_run(command, code, summary):
+    assert verdict(run_steps(f"step first 60 {command}; step second 60 true")) == (code, summary)
+
+
+def test_a_timeout_fails_even_if_the_step_then_exits_cleanly():
+    done = run_steps("""step slow 1 sh -c 'trap "exit 0" TERM; sleep 100 & wait'""")
+    assert verdict(done) == (1, "0 passed, 1 failed")
+    assert "--- slow: timed out" in done.stdout
+
+
+def test_failures_before_a_timeout_are_kept():
+    done = run_steps("step slow 3 sh -c 'echo 1 passed, 2 failed; sleep 100'")
+    assert verdict(done) == (1, "1 passed, 2 failed")
+
+
+def test_a_step_without_time_left_fails():
+    assert verdict(run_steps("TOTAL_SECONDS=0; step late 60 true")) == (1, "0 passed, 1 failed")
+
+
+def test_skips_are_counted_and_named():
+    done = run_steps(r"skip disks 'no root'; step a 60 printf 'SKIPPED b\n1 passed, 0 failed, 1 skipped\n'")
+    assert verdict(done) == (0, "1 passed, 0 failed, 2 skipped")
+    assert "Skips:\ndisks: no root\na: 1 skipped\nSKIPPED b\n" in done.stdout
+
+
+def test_steps_are_selected_by_name():
+    steps = "step good 60 true; step bad 60 false"
+    assert verdict(run_steps(steps, "good")) == (0, "1 passed, 0 failed")
+    assert verdict(run_steps(steps, "typo")) == (1, "0 passed, 1 failed")
+
+
+def test_a_step_leaves_no_process_behind(tmp_path):
+    lock = tmp_path / "lock"
+    assert run_steps(f"step a 60 flock {lock} sh -c 'sleep 100 &'").returncode == 0
+    assert subprocess.run(["flock", "--wait", "30", lock, "true"]).returncode == 0
+
+
+@pytest.mark.parametrize(
+    ("hits", "code", "summary"), [(1, 0, "2 passed, 0 failed"), (0, 1, "1 passed, 1 failed")]
+)
+def test_an_unreached_probe_fails(hits, code, summary):
+    report = "  common: 5\n  rare: {}\n9 passed, 0 failed\n"
+    done = subprocess.run(
+        TOOLS / "probes", input=report.format(0) + report.format(hits), capture_output=True, text=True
+    )
+    assert verdict(done) == (code, summary)

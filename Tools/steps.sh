@@ -1,0 +1,157 @@
+# shellcheck shell=bash
+# The step runner behind .ci/run and Tools/verify. Source it, call `step` or `skip` for each step, then
+# `finish`. The sourcing script's arguments select steps by name; without arguments, all steps run.
+# A step fails if it exits non-zero, reports a failure, or runs out of time.
+
+logs=$(mktemp -d)
+selected=("$@") known=()
+passed=0 failed=0 skipped=0
+session=''
+trap '[ -n "$session" ] && end_session "$session"; rm -rf "$logs"' EXIT
+trap 'exit 130' INT TERM
+
+# Each step is a session of its own, so that whatever it leaves behind can be found and ended.
+# By /proc, as a small image has no ps.
+living() {
+    local file fields
+    for file in /proc/[0-9]*/stat; do
+        { fields=$(<"$file"); } 2>/dev/null || continue
+        # After the name in parentheses: state, parent, group, session.
+        read -r -a fields <<<"${fields##*) }"
+        [ "${fields[3]}" = "$1" ] && [ "${fields[0]}" != Z ] && echo "${file//[^0-9]/}"
+    done
+}
+
+end_session() {
+    local pids signal
+    for signal in TERM KILL; do
+        pids=$(living "$1")
+        [ -z "$pids" ] && return
+        # shellcheck disable=SC2086
+        kill -"$signal" $pids 2>/dev/null
+        for _ in 1 2 3 4 5 6 7 8 9 10; do
+            [ -z "$(living "$1")" ] && return
+            sleep 0.3
+        done
+    done
+}
+
+is_selected() {
+    known+=("$1")
+    [ ${#selected[@]} -eq 0 ] || [[ " ${selected[*]} " == *" $1 "* ]]
+}
+
+# step <name> <seconds> <command…>. If TOTAL_SECONDS is set, it also limits all steps together.
+step() {
+    local name=$1 budget=$2 log=$logs/$1.log started=$SECONDS code follower outcome=''
+    shift 2
+    is_selected "$name" || return 0
+    if [ -n "${TOTAL_SECONDS:-}" ] && [ $((TOTAL_SECONDS - SECONDS)) -lt "$budget" ]; then
+        budget=$((TOTAL_SECONDS - SECONDS))
+    fi
+    if [ "$budget" -le 0 ]; then
+        fail "$name" "not run: the time for all steps is used up"
+        return
+    fi
+    echo "=== $name: $*"
+    : >"$log"
+    setsid "$@" </dev/null >"$log" 2>&1 &
+    session=$!
+    tail -n +1 -s 0.2 -f "$log" --pid="$session" &
+    follower=$!
+    while kill -0 "$session" 2>/dev/null && [ $((SECONDS - started)) -le "$budget" ]; do sleep 0.2; done
+    kill -0 "$session" 2>/dev/null && outcome="timed out"
+    end_session "$session"
+    wait "$session"
+    code=$?
+    session=''
+    wait "$follower"
+    outcome=${outcome:-exit $code}
+    count "$name" "$log" "$outcome"
+    echo "=== $name: $outcome after $((SECONDS - started)) s" | tee -a "$logs/steps"
+}
+
+# skip <name> <reason>
+skip() {
+    is_selected "$1" || return 0
+    skipped=$((skipped + 1))
+    echo "$1: $2" >>"$logs/skips"
+}
+
+# fail <name> <reason>
+fail() {
+    failed=$((failed + 1))
+    echo "--- $1: $2" >>"$logs/failures"
+}
+
+# Prints a log's passed, failed and skipped counts: from its last summary line, or else from Swift Testing.
+tally() {
+    LC_ALL=C awk '
+        /^[0-9]+ passed, [0-9]+ failed/ { summary = $1 " " $3 " " ($6 ~ /^skipped/ ? $5 : 0) }
+        /Test run with [0-9]+ test/ { sub(/.*Test run with /, ""); tests += $1; next }
+        /✘ Test .* failed after/ { failed++ }
+        /➜ Test .* skipped/ { skipped++ }
+        END {
+            passed = tests - failed - skipped
+            if (summary != "") print summary
+            else print (passed > 0 ? passed : 0), failed + 0, skipped + 0
+        }' "$1"
+}
+
+# count <name> <log> <outcome>. A step that reports no counts is one check.
+count() {
+    local name=$1 log=$2 outcome=$3 p f s
+    read -r p f s < <(tally "$log")
+    [ "$outcome" != "exit 0" ] && [ "$f" -eq 0 ] && f=1
+    [ $((p + f + s)) -eq 0 ] && p=1
+    passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
+    if [ "$s" -gt 0 ]; then
+        echo "$name: $s skipped"
+        grep -aE '^(SKIPPED|XFAIL)|➜ Test .* skipped' "$log"
+    fi >>"$logs/skips"
+    # Failures are repeated at the end, because the middle of a long log is often cut.
+    if [ "$f" -gt 0 ]; then
+        echo "--- $name: $outcome"
+        grep -aE -A 12 '^FAILED|^ERROR|^E  |✘ Test |error: |Sanitizer' "$log" | head -n 80
+        echo "…"
+        tail -n 12 "$log"
+    fi | cut -c 1-300 >>"$logs/failures"
+}
+
+can_isolate() {
+    local folder code
+    folder=$(mktemp -d)
+    mkdir "$folder/mount"
+    truncate -s 16M "$folder/disk" && mkfs.ext4 -q "$folder/disk" &&
+        unshare --net --mount --pid --fork --propagation private sh -c \
+            "mount -o loop '$folder/disk' '$folder/mount' && ip link add hub type bridge &&
+            iptables -w -L -n >/dev/null"
+    code=$?
+    rm -rf "$folder"
+    return "$code"
+}
+
+# Like `step`, for a command that needs network namespaces and loop devices.
+isolated_step() {
+    is_selected "$1" || return 0
+    if can_isolate; then
+        step "$@"
+    else
+        skip "$1" "needs root, network namespaces and loop devices"
+    fi
+}
+
+# Prints the report, whose last line is `N passed, N failed[, N skipped]`, and exits.
+finish() {
+    local name section summary
+    for name in "${selected[@]}"; do
+        [[ " ${known[*]} " == *" $name "* ]] || fail "$name" "unknown step; the steps are: ${known[*]}"
+    done
+    for section in steps skips failures; do
+        [ -s "$logs/$section" ] && printf '\n%s:\n' "${section^}" && cat "$logs/$section"
+    done
+    summary="$passed passed, $failed failed"
+    [ "$skipped" -gt 0 ] && summary+=", $skipped skipped"
+    echo "$summary"
+    exit $((failed > 0))
+}
