@@ -1,6 +1,6 @@
 import Testing
 
-/// Prints the numbers that STYLE.md gives targets for.
+/// Prints the sizes of functions, files and tests.
 ///
 /// A number that grows is a conversation, not a failure; the hard limits are in `Tidy`.
 struct Budget {
@@ -13,7 +13,7 @@ struct Budget {
         print("budget: \(sources.count) files, \(functions.count) functions, \(lines) lines")
         print("budget: function \(spread(of: functions)) (targets 8, 30, 70)")
         print("budget: file \(spread(of: files)) (targets 150, 400, 600)")
-        print("budget: comments \(comments * 100 / max(lines, 1)) % (target 12–25)")
+        print("budget: comments \(comments * 100 / max(lines, 1)) %")
         let core = size { $0.layer == "Core" }
         let tests = size { file in
             ModuleTable.current.modules.values.contains {

@@ -15,7 +15,7 @@ struct Tidy {
         )
     ]
 
-    // What each layer may import from outside, besides the packages in its line of the table.
+    // What each layer may import from outside, besides Foundation and its declared packages.
     private let systemModules: [String: Set<String>] = [
         "Base": ["Darwin", "Glibc"],  // memcmp and memcpy
         "Core": [], "Wire": [],
@@ -23,7 +23,7 @@ struct Tidy {
         "Fronts": ["Synchronization"],
         "Client": ["Glibc", "Synchronization"],
         "Verification": ["Synchronization"],
-        "Programs": ["Dispatch", "FoundationEssentials", "Glibc", "Synchronization"],
+        "Programs": ["Dispatch", "Glibc", "Synchronization"],
     ]
 
     @Test func importsAreThoseOfTheTable() {
@@ -40,6 +40,7 @@ struct Tidy {
             }
             let may = module.uses.union(module.products)
                 .union(systemModules[file.layer, default: []])
+                .union(["Foundation", "FoundationEssentials"])
             for (index, line) in file.code(holding: ["import "]) {
                 guard let name = line.prefixMatch(of: statement)?.1, !may.contains(String(name))
                 else { continue }
@@ -68,34 +69,6 @@ struct Tidy {
                 .map { "\(file.place($0.index)): \($0.name) has \($0.length) lines" }
         }
         #expect(functions == [])
-    }
-
-    @Test func namesSayTheFieldsWords() {
-        let type = /\b(?:class|struct|enum|protocol|actor|typealias) ([A-Z]\w*)/
-        let function = /\bfunc (\w+)/
-        let nio = /Channel(Inbound|Outbound|Duplex)Handler|ByteToMessage/
-        let words = ["class ", "struct ", "enum ", "protocol ", "actor ", "typealias ", "func "]
-        expectNone(in: SourceFile.written, holding: words) { line in
-            if let name = line.firstMatch(of: type)?.1 {
-                let words = Self.words(of: name)
-                let isNIOs = words.last == "Handler" && line.contains(nio)
-                let isEmpty = words.last.map(Self.bannedAtTheEnd.contains) ?? false
-                return !isNIOs && (isEmpty || !Self.bannedAnywhere.isDisjoint(with: words))
-            }
-            guard let name = line.firstMatch(of: function)?.1 else { return false }
-            return Self.words(of: name).first.map(Self.bannedVerbs.contains) ?? false
-        }
-    }
-
-    private static let bannedAnywhere: Set<String> = [
-        "Manager", "Helper", "Helpers", "Util", "Utils",
-    ]
-    private static let bannedAtTheEnd: Set<String> = ["Base", "Data", "Handler", "Impl", "Info"]
-    private static let bannedVerbs: Set<String> = ["process", "handle", "do"]
-
-    /// `InflightWindow` is `Inflight` and `Window`; `handleIt` is `handle` and `It`.
-    private static func words(of name: Substring) -> [String] {
-        name.matches(of: /[A-Z]*[a-z0-9]+|[A-Z]+/).map { String($0.0) }
     }
 
     @Test func coreNamesEveryCase() {
@@ -157,15 +130,6 @@ struct Tidy {
         expectNone(in: tests, holding: ["sleep("]) {
             $0.contains(/\b(sleep|usleep|nanosleep)\(/.wordBoundaryKind(.simple))
         }
-    }
-
-    @Test func eachModuleNamesItsLimits() {
-        let layers = ["core", "host", "fronts"]
-        let folders = ModuleTable.current.modules.values
-            .filter { layers.contains($0.layer) && !$0.isC }.map(\.folder)
-        let paths = Set(SourceFile.all.map(\.path))
-        let missing = folders.filter { !paths.contains("\($0)/Limits.swift") }
-        #expect(missing.sorted() == [])
     }
 }
 

@@ -7,7 +7,7 @@ import Testing
     @Test(arguments: [2, 5, 9])
     func groupsKeepTheirPromises(clients: Int) {
         var counts = GroupModel.Counts()
-        for seed in 1...40 as ClosedRange<UInt64> {
+        for seed in TestSize.seeds(40) {
             var model = GroupModel(seed: seed, clients: clients)
             model.rage(steps: 1_500)
             #expect(model.violations == [], "seed \(seed)")
@@ -18,10 +18,10 @@ import Testing
             counts.refusedCommits += model.counts.refusedCommits
             counts.leaders += model.counts.leaders
         }
-        #expect(counts.generations > 250)
-        #expect(counts.commits > 100)
-        #expect(counts.refusedCommits > 40)
-        #expect(counts.leaders > 80)
+        #expect(counts.generations > TestSize.scaled(250))
+        #expect(counts.commits > TestSize.scaled(100))
+        #expect(counts.refusedCommits > TestSize.scaled(40))
+        #expect(counts.leaders > TestSize.scaled(80))
     }
 }
 
@@ -29,7 +29,7 @@ import Testing
     @Test func transactionsAreAtomic() {
         var committed = 0
         var aborted = 0
-        for seed in 1...100 as ClosedRange<UInt64> {
+        for seed in TestSize.seeds(100) {
             var model = TransactionModel(seed: seed)
             model.rage(steps: 1_500)
             model.calm()
@@ -37,15 +37,15 @@ import Testing
             committed += model.committed
             aborted += model.aborted
         }
-        #expect(committed > 100)
-        #expect(aborted > 500)
+        #expect(committed > TestSize.scaled(100))
+        #expect(aborted > TestSize.scaled(500))
     }
 }
 
 @Suite struct ConsumerModelTests {
     @Test func noPartitionIsWithTwoMembers() {
         var handovers = 0
-        for seed in 1...60 as ClosedRange<UInt64> {
+        for seed in TestSize.seeds(60) {
             var model = ConsumerModel(seed: seed)
             model.rage(steps: 2_000)
             #expect(model.violations == [], "seed \(seed)")
@@ -53,13 +53,13 @@ import Testing
             #expect(model.violations == [], "seed \(seed)")
             handovers += model.handovers
         }
-        #expect(handovers > 500)
+        #expect(handovers > TestSize.scaled(500))
     }
 
     /// While clients are replaced by newer ones, and back.
     @Test func noPartitionIsWithTwoMembersOfEitherProtocol() {
         var handovers = 0
-        for seed in 1...100 as ClosedRange<UInt64> {
+        for seed in TestSize.seeds(100) {
             var model = ConsumerModel(seed: seed, isMixed: true)
             model.rage(steps: 2_000)
             #expect(model.violations == [], "seed \(seed)")
@@ -67,7 +67,7 @@ import Testing
             #expect(model.violations == [], "seed \(seed)")
             handovers += model.handovers
         }
-        #expect(handovers > 500)
+        #expect(handovers > TestSize.scaled(500))
     }
 }
 

@@ -6,22 +6,22 @@ import Testing
 
 /// Random batches, rolls, releases, full disks, crashes and reopenings against plain values.
 @Suite struct JournalModelTests {
-    @Test(arguments: 1...60 as ClosedRange<UInt64>)
+    @Test(arguments: TestSize.seeds(60))
     func aCrashLeavesAPrefixThatHasAllThatWasSynced(seed: UInt64) throws {
         try JournalStory.crashes(seed: seed, small(2048 << (seed % 4)))
     }
 
-    @Test(arguments: 1...20 as ClosedRange<UInt64>)
+    @Test(arguments: TestSize.seeds(20))
     func aFullDiskNowAndThenChangesNothing(seed: UInt64) throws {
         try JournalStory.fullDisks(seed: seed, small())
     }
 
-    @Test(arguments: 1...20 as ClosedRange<UInt64>)
+    @Test(arguments: TestSize.seeds(20))
     func aFlippedBitIsToldOrDoesNoHarm(seed: UInt64) throws {
         try JournalStory.flippedBits(seed: seed, small())
     }
 
-    @Test(arguments: 1...20 as ClosedRange<UInt64>)
+    @Test(arguments: TestSize.seeds(20))
     func afterAFailedSyncNothingIsAcknowledged(seed: UInt64) throws {
         try JournalStory.failedSyncs(seed: seed, small())
     }

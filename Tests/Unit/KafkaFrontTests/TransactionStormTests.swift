@@ -11,7 +11,8 @@ import Testing
 /// `STORM_SEEDS=1000` runs more.
 @Suite struct TransactionStormTests {
     private static let seeds =
-        ProcessInfo.processInfo.environment["STORM_SEEDS"].flatMap { UInt64($0) } ?? 12
+        ProcessInfo.processInfo.environment["STORM_SEEDS"].flatMap { UInt64($0) }
+        ?? UInt64(TestSize.scaled(12))
 
     @Test(arguments: 1...seeds) func everyTransactionEndsAsItsProducerWasTold(seed: UInt64) throws {
         var storm = try TransactionStorm(seed: seed)

@@ -6,7 +6,7 @@ import Testing
 
 /// The keyspace against the naive one, whatever is done to both.
 struct ModelTests {
-    @Test(arguments: 0..<40)
+    @Test(arguments: 0..<TestSize.scaled(40))
     func theKeyspaceAgreesWithAnArrayOfAllVersions(seed: Int) {
         var comparison = ModelComparison(seed: UInt64(seed))
         #expect(comparison.firstDifference(commands: 500) == nil)

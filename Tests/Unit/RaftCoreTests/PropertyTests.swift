@@ -6,7 +6,7 @@ import Testing
 @Suite struct PropertyTests {
     @Test(arguments: [3, 5])
     func raftKeepsItsPromisesWhateverTheNetworkDoes(voters: Int) {
-        for seed in 1...100 as ClosedRange<UInt64> {
+        for seed in TestSize.seeds(100) {
             var storm = Storm(voters: voters, seed: seed)
             storm.rage(steps: 3_000)
             #expect(storm.cluster.observer.violations == [], "seed \(seed)")

@@ -9,7 +9,7 @@ import Testing
 
 /// Segments against an array, while the power goes and files are read.
 struct ModelTests {
-    @Test(arguments: 0..<30)
+    @Test(arguments: 0..<TestSize.scaled(30))
     func whatASnapshotKnowsIsThereAfterACrash(seed: Int) throws {
         var random = SeededGenerator(seed: seed)
         let disk = MemoryDisk()

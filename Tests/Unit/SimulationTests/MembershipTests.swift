@@ -3,7 +3,7 @@ import Testing
 
 /// Members come and go while everything fails; `Simulator --membership` runs many more.
 @Suite struct MembershipTests {
-    @Test(arguments: UInt64(1)..<13)
+    @Test(arguments: TestSize.seeds(12))
     func theClusterStaysRightWhoeverBelongsToIt(seed: UInt64) {
         var options = SimulationOptions(membershipSeed: seed)
         options.faultSeconds = 5

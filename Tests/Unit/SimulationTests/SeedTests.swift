@@ -3,7 +3,7 @@ import Testing
 
 @Suite struct SeedTests {
     /// A few that stand for all others, cut short; `make simulate` runs many more, at length.
-    @Test(arguments: UInt64(7_000)..<7_030)
+    @Test(arguments: TestSize.seeds(30, from: 7_000))
     func theClusterStaysRightAndRecovers(seed: UInt64) {
         var options = SimulationOptions(seed: seed)
         options.faultSeconds = 2
@@ -12,7 +12,8 @@ import Testing
         #expect(report.violation == nil, "\(options)")
     }
 
-    @Test(arguments: FailedSeeds.all)
+    /// `make replay` runs all of them in an optimized build.
+    @Test(arguments: TestSize.isFull ? FailedSeeds.all : Array(FailedSeeds.all.prefix(1)))
     func aSeedThatFailedOncePasses(seed: UInt64) {
         let options = SimulationOptions(seed: seed)
         let report = ClusterSimulation.run(options)

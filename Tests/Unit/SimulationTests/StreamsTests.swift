@@ -4,7 +4,7 @@ import Testing
 /// Kafka's clients, partitions and coordinators under faults, cut short; `make simulate STREAMS=1` has
 /// more.
 @Suite struct StreamsTests {
-    @Test(arguments: UInt64(8_000)..<8_004)
+    @Test(arguments: TestSize.seeds(4, from: 8_000))
     func recordsAndOffsetsStayRight(seed: UInt64) {
         var options = SimulationOptions(streamsSeed: seed)
         options.faultSeconds = 3

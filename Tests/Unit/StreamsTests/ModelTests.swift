@@ -5,7 +5,7 @@ import Testing
 
 /// The partition against the naive one, whatever is done to both.
 struct ModelTests {
-    @Test(arguments: 0..<24)
+    @Test(arguments: 0..<TestSize.scaled(24))
     func thePartitionAgreesWithAnArrayOfAllThatHappened(seed: Int) {
         var comparison = ModelComparison(seed: seed)
         #expect(comparison.firstDifference(steps: 300) == nil)
