@@ -93,7 +93,9 @@ func produce(topic string, codec sarama.CompressionCodec, stopping *atomic.Bool)
 	for round := 0; !stopping.Load(); round++ {
 		producer, err := sarama.NewAsyncProducer(strings.Split(os.Args[1], ","), configuration(codec))
 		if err != nil {
-			log.Fatal(err)
+			log.Print(err)
+			time.Sleep(time.Second)
+			continue
 		}
 		for ; !stopping.Load() && send(producer, topic, round); round++ {
 			time.Sleep(300 * time.Millisecond)

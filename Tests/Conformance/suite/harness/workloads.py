@@ -68,9 +68,12 @@ class Workload(ExitStack):
         self._processes.append(self.enter_context(Process(command, log, stdin=subprocess.PIPE)))
         return self._processes[-1]
 
+    @property
+    def output(self):
+        return "".join(process.log[-4000:] for process in self._processes)
+
     def check_alive(self):
-        for process in self._processes:
-            assert process.poll() is None, f"{process.log_path} ends with:\n{process.log[-4000:]}"
+        assert all(process.poll() is None for process in self._processes), f"a client exited:\n{self.output}"
         if self._errors:
             raise self._errors[0]
 
@@ -97,7 +100,11 @@ def wait_for_progress(workloads, phase):
             workload.check_alive()
             return workload.progress() > before
 
-        wait_until(advanced, f"{type(workload).__name__} {phase}", 180, interval=0.3)
+        try:
+            wait_until(advanced, f"{type(workload).__name__} {phase}", 180, interval=0.3)
+        except AssertionError:
+            print(workload.output)
+            raise
 
 
 class Keys(Workload):
@@ -190,6 +197,9 @@ class JavaPipeline(Workload):
 class Sarama(Workload):
     """Runs go/sarama_producer.go. This Sarama version leaves each batch's maxTimestamp at -1."""
 
+    # It also sends zstd in Produce v3, which Kafka rejects: zstd needs v7 (KIP-110).
+    ACCEPTED_CODECS = tuple(codec for codec in CODECS if codec != "zstd")
+
     def start(self):
         program = self.cluster.folder / "sarama_producer"
         offline = {
@@ -219,7 +229,12 @@ class Sarama(Workload):
         return {key.encode(): (int(partition), int(offset)) for partition, offset, key in lines}
 
     def progress(self):
-        return min(len(self._acknowledged(codec)) for codec in CODECS)
+        return min(len(self._acknowledged(codec)) for codec in self.ACCEPTED_CODECS)
+
+    def verify_rejected(self, codec):
+        assert re.search(f"sarama-{codec}: .* does not support the compression type", self._process.log)
+        assert not self._acknowledged(codec)
+        assert consume(self.cluster, f"sarama-{codec}") == []
 
     def verify(self, codec):
         messages = consume(self.cluster, f"sarama-{codec}")
