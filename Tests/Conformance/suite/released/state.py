@@ -128,7 +128,9 @@ def _write_topics(cluster, prefix):
             send_batch(cluster, f"{prefix}-unset-max-timestamp", batch(values, codec, max_timestamp=-1))
     produce(cluster, f"{prefix}-codecs", [PADDING])
     send_batch(cluster, f"{prefix}-unset-max-timestamp", batch([PADDING * 20], "snappy", max_timestamp=-1))
-    send_batch(cluster, f"{prefix}-no-timestamps", batch([b"undated", PADDING], timestamp=-1, max_timestamp=-1))
+    send_batch(
+        cluster, f"{prefix}-no-timestamps", batch([b"undated", PADDING], timestamp=-1, max_timestamp=-1)
+    )
     send_batch(cluster, f"{prefix}-idempotent", batch([b"once"], sequence=0))
     produce(cluster, f"{prefix}-trimmed", [b"0", b"1", b"2", b"3"], partition=0)
     for future in admin.delete_records([TopicPartition(f"{prefix}-trimmed", 0, 2)]).values():
