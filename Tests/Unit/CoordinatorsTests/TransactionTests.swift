@@ -168,6 +168,60 @@ import Testing
         #expect(try test.add(identity) == .producerFenced)
     }
 
+    /// A producer whose transaction the coordinator has aborted.
+    private func timedOut(
+        _ test: TestTransactions,
+        raisesEpoch: Bool = true
+    ) throws -> ProducerIdentity {
+        let identity = test.identity(try test.initProducer(timeout: 1_000))
+        _ = try test.add(identity, raisesEpoch: raisesEpoch)
+        test.pass(12_000)
+        test.writeMarkers()
+        test.commit()
+        return identity
+    }
+
+    @Test func aProducerAbortsAndContinuesAfterATimeout() throws {
+        let test = TestTransactions()
+        let identity = try timedOut(test)
+        test.changeLeader()
+        let aborted = try test.end(identity, isCommitted: false)
+        #expect(aborted == ProducerAnswer(producer: identity.producer, epoch: ProducerEpoch(1)))
+        #expect(try test.add(test.identity(aborted)) == nil)
+        #expect(try test.end(test.identity(aborted)).error == nil)
+    }
+
+    @Test func aTimedOutProducerWithASuccessorStaysFenced() throws {
+        let test = TestTransactions()
+        let identity = try timedOut(test)
+        _ = try test.begun()
+        #expect(try test.end(identity, isCommitted: false).error == .producerFenced)
+        #expect(try test.initProducer(identity).error == .producerFenced)
+    }
+
+    @Test func aTimeoutFencesAProducerOfTransactionVersion1() throws {
+        let test = TestTransactions()
+        let identity = try timedOut(test, raisesEpoch: false)
+        #expect(
+            try test.end(identity, isCommitted: false, raisesEpoch: false).error == .producerFenced
+        )
+    }
+
+    @Test(arguments: [0, Int16.max - 1])
+    func theNextTransactionWaitsForTheMarkersOfACommit(epoch: Int16) throws {
+        let test = TestTransactions()
+        var identity = try test.begun()
+        test.setEpoch(epoch)
+        identity.epoch = ProducerEpoch(epoch)
+        _ = try test.add(identity)
+        let next = test.identity(try test.end(identity))
+        #expect(try test.add(next) == .concurrentTransactions)
+        #expect(try test.end(next, isCommitted: false).error == .concurrentTransactions)
+        test.writeMarkers()
+        test.commit()
+        #expect(try test.end(next, isCommitted: false).error == nil)
+    }
+
     @Test func theNextLeaderGoesOnWithWhatWasDecided() throws {
         let test = TestTransactions()
         let identity = try test.begun()

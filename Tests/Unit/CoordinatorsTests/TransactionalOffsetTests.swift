@@ -66,6 +66,31 @@ import Testing
         return try #require(offsets.first)
     }
 
+    @Test func offsetsAreAcceptedWhileARebalanceCompletes() throws {
+        let test = TestCoordinator()
+        let members = try test.stableGroup(2)
+        for member in members { _ = test.join(member) }
+        #expect(try test.committed(test.commitOffset(9, by: members[1], 3)) == .rebalanceInProgress)
+        #expect(try send(test, 9, TestCoordinator.identity(members[1], 3)) == nil)
+        #expect(try send(test, 9, TestCoordinator.identity(members[1], 2)) == .illegalGeneration)
+    }
+
+    @Test func aStaleMemberEpochIsAnIllegalGeneration() throws {
+        let test = TestCoordinator()
+        let join = ConsumerHeartbeatRequest(
+            group: "g",
+            member: "a",
+            epoch: 0,
+            rebalanceTimeout: 1_000,
+            subscription: ["t"],
+            catalog: ConsumerTests.catalog
+        )
+        _ = test.ask(.consumerHeartbeat(join))
+        test.commit()
+        #expect(try send(test, 9, TestCoordinator.identity("a", 0)) == .illegalGeneration)
+        #expect(try send(test, 9, TestCoordinator.identity("a", 1)) == nil)
+    }
+
     @Test func anOffsetHoldsOnceItsTransactionIsCommitted() throws {
         let test = TestCoordinator()
         #expect(try send(test, 5) == nil)

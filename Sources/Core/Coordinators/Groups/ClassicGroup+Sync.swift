@@ -153,7 +153,8 @@ extension ClassicGroup {
         case .stable, .preparing:
             extendSession(of: identity.member, now: now)
             return nil
-        case .completing: return .rebalanceInProgress
+        // REBALANCE_IN_PROGRESS is fatal to a producer, and the generation was checked above.
+        case .completing: return isTransactional ? nil : .rebalanceInProgress
         case .empty, .dead: return .unknownMemberID
         }
     }

@@ -81,6 +81,7 @@ extension GroupCoordinator {
     ) -> CoordinatorError? {
         let id = request.identity.group
         guard id.count <= Limits.nameBytesMax else { return .invalidRequest }
+        if isTransactional, id.isEmpty { return .invalidGroupID }
         let offsetCount = state.group(id)?.offsets.count ?? 0
         guard offsetCount + request.commits.count <= Limits.offsetsMax else {
             return .invalidCommitOffsetSize
@@ -89,7 +90,9 @@ extension GroupCoordinator {
             let identity = request.identity
             let isAnonymous = identity.generation < .zero && identity.member.isEmpty
             guard !isAnonymous else { return isTransactional ? nil : .unknownMemberID }
-            return group.fault(in: identity.member, identity.generation.number)
+            let error = group.fault(in: identity.member, identity.generation.number)
+            // Producers abort on ILLEGAL_GENERATION, but treat STALE_MEMBER_EPOCH as fatal.
+            return isTransactional && error == .staleMemberEpoch ? .illegalGeneration : error
         }
         if open(id, in: state, now: now) {
             let error = groups[id]?.hearCommit(
@@ -104,7 +107,9 @@ extension GroupCoordinator {
             #endif
             return error ?? nil
         }
-        guard request.identity.generation < .zero else { return .illegalGeneration }
+        guard request.identity.generation < .zero else {
+            return request.reportsMissingGroup ? .groupIDNotFound : .illegalGeneration
+        }
         return hasRoom(in: state) ? nil : .policyViolation
     }
 
@@ -147,6 +152,7 @@ extension GroupCoordinator {
         _ state: CoordinatorState,
         _ turn: inout GroupTurn
     ) {
+        guard !id.isEmpty else { return turn.answer(waiter, .deleteOffsets(.invalidGroupID, [])) }
         if let consumers = consumerGroups[id] {
             return deleteOffsets(of: consumers, places, for: waiter, &turn)
         }

@@ -168,6 +168,9 @@ public struct CommitOffsetsRequest: Sendable, Equatable {
     public var identity: MemberIdentity
     public var commits: [OffsetCommit]
 
+    /// Whether the client understands `groupIDNotFound` (OffsetCommit version 9 and later).
+    public var reportsMissingGroup = false
+
     public init(identity: MemberIdentity, commits: [OffsetCommit]) {
         self.identity = identity
         self.commits = commits

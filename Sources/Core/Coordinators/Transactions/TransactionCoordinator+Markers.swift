@@ -88,7 +88,7 @@ extension TransactionCoordinator {
             guard let record = turn.state.transaction(id), record.phase == .ongoing,
                 record.startTime + Int64(record.timeout) <= turn.now
             else { continue }
-            propose(record.abortedByFence, as: id, for: nil, .markersWritten, &turn)
+            propose(record.abortedByTimeout, as: id, for: nil, .markersWritten, &turn)
         }
     }
 
@@ -136,6 +136,18 @@ extension TransactionFilter {
 }
 
 extension TransactionRecord {
+    /// The record after the coordinator aborts a transaction that timed out.
+    ///
+    /// With `transaction.version` 2 the producer's own abort then counts as a retry and returns the new epoch,
+    /// so it can continue (KIP-890). Older producers, and one that has run out of epochs, are fenced.
+    fileprivate var abortedByTimeout: TransactionRecord {
+        var next = abortedByFence
+        guard raisesEpoch, !isEpochExhausted else { return next }
+        next.formerProducer = producer
+        next.formerEpoch = epoch
+        return next
+    }
+
     /// All have been told.
     fileprivate var completed: TransactionRecord {
         var next = self

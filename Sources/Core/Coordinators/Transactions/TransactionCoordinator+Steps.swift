@@ -44,6 +44,10 @@ extension TransactionCoordinator {
         #if MARTLET_MUTANTS
         if settings.mutant == .fencedProducerGoesOn { return nil }
         #endif
+        // EndTxn hands out the next producer ID before the markers of the previous one are written.
+        if record.nextProducer != .none, identity.producer == record.nextProducer {
+            return .concurrentTransactions
+        }
         guard identity.producer == record.producer else { return .invalidProducerIDMapping }
         return identity.epoch == record.epoch ? nil : .producerFenced
     }
@@ -175,9 +179,16 @@ extension TransactionRecord {
         of request: EndTransactionRequest,
         isRepeated: Bool
     ) -> EndOutcome {
+        // A commit that lost the race against the timeout. Kafka Streams recovers from PRODUCER_FENCED,
+        // but not from INVALID_TXN_STATE (KAFKA-20785).
+        if isRepeated, request.isCommitted, phase == .prepareAbort || phase == .completeAbort {
+            return .refused(.producerFenced)
+        }
         switch phase {
         case .ongoing: return isRepeated ? .refused(.invalidTransactionState) : .decide
         case .prepareCommit, .prepareAbort:
+            // The request ends the next transaction, which has to wait for this one (KAFKA-18464).
+            if request.raisesEpoch, !isRepeated { return .refused(.concurrentTransactions) }
             return .refused(
                 isCommitted == request.isCommitted
                     ? .concurrentTransactions : .invalidTransactionState

@@ -83,7 +83,8 @@ public struct TransactionCoordinator: Sendable {
             turn.answer(waiter, .markersWritten)
         case .describe(let id):
             let record = state.transaction(id)
-            turn.answer(waiter, .describe(record == nil ? .transactionalIDNotFound : nil, record))
+            let missing: CoordinatorError = id.isEmpty ? .invalidRequest : .transactionalIDNotFound
+            turn.answer(waiter, .describe(record == nil ? missing : nil, record))
         case .list(let filter): turn.answer(waiter, .list(list(filter, turn)))
         }
         return close(turn)
