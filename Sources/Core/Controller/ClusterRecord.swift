@@ -37,6 +37,9 @@ public enum ClusterRecord: Sendable, Equatable {
     /// Settings in place of those of the same names; those in `removed` have their defaults again.
     case topicConfigured(topic: String, settings: [TopicSetting], removed: [String])
 
+    /// Resets the consumer group's `removed` settings to their defaults, then applies the given ones.
+    case groupConfigured(GroupConfig, removed: [String])
+
     /// Consumers' groups and transactions are to have their groups; a second one changes nothing.
     case coordinatorsFounded
 

@@ -46,6 +46,8 @@ public struct Controller: Sendable, Equatable {
             return addPartitions(to: name, upTo: count, placement)
         case .topicConfigured(let name, let settings, let removed):
             return configureTopic(name, settings, removing: removed)
+        case .groupConfigured(let change, let removed):
+            return configureGroup(change, removing: removed)
         case .coordinatorsFounded: return foundCoordinators()
         case .partitionMoved(let topic, let partition, let replicas):
             return movePartition(partition, of: topic, to: replicas)
@@ -72,6 +74,10 @@ public enum MetadataDelta: Sendable, Equatable {
     case topic(TopicRecord, addedFrom: Int)
     case topicDropped(TopicRecord)
     case topicConfigured(TopicRecord)
+    case groupConfigured
+
+    /// Nothing changed, because there is no room for more group settings.
+    case groupConfigLimitReached
     case coordinators([ReplicatedGroup])
 
     /// Other members are to hold the partition, or no others any longer.

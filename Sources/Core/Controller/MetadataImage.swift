@@ -28,6 +28,9 @@ public struct MetadataImage: Sendable, Equatable {
     /// Of `topics` and `coordinators`.
     var loads: ReplicaLoads
 
+    /// Consumer groups that override at least one setting, sorted by group ID.
+    public internal(set) var groupConfigs: [GroupConfig] = []
+
     /// Who may log in to Kafka's port.
     public internal(set) var users: UserTable
 

@@ -17,6 +17,10 @@ struct CoordinatorDesk {
     /// By group; never looked through.
     var offices: [GroupID: Office] = [:]
 
+    /// The settings of all group coordinators, derived from `groupConfigs`.
+    private(set) var groupSettings = GroupSettings()
+    private var groupConfigs: [GroupConfig] = []
+
     /// Who hears an answer, by the coordinator's number for him.
     private var waiting: [UInt64: (GroupAnswer) -> Void] = [:]
 
@@ -26,6 +30,16 @@ struct CoordinatorDesk {
 
     /// Who hears what became of the front's own commands and reads.
     private var expecting: [UInt64: (CompletionResult) -> Void] = [:]
+
+    /// Passes changed group settings on to the coordinators.
+    mutating func configure(_ configs: [GroupConfig]) {
+        // Assigning even an equal array shares its storage, which makes the next comparison O(1).
+        defer { groupConfigs = configs }
+        guard configs != groupConfigs else { return }
+        let settings = GroupSetting.coordinatorSettings(configs)
+        groupSettings = settings
+        for id in offices.keys.sorted() { offices[id]?.coordinator.settings = settings }
+    }
 
     /// The number of a command or a read of the front's own.
     mutating func expect(_ body: @escaping (CompletionResult) -> Void) -> UInt64 {
@@ -112,8 +126,10 @@ extension KafkaFront {
         let term = shard.servingTerm(id)
         if let office = desk.offices[id], office.term != term { leaveOffice(id) }
         guard let term, let state = shard.coordinator(id) else { return false }
+        desk.configure(shard.metadata?.groupConfigs ?? [])
         guard desk.offices[id] == nil else { return true }
         let coordinator = GroupCoordinator(
+            settings: desk.groupSettings,
             term: term,
             state: state,
             now: shard.groupTime(id)

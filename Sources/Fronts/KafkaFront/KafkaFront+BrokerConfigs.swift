@@ -24,9 +24,7 @@ extension KafkaFront {
         let settings =
             isOfAll
             ? [copyRate(of: NodeID(0))].filter { $0.source == .throttledNodes } : brokerSettings
-        answer.configs = settings.filter {
-            wanted.configurationKeys?.contains($0.name) ?? true
-        }.map { describe($0, request) }
+        answer.configs = settings.filter { wanted.includes($0.name) }.map { describe($0, request) }
     }
 
     private func describe(
@@ -76,42 +74,37 @@ extension KafkaFront {
         return (own + ofCluster + BrokerSetting.alwaysAlike).sorted { $0.name < $1.name }
     }
 
-    /// What is to be recorded of them, if anything.
-    func throttle(
-        _ broker: String,
-        _ throttles: [(name: String, value: String?)],
-        _ isDryRun: Bool
-    ) -> Result<ClusterRecord?, TopicRefusal> {
+    /// The control record for an alteration of a broker's settings, or nil if nothing is stored.
+    func brokerRecord(for alteration: ConfigAlteration) throws(TopicRefusal) -> ClusterRecord? {
+        let broker = alteration.resource.name
         // All brokers together have no name.
         let node =
             broker.isEmpty
             ? NodeID(0) : brokers.brokers.first { "\($0.id.number)" == broker }?.node
         guard let node else {
-            return .failure(TopicRefusal(.brokerIDNotRegistered, "there is no broker '\(broker)'"))
+            throw TopicRefusal(.brokerIDNotRegistered, "there is no broker '\(broker)'")
         }
-        var record: ClusterRecord?
-        for (name, value) in throttles {
+        var change = alteration.replacesAll ? CopyThrottle(node: node, bytesPerSecond: nil) : nil
+        for (name, operation) in try alteration.operations() {
             guard let throttle = BrokerThrottle(rawValue: name) else {
-                return .failure(
-                    TopicRefusal(
-                        .invalidRequest,
-                        "'\(name)': nodes have their settings from 'martlet start' alone"
-                    )
+                throw TopicRefusal(
+                    .invalidRequest,
+                    "'\(name)': nodes have their settings from 'martlet start' alone"
                 )
             }
+            let value = try operation.scalarValue(of: name)
             if let value, let objection = TopicSettingDefinition.number(0...Int64.max)(value) {
-                return .failure(TopicRefusal(.invalidConfig, "\(name)=\(value): \(objection)"))
+                throw TopicRefusal(.invalidConfig, "\(name)=\(value): \(objection)")
             }
             guard throttle == .leaders else { continue }
-            let rate = value.flatMap { UInt64($0) }
-            record = .copiesThrottled(CopyThrottle(node: node, bytesPerSecond: rate))
+            change = CopyThrottle(node: node, bytesPerSecond: value.flatMap { UInt64($0) })
         }
-        return .success(isDryRun ? nil : record)
+        return change.map { .copiesThrottled($0) }
     }
 }
 
 /// A setting that brokers have in Kafka, too.
-private struct BrokerSetting {
+struct BrokerSetting {
     let name: String
     let kind: TopicSettingDefinition.Kind
     let value: String?
@@ -131,7 +124,7 @@ private struct BrokerSetting {
     }
 
     static let alwaysAlike =
-        limits + ofTopics + [
+        limits + ofTopics + ofGroups + [
             BrokerSetting("auto.create.topics.enable", .boolean, "true"),
             BrokerSetting("delete.topic.enable", .boolean, "true"),
             BrokerSetting("num.partitions", .int, "\(Limits.partitionsByDefault)"),
@@ -172,19 +165,45 @@ private struct BrokerSetting {
         ),
     ]
 
-    /// What topics have that say nothing else: Kafka's names for it, and the topics'.
-    private static let ofTopics = [
-        ("compression.type", "compression.type"),
-        ("log.cleaner.delete.retention.ms", "delete.retention.ms"),
-        ("log.cleanup.policy", "cleanup.policy"),
-        ("log.message.timestamp.type", "message.timestamp.type"),
-        ("log.retention.bytes", "retention.bytes"),
-        ("log.retention.ms", "retention.ms"),
-        ("message.max.bytes", "max.message.bytes"),
-        ("min.insync.replicas", "min.insync.replicas"),
-        ("unclean.leader.election.enable", "unclean.leader.election.enable"),
-    ].compactMap { name, topicName in
-        TopicSettingDefinition.named(topicName).map { BrokerSetting(name, $0.kind, $0.initial) }
+    private static var ofGroups: [BrokerSetting] {
+        let defaults = GroupSettings()
+        return GroupSetting.allCases.map { BrokerSetting($0.brokerName, $0.kind, $0.defaultValue) }
+            + [
+                BrokerSetting(
+                    "group.initial.rebalance.delay.ms",
+                    .int,
+                    "\(defaults.initialRebalanceDelay)"
+                ),
+                BrokerSetting(
+                    "offsets.retention.minutes",
+                    .int,
+                    "\(defaults.offsetsRetention / 60_000)"
+                ),
+            ]
+    }
+
+    private static let ofTopics: [BrokerSetting] = TopicSettingDefinition.all.compactMap { topic in
+        BrokerSetting.name(ofTopicSetting: topic.name).map {
+            BrokerSetting($0, topic.kind, topic.initial)
+        }
+    }
+
+    /// The broker setting that holds a topic setting's default in Kafka (`ServerTopicConfigSynonyms`).
+    static func name(ofTopicSetting name: String) -> String? {
+        switch name {
+        case "compression.type", "min.insync.replicas", "unclean.leader.election.enable": name
+        case "cleanup.policy", "index.interval.bytes", "message.timestamp.after.max.ms",
+            "message.timestamp.before.max.ms", "message.timestamp.type", "preallocate",
+            "retention.bytes", "retention.ms", "segment.bytes":
+            "log." + name
+        case "delete.retention.ms", "max.compaction.lag.ms", "min.compaction.lag.ms":
+            "log.cleaner." + name
+        case "max.message.bytes": "message.max.bytes"
+        case "min.cleanable.dirty.ratio": "log.cleaner.min.cleanable.ratio"
+        case "segment.jitter.ms": "log.roll.jitter.ms"
+        case "segment.ms": "log.roll.ms"
+        default: nil
+        }
     }
 }
 

@@ -16,6 +16,14 @@ extension KafkaFront {
             request.topics.isEmpty
             ? topics.entries.map(\.name) : Set(request.topics.map(\.name)).sorted()
         let start = request.cursor
+        if let start,
+            start.partitionIndex < 0 || !(request.topics.isEmpty || names.contains(start.topicName))
+        {
+            let failed = request.topics.map {
+                DescribeTopicPartitionsResponse.Topic(errorCode: .invalidRequest, name: $0.name)
+            }
+            return reply(DescribeTopicPartitionsResponse(topics: failed), to: call)
+        }
         let wanted = max(1, Int(request.responsePartitionLimit))
         var room = min(wanted, Limits.partitionsOfPageMax)
         var response = DescribeTopicPartitionsResponse()
@@ -41,7 +49,8 @@ extension KafkaFront {
                         DescribeTopicPartitionsResponse.Partition(
                             describe(partition, Int32(index))
                         )
-                    }
+                    },
+                    topicAuthorizedOperations: AuthorizedOperations.topic
                 )
             )
             room -= page.count
@@ -111,6 +120,9 @@ extension KafkaFront {
     /// What has settings (KIP-1142); in version 0 clients' metrics alone, which nobody configures here.
     func listConfigResources(_ request: ListConfigResourcesRequest, _ call: Call) {
         refreshIndexes()
+        guard request.resourceTypes.allSatisfy({ ConfigResource(rawValue: $0) != nil }) else {
+            return reply(ListConfigResourcesResponse(errorCode: .unsupportedVersion), to: call)
+        }
         func isWanted(_ resource: ConfigResource) -> Bool {
             call.version >= 1
                 && (request.resourceTypes.isEmpty
@@ -122,6 +134,14 @@ extension KafkaFront {
                 ListConfigResourcesResponse.ConfigResource(
                     resourceName: $0.topic.name,
                     resourceType: ConfigResource.topic.rawValue
+                )
+            }
+        }
+        if isWanted(.group) {
+            response.configResources += (shard.metadata?.groupConfigs ?? []).map {
+                ListConfigResourcesResponse.ConfigResource(
+                    resourceName: $0.group.text,
+                    resourceType: ConfigResource.group.rawValue
                 )
             }
         }
@@ -138,14 +158,18 @@ extension KafkaFront {
 }
 
 extension DescribeTopicPartitionsResponse.Partition {
+    /// Unlike in Metadata, a missing leader is not an error.
     fileprivate init(_ partition: MetadataResponse.Partition) {
         self.init(
-            errorCode: partition.errorCode,
             index: partition.index,
             leaderID: partition.leaderID,
             leaderEpoch: partition.leaderEpoch,
             replicaNodes: partition.replicaNodes,
-            isrNodes: partition.isrNodes
+            isrNodes: partition.isrNodes,
+            // The schema allows null, but Kafka never sends it and the Java client cannot handle it.
+            eligibleLeaderReplicas: [],
+            lastKnownELR: [],
+            offlineReplicas: partition.offlineReplicas
         )
     }
 }

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Controller
+internal import Groups
 internal import KafkaWire
 
 /// Kafka's numbers for where a setting comes from.
@@ -13,6 +14,7 @@ enum ConfigSource: Int8 {
     /// Said to the node when it started.
     case node = 4
     case byDefault = 5
+    case group = 8
 
     static func of(_ definition: TopicSettingDefinition, in topic: TopicRecord) -> ConfigSource {
         topic.setting(definition.name) == nil ? .byDefault : .topic
@@ -23,9 +25,19 @@ enum ConfigSource: Int8 {
 enum ConfigResource: Int8 {
     case topic = 2
     case broker = 4
+    case brokerLogger = 8
+    case clientMetrics = 16
+    case group = 32
 }
 
-// Settings of topics, read and changed; those of nodes are in `+BrokerConfigs`.
+extension DescribeConfigsRequest.Resource {
+    /// Whether the setting was asked for; both a null and an empty key list mean all settings.
+    func includes(_ name: String) -> Bool {
+        configurationKeys.map { $0.isEmpty || $0.contains(name) } ?? true
+    }
+}
+
+// Settings of topics and groups, read and changed; those of nodes are in `+BrokerConfigs`.
 extension KafkaFront {
     func describeConfigs(_ request: DescribeConfigsRequest, _ call: Call) {
         refreshIndexes()
@@ -46,19 +58,62 @@ extension KafkaFront {
         switch ConfigResource(rawValue: wanted.resourceType) {
         case .topic:
             guard let entry = topics[ByteSlice(wanted.resourceName)] else {
-                answer.errorCode = .unknownTopicOrPartition
+                answer.errorCode = missing(ByteSlice(wanted.resourceName))
                 answer.errorMessage = "there is no topic '\(wanted.resourceName)'"
                 break
             }
             answer.configs = TopicSettingDefinition.all
-                .filter { wanted.configurationKeys?.contains($0.name) ?? true }
+                .filter { wanted.includes($0.name) }
                 .map { describe($0, of: entry.topic, request) }
         case .broker: describeBroker(wanted, request, &answer)
-        case nil:
-            answer.errorCode = .invalidRequest
-            answer.errorMessage = "only topics (2) and brokers (4) have settings"
+        case .group:
+            do throws(TopicRefusal) {
+                let group = try GroupSetting.groupID(wanted.resourceName)
+                let overrides = shard.metadata?.settings(ofGroup: group) ?? []
+                answer.configs = GroupSetting.allCases.filter { wanted.includes($0.rawValue) }
+                    .map { describe($0, overrides, request) }
+            } catch {
+                answer.errorCode = error.code
+                answer.errorMessage = error.message
+            }
+        case .brokerLogger, .clientMetrics, nil:
+            answer.errorCode = Self.unsupportedResource.code
+            answer.errorMessage = Self.unsupportedResource.message
         }
         return answer
+    }
+
+    private static let unsupportedResource = TopicRefusal(
+        .invalidRequest,
+        "only topics (2), brokers (4) and groups (32) have settings"
+    )
+
+    private func describe(
+        _ setting: GroupSetting,
+        _ overrides: [TopicSetting],
+        _ request: DescribeConfigsRequest
+    ) -> DescribeConfigsResponse.Config {
+        let inherited = DescribeConfigsResponse.Synonym(
+            name: setting.brokerName,
+            value: setting.defaultValue,
+            source: ConfigSource.byDefault.rawValue
+        )
+        let own = overrides.filter { $0.name == setting.rawValue }.map {
+            DescribeConfigsResponse.Synonym(
+                name: $0.name,
+                value: $0.value,
+                source: ConfigSource.group.rawValue
+            )
+        }
+        let effective = own.first ?? inherited
+        return DescribeConfigsResponse.Config(
+            name: setting.rawValue,
+            value: effective.value,
+            configSource: effective.source,
+            synonyms: request.includeSynonyms ? own + [inherited] : [],
+            configType: setting.kind.rawValue,
+            documentation: request.includeDocumentation ? setting.documentation : nil
+        )
     }
 
     private func describe(
@@ -68,7 +123,7 @@ extension KafkaFront {
     ) -> DescribeConfigsResponse.Config {
         let own = topic.setting(definition.name)
         let initial = DescribeConfigsResponse.Synonym(
-            name: definition.name,
+            name: BrokerSetting.name(ofTopicSetting: definition.name) ?? definition.name,
             value: definition.initial,
             source: ConfigSource.byDefault.rawValue
         )
@@ -94,24 +149,10 @@ extension KafkaFront {
 
     /// All settings at once: those that are not named have their defaults again.
     func alterConfigs(_ request: AlterConfigsRequest, _ call: Call) {
-        refreshIndexes()
-        let parts = request.resources.map { resource in
-            if ConfigResource(rawValue: resource.resourceType) == .broker {
-                var throttles = resource.configs.map { ($0.name, $0.value) }
-                let rate = BrokerThrottle.leaders.rawValue
-                if !throttles.contains(where: { $0.0 == rate }) { throttles.append((rate, nil)) }
-                return throttle(resource.resourceName, throttles, request.validateOnly)
-            }
-            return change(of: resource.resourceType, resource.resourceName, request.validateOnly) {
-                (topic) throws(TopicRefusal) in
-                var change = SettingsChange()
-                change.removed = topic.settings.map(\.name)
-                for config in resource.configs {
-                    try change.set(sound(config.name, config.value).get())
-                }
-                return change
-            }
-        }
+        let parts = records(
+            for: request.resources.map { ConfigAlteration($0) },
+            isDryRun: request.validateOnly
+        )
         propose(parts, call) { front, refusals in
             let resources = zip(request.resources, refusals).map { resource, refusal in
                 AlterConfigsResponse.Resource(
@@ -127,21 +168,10 @@ extension KafkaFront {
 
     /// One setting at a time is set, or has its default again (KIP-339).
     func alterIncrementally(_ request: IncrementalAlterConfigsRequest, _ call: Call) {
-        refreshIndexes()
-        let parts = request.resources.map { resource in
-            if ConfigResource(rawValue: resource.resourceType) == .broker {
-                let throttles = resource.configs.map {
-                    ($0.name, $0.configOperation == 1 ? nil : $0.value)
-                }
-                return throttle(resource.resourceName, throttles, request.validateOnly)
-            }
-            return change(of: resource.resourceType, resource.resourceName, request.validateOnly) {
-                (topic) throws(TopicRefusal) in
-                var change = SettingsChange()
-                for config in resource.configs { try apply(config, of: topic, to: &change) }
-                return change
-            }
-        }
+        let parts = records(
+            for: request.resources.map { ConfigAlteration($0) },
+            isDryRun: request.validateOnly
+        )
         propose(parts, call) { front, refusals in
             let resources = zip(request.resources, refusals).map { resource, refusal in
                 IncrementalAlterConfigsResponse.Resource(
@@ -155,76 +185,72 @@ extension KafkaFront {
         }
     }
 
-    private func apply(
-        _ config: IncrementalAlterConfigsRequest.Config,
-        of topic: TopicRecord,
-        to change: inout SettingsChange
-    ) throws(TopicRefusal) {
-        switch config.configOperation {
-        case 0: change.set(try sound(config.name, config.value).get())
-        case 1:
-            _ = try sound(config.name, nil).get()
-            change.removed.append(config.name)
-        case 2, 3:
-            guard let definition = TopicSettingDefinition.named(config.name),
-                definition.kind == .list
-            else {
-                throw TopicRefusal(
-                    .invalidConfig,
-                    "'\(config.name)' is no list: set it, or delete it"
-                )
+    private func records(
+        for alterations: [ConfigAlteration],
+        isDryRun: Bool
+    ) -> [Result<ClusterRecord?, TopicRefusal>] {
+        refreshIndexes()
+        let repeated = alterations.map(\.resource).repeated
+        return alterations.map { alteration -> Result<ClusterRecord?, TopicRefusal> in
+            guard !repeated.contains(alteration.resource) else {
+                return .failure(.duplicate(alteration.resource.name))
             }
-            let present = (topic.setting(config.name) ?? definition.initial).split(separator: ",")
-            let given = definition.canonical(config.value ?? "").split(separator: ",")
-            let list =
-                config.configOperation == 2
-                ? present + given.filter { !present.contains($0) }
-                : present.filter { !given.contains($0) }
-            change.set(try sound(config.name, list.joined(separator: ",")).get())
-        default:
-            throw TopicRefusal(
-                .invalidRequest,
-                "operation \(config.configOperation): 0 sets, 1 deletes, 2 appends, 3 subtracts"
-            )
+            do throws(TopicRefusal) {
+                let change = try record(for: alteration)
+                return .success(isDryRun ? nil : change)
+            } catch {
+                return .failure(error)
+            }
         }
     }
 
-    private func change(
-        of type: Int8,
-        _ name: String,
-        _ isDryRun: Bool,
-        _ make: (TopicRecord) throws(TopicRefusal) -> SettingsChange
-    ) -> Result<ClusterRecord?, TopicRefusal> {
-        guard ConfigResource(rawValue: type) == .topic else {
-            return .failure(
-                TopicRefusal(.invalidRequest, "only settings of topics (2) can be changed")
-            )
-        }
-        guard let entry = topics[ByteSlice(name)] else {
-            return .failure(TopicRefusal(.topicNotFound(name)))
-        }
-        do throws(TopicRefusal) {
-            let change = try make(entry.topic)
-            let replicas = entry.topic.partitions.map(\.replicas.count).min() ?? 1
-            if let refusal = objection(to: change.settings, on: replicas) { throw refusal }
-            guard !isDryRun else { return .success(nil) }
-            return .success(
-                .topicConfigured(
-                    topic: entry.topic.name,
-                    settings: change.settings,
-                    removed: change.removed
-                )
-            )
-        } catch {
-            return .failure(error)
+    private func record(for alteration: ConfigAlteration) throws(TopicRefusal) -> ClusterRecord? {
+        switch ConfigResource(rawValue: alteration.resource.type) {
+        case .topic: return try topicRecord(for: alteration)
+        case .broker: return try brokerRecord(for: alteration)
+        case .group: return try GroupSetting.record(for: alteration)
+        case .brokerLogger, .clientMetrics, nil: throw Self.unsupportedResource
         }
     }
-}
 
-/// What becomes of a topic's settings.
-private struct SettingsChange {
-    var settings: [TopicSetting] = []
-    var removed: [String] = []
+    private func topicRecord(for alteration: ConfigAlteration) throws(TopicRefusal) -> ClusterRecord
+    {
+        let operations = try alteration.operations()
+        guard let topic = topics[ByteSlice(alteration.resource.name)]?.topic else {
+            throw TopicRefusal(.topicNotFound(alteration.resource.name))
+        }
+        var settings: [TopicSetting] = []
+        var removed = alteration.replacesAll ? topic.settings.map(\.name) : []
+        for (name, operation) in operations {
+            let newValue = try value(of: name, in: topic, after: operation)
+            let setting = try sound(name, newValue).get()
+            if newValue == nil { removed.append(name) } else { settings.append(setting) }
+        }
+        let replicas = topic.partitions.map(\.replicas.count).min() ?? 1
+        let kept = topic.settings.filter { !removed.contains($0.name) }
+        if let refusal = objection(to: settings, on: replicas, keeping: kept) { throw refusal }
+        return .topicConfigured(topic: topic.name, settings: settings, removed: removed)
+    }
 
-    mutating func set(_ setting: TopicSetting) { settings.append(setting) }
+    /// The new value of a topic setting, or nil to restore its default.
+    private func value(
+        of name: String,
+        in topic: TopicRecord,
+        after operation: ConfigAlteration.Operation
+    ) throws(TopicRefusal) -> String? {
+        guard let definition = TopicSettingDefinition.named(name), definition.kind == .list else {
+            return try operation.scalarValue(of: name)
+        }
+        let present = (topic.setting(name) ?? definition.initial).split(separator: ",")
+        switch operation {
+        case .set(let value): return value
+        case .delete: return nil
+        case .append(let value):
+            let given = definition.canonical(value).split(separator: ",")
+            return (present + given).once.joined(separator: ",")
+        case .subtract(let value):
+            let given = definition.canonical(value).split(separator: ",")
+            return present.filter { !given.contains($0) }.joined(separator: ",")
+        }
+    }
 }

@@ -67,7 +67,11 @@ extension KafkaFront {
 
     func describeConsumerGroups(_ request: ConsumerGroupDescribeRequest, _ call: Call) {
         refreshIndexes()
-        let groups = request.groupIDs.once.map { describeConsumers($0) }
+        var groups = request.groupIDs.once.map { describeConsumers($0) }
+        for index in groups.indices
+        where request.includeAuthorizedOperations && groups[index].errorCode == .none {
+            groups[index].authorizedOperations = AuthorizedOperations.group
+        }
         reply(ConsumerGroupDescribeResponse(groups: groups), to: call)
     }
 

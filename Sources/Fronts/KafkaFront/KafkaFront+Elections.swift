@@ -30,6 +30,9 @@ extension KafkaFront {
     /// be asked for is that the first replica leads.
     func electLeaders(_ request: ElectLeadersRequest, _ call: Call) {
         refreshIndexes()
+        guard request.electionType == 0 || request.electionType == 1 else {
+            return reply(ElectLeadersResponse(errorCode: .invalidRequest), to: call)
+        }
         var pending = PendingElections(
             call: call,
             response: ElectLeadersResponse(),
@@ -122,20 +125,49 @@ extension KafkaFront {
 
     /// The control group, by the name that Kafka has for its controllers' log.
     func describeQuorum(_ request: DescribeQuorumRequest, _ call: Call) {
+        let pending = QuorumForwarder.Pending(
+            request: request,
+            call: call,
+            deadline: now + Limits.questionNanoseconds
+        )
+        guard let leader = shard.status(.control)?.leader, leader != node,
+            let id = questions.quorum.add(pending)
+        else { return replyQuorum(to: pending) }
+        shard.send(QuorumMessage.request(id: id).bytes, to: leader)
+        requestTurn()
+    }
+
+    func receive(_ message: QuorumMessage, from peer: NodeID) {
+        switch message {
+        case .request(let id):
+            refreshIndexes()
+            shard.send(QuorumMessage.response(id: id, quorum).bytes, to: peer)
+            requestTurn()
+        case .response(let id, let view):
+            if let pending = questions.quorum.take(id) { replyQuorum(view, to: pending) }
+        }
+    }
+
+    /// Replies with the leader's view, or with this node's if the leader is unreachable or too old to answer.
+    func replyQuorum(
+        _ view: DescribeQuorumResponse.Partition? = nil,
+        to pending: QuorumForwarder.Pending
+    ) {
         refreshIndexes()
+        let (request, call) = (pending.request, pending.call)
         var response = DescribeQuorumResponse(errorMessage: nil)
         response.topics = request.topics.map { topic in
             DescribeQuorumResponse.Topic(
                 name: topic.name,
                 partitions: topic.partitions.map { partition in
-                    guard topic.name == "__cluster_metadata", partition.index == 0 else {
+                    guard topic.name == InternalTopics.metadata, partition.index == 0 else {
                         return DescribeQuorumResponse.Partition(
                             index: partition.index,
                             errorCode: .unknownTopicOrPartition,
                             errorMessage: "the quorum has one partition, __cluster_metadata-0"
                         )
                     }
-                    return quorum
+                    return view ?? quorum
                 }
             )
         }
@@ -175,7 +207,9 @@ extension KafkaFront {
             DescribeQuorumResponse.ReplicaState(
                 replicaID: brokers.number(of: node),
                 logEndOffset: shard.heldIndex(of: .control, on: node)
-                    .map { Int64(clamping: $0.number) } ?? -1
+                    .map { Int64(clamping: $0.number) } ?? -1,
+                lastFetchTimestamp: node == self.node ? wallTime : -1,
+                lastCaughtUpTimestamp: node == self.node ? wallTime : -1
             )
         }
     }

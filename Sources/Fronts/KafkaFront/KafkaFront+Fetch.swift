@@ -9,6 +9,9 @@ internal import Streams
 // Records out. A fetch that finds less than its client wants waits until one of its partitions goes
 // on, or its time is up; nothing is polled. No answer says that a partition ends where it does not.
 extension KafkaFront {
+    /// The replica ID with which tools read from a follower, in Fetch and ListOffsets.
+    static let debuggingReplicaID: Int32 = -2
+
     func fetch(_ request: FetchRequest, _ call: Call) {
         let session: FetchSession?
         do throws(FetchFault) {
@@ -130,6 +133,8 @@ extension KafkaFront {
             isInRack: !request.rackID.isEmpty && brokers.broker(of: node)?.rack == request.rackID
         )
         found.response.sessionID = session?.id ?? 0
+        let replica = call.version >= 15 ? request.replicaState.replicaID : request.replicaID
+        found.mayFollow = !request.rackID.isEmpty || replica == Self.debuggingReplicaID
         if let session, request.sessionEpoch > 0 {
             findNews(of: session, call, &found)
             return found
@@ -155,6 +160,7 @@ extension KafkaFront {
         answer.highWatermark = -1
         // What has no records has none, which is not the same as no field.
         answer.records = RecordsPayload()
+        if found.isolation == .readUncommitted { answer.abortedTransactions = nil }
         do throws(FetchFault) {
             let (group, partition) = try partition(wanted, of: entry, call, &found)
             answer.highWatermark = partition.highWatermark.number
@@ -172,7 +178,9 @@ extension KafkaFront {
         } catch {
             found.mustAnswer = true
             answer.errorCode = error.code
-            if case .notLeader(let group) = error {
+            if error.code == .notLeaderOrFollower || error.code == .fencedLeaderEpoch,
+                let group = entry?.group(of: wanted.index)?.group
+            {
                 tellLeader(of: group, in: &answer.currentLeader, &found.response.nodeEndpoints)
             }
         }
@@ -248,7 +256,7 @@ extension KafkaFront {
         }
         // Of whatever rack, as in Kafka: librdkafka may take a former leader for its replica, and stay
         // with it however often it is refused.
-        guard let standing = shard.standing(of: group, mayFollow: !found.rack.isEmpty),
+        guard let standing = shard.standing(of: group, mayFollow: found.mayFollow),
             let partition = shard.partition(group)
         else { throw .notLeader(group) }
         try check(wanted.currentLeaderEpoch, in: standing.term)
@@ -277,6 +285,22 @@ extension KafkaFront {
             throw .notLeader(group)
         }
         try check(epoch, in: term)
+        return (group, partition)
+    }
+
+    /// This node's replica of a partition, leader or follower, for requests that inspect a chosen broker.
+    func localReplica(
+        _ index: Int32,
+        of entry: TopicIndex.Entry?,
+        epoch: Int32
+    ) throws(FetchFault) -> (GroupID, Partition) {
+        guard let group = entry?.group(of: index)?.group else {
+            throw .code(.unknownTopicOrPartition)
+        }
+        guard let standing = shard.standing(of: group, mayFollow: true),
+            let partition = shard.partition(group)
+        else { throw .notLeader(group) }
+        try check(epoch, in: standing.term)
         return (group, partition)
     }
 
@@ -318,6 +342,9 @@ struct FetchFindings {
     /// Where the consumer is; empty if it does not say.
     let rack: String
     let isInRack: Bool
+
+    /// Whether a follower may serve the fetch.
+    var mayFollow = false
     var response = FetchResponse()
     var bytes = 0
     var groups: [GroupID] = []

@@ -8,7 +8,11 @@ internal import Model
 // Groups as administrators see them.
 extension KafkaFront {
     func describeGroups(_ request: DescribeGroupsRequest, _ call: Call) {
-        let groups = request.groups.once.map { describe($0, call) }
+        var groups = request.groups.once.map { describe($0, call) }
+        for index in groups.indices
+        where request.includeAuthorizedOperations && groups[index].errorCode == .none {
+            groups[index].authorizedOperations = AuthorizedOperations.group
+        }
         reply(DescribeGroupsResponse(groups: groups), to: call)
     }
 

@@ -70,7 +70,11 @@ extension KafkaFront {
             )
             self?.reply(response, to: call)
         }
-        if let error { reply(SyncGroupResponse(errorCode: error.code), to: call) }
+        guard let error else { return }
+        // The Java consumer would throw COORDINATOR_LOAD_IN_PROGRESS from poll(); this makes it rejoin.
+        let code: KafkaErrorCode =
+            error == .coordinatorLoadInProgress ? .rebalanceInProgress : error.code
+        reply(SyncGroupResponse(errorCode: code), to: call)
     }
 
     func heartbeat(_ request: HeartbeatRequest, _ call: Call) {
@@ -84,7 +88,10 @@ extension KafkaFront {
             guard case .heartbeat(let error) = answer else { return }
             self?.reply(HeartbeatResponse(errorCode: error.code), to: call)
         }
-        if let error { reply(HeartbeatResponse(errorCode: error.code), to: call) }
+        guard let error else { return }
+        // As in Kafka, a loading coordinator accepts heartbeats: it is about to restart every session.
+        let code: KafkaErrorCode = error == .coordinatorLoadInProgress ? .none : error.code
+        reply(HeartbeatResponse(errorCode: code), to: call)
     }
 
     func leaveGroup(_ request: LeaveGroupRequest, _ call: Call) {
@@ -140,7 +147,8 @@ extension KafkaFront {
             instance: request.groupInstanceID,
             generation: GroupGeneration(request.generationIDOrMemberEpoch)
         )
-        let commit = CommitOffsetsRequest(identity: identity, commits: commits)
+        var commit = CommitOffsetsRequest(identity: identity, commits: commits)
+        commit.reportsMissingGroup = call.version >= 9
         let error = ask(request.groupID, .commitOffsets(commit)) { [weak self] answer in
             guard case .commitOffsets(let results) = answer else { return }
             let codes = results.codes
@@ -245,14 +253,36 @@ extension KafkaFront {
                 )
             }
         }
+        if call.version >= 10, answer.errorCode == .none {
+            answer.topics.removeAll { $0.topicID == .zero }
+            answer.topics += unknownTopicIDs(in: group)
+        }
         return answer
     }
 
+    private func unknownTopicIDs(in group: OffsetFetchRequest.Group) -> [OffsetFetchResponse.Topic]
+    {
+        (group.topics ?? []).filter { topics[$0.topicID.topicID] == nil }.map { topic in
+            OffsetFetchResponse.Topic(
+                topicID: topic.topicID,
+                partitions: topic.partitions.map {
+                    OffsetFetchResponse.Partition(
+                        index: $0,
+                        committedOffset: -1,
+                        errorCode: .unknownTopicID
+                    )
+                }
+            )
+        }
+    }
+
     func deleteOffsets(_ request: OffsetDeleteRequest, _ call: Call) {
+        refreshIndexes()
         let places = request.topics.flatMap { topic in
             topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.index) }
         }
-        let error = ask(request.groupID, .deleteOffsets(group: request.groupID, places)) {
+        let known = places.filter { topics[$0.topic]?.group(of: $0.partition) != nil }
+        let error = ask(request.groupID, .deleteOffsets(group: request.groupID, known)) {
             [weak self] answer in
             guard case .deleteOffsets(let error, let results) = answer else { return }
             var response = OffsetDeleteResponse(errorCode: error.code)
@@ -268,7 +298,7 @@ extension KafkaFront {
                             )
                             return OffsetDeleteResponse.Partition(
                                 index: partition.index,
-                                errorCode: codes[place] ?? .none
+                                errorCode: codes[place] ?? .unknownTopicOrPartition
                             )
                         }
                     )

@@ -23,16 +23,16 @@ extension KafkaFront {
     func answer(_ request: MetadataRequest, _ call: Call) {
         // No list means all topics; in version 0 an empty one does.
         guard let all = request.topics, call.version > 0 || !all.isEmpty else {
-            return reply(describe(topics.entries.map { describe($0) }, call), to: call)
+            return reply(describe(topics.entries.map { describe($0) }, request), to: call)
         }
         let wanted = all.once { TopicKey($0) }
         let missing = wanted.filter { entry($0) == nil && !($0.name?.isEmpty ?? true) }
-        guard !missing.isEmpty else { return replyMetadata(of: wanted, to: call) }
+        guard !missing.isEmpty else { return replyMetadata(request, to: call) }
         guard request.allowAutoTopicCreation else {
             // Somebody may have created it by way of another node, whom this one has yet to hear.
-            return catchUpWithControl { front, _ in front.replyMetadata(of: wanted, to: call) }
+            return catchUpWithControl { front, _ in front.replyMetadata(request, to: call) }
         }
-        createTopics(named: missing.compactMap(\.name), for: wanted, call)
+        createTopics(named: missing.compactMap(\.name), for: request, call)
     }
 
     /// Runs `body` once this node knows of all topics that there are, or cannot be sure of that.
@@ -47,9 +47,11 @@ extension KafkaFront {
     }
 
     /// What is known of them now, after those that were missing have been created, or not.
-    func replyMetadata(of wanted: [MetadataRequest.Topic], to call: Call) {
+    func replyMetadata(_ request: MetadataRequest, to call: Call) {
         refreshIndexes()
-        reply(describe(wanted.map { answer($0) }, call), to: call)
+        let wanted = (request.topics ?? []).once { TopicKey($0) }
+        let answers = wanted.map { answer($0, mayCreate: request.allowAutoTopicCreation) }
+        reply(describe(answers, request), to: call)
     }
 
     private func entry(_ wanted: MetadataRequest.Topic) -> TopicIndex.Entry? {
@@ -59,16 +61,22 @@ extension KafkaFront {
         }
     }
 
-    private func answer(_ wanted: MetadataRequest.Topic) -> MetadataResponse.Topic {
+    private func answer(_ wanted: MetadataRequest.Topic, mayCreate: Bool) -> MetadataResponse.Topic
+    {
         if let entry = entry(wanted) { return describe(entry) }
-        guard let name = wanted.name, !name.isEmpty else {
+        guard case .name(let name) = TopicKey(wanted) else {
             return MetadataResponse.Topic(
                 errorCode: .unknownTopicID,
                 name: nil,
                 topicID: wanted.topicID
             )
         }
-        return MetadataResponse.Topic(errorCode: missing(name), name: name)
+        // A retriable error would leave the client waiting for a topic that is never created.
+        let isRejected = mayCreate && rejection(ofName: name) != nil
+        return MetadataResponse.Topic(
+            errorCode: isRejected ? .invalidTopicException : missing(name),
+            name: name
+        )
     }
 
     /// Why there is no topic of that name.
@@ -78,9 +86,9 @@ extension KafkaFront {
 
     private func describe(
         _ topics: [MetadataResponse.Topic],
-        _ call: Call
+        _ request: MetadataRequest
     ) -> MetadataResponse {
-        MetadataResponse(
+        var response = MetadataResponse(
             brokers: brokers.brokers.map {
                 MetadataResponse.Broker(
                     nodeID: $0.id.number,
@@ -93,6 +101,13 @@ extension KafkaFront {
             controllerID: controllerNumber,
             topics: topics
         )
+        if request.includeClusterAuthorizedOperations {
+            response.clusterAuthorizedOperations = AuthorizedOperations.cluster
+        }
+        for index in topics.indices where request.includeTopicAuthorizedOperations {
+            response.topics[index].topicAuthorizedOperations = AuthorizedOperations.topic
+        }
+        return response
     }
 
     private func describe(_ entry: TopicIndex.Entry) -> MetadataResponse.Topic {
@@ -131,13 +146,14 @@ extension KafkaFront {
         guard request.endpointType == 1 else {
             return reply(
                 DescribeClusterResponse(
-                    errorCode: .unsupportedEndpointType,
+                    errorCode: request.endpointType == 2
+                        ? .mismatchedEndpointType : .unsupportedEndpointType,
                     errorMessage: "brokers are controllers here: ask for endpoint type 1"
                 ),
                 to: call
             )
         }
-        let response = DescribeClusterResponse(
+        var response = DescribeClusterResponse(
             clusterID: clusterName,
             controllerID: controllerNumber,
             brokers: brokers.brokers.map {
@@ -149,6 +165,9 @@ extension KafkaFront {
                 )
             }
         )
+        if request.includeClusterAuthorizedOperations {
+            response.clusterAuthorizedOperations = AuthorizedOperations.cluster
+        }
         reply(response, to: call)
     }
 
@@ -184,6 +203,15 @@ extension KafkaFront {
 
     func answer(_ request: FindCoordinatorRequest, _ call: Call) {
         let found = request.keys(call.version).map { key in
+            guard request.keyType == 0 || request.keyType == 1 else {
+                return FindCoordinatorResponse.Coordinator(
+                    key: key,
+                    nodeID: -1,
+                    port: -1,
+                    errorCode: .invalidRequest,
+                    errorMessage: "only groups (0) and transactions (1) have coordinators"
+                )
+            }
             let broker = coordinatingBroker(of: key)
             return FindCoordinatorResponse.Coordinator(
                 key: key,
@@ -220,7 +248,7 @@ private enum TopicKey: Hashable {
     case id(KafkaUUID)
 
     init(_ wanted: MetadataRequest.Topic) {
-        if let name = wanted.name, !name.isEmpty {
+        if let name = wanted.name, !name.isEmpty || wanted.topicID == .zero {
             self = .name(name)
         } else {
             self = .id(wanted.topicID)

@@ -11,6 +11,7 @@ struct OpenQuestions {
         let hear: (TransactionReply) -> Void
     }
 
+    var quorum: QuorumForwarder
     private var open: [UInt64: Open] = [:]
     private var lastNumber: UInt64
 
@@ -18,7 +19,10 @@ struct OpenQuestions {
     private var deadlines: ArraySlice<(at: Instant, number: UInt64)> = []
 
     /// Answers to questions of an earlier start must not seem to be of this one's.
-    init(boots: UInt64) { lastNumber = boots << 40 }
+    init(boots: UInt64) {
+        lastNumber = boots << 40
+        quorum = QuorumForwarder(boots: boots)
+    }
 
     var isFull: Bool { open.count >= Limits.questionsMax }
 
@@ -79,6 +83,9 @@ extension KafkaFront {
 
     private func hear(_ note: PeerNote) {
         do {
+            if let message = try QuorumMessage.decode(note.bytes) {
+                return receive(message, from: note.node)
+            }
             switch try TransactionNote(decoding: note.bytes) {
             case .question(let number, let question):
                 serve(question) { [weak self] reply in
@@ -96,6 +103,7 @@ extension KafkaFront {
 
     func passTimeForQuestions() {
         while let hearNothing = questions.takeOverdue(at: now) { hearNothing() }
+        while let pending = questions.quorum.takeExpired(at: now) { replyQuorum(to: pending) }
     }
 
     func serve(

@@ -27,13 +27,23 @@ extension KafkaFront {
         var search = OffsetSearch(
             isolation: request.isolationLevel == 1 ? .readCommitted : .readUncommitted
         )
-        var seen: Set<TopicPartition> = []
+        let repeated = request.topics.flatMap { topic in
+            topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.index) }
+        }.repeated
+        let mayFollow = request.replicaID == Self.debuggingReplicaID
         for topic in request.topics {
             let entry = topics[topic.name]
             search.response.topics.append(ListOffsetsResponse.Topic(name: topic.name))
             for wanted in topic.partitions {
                 let place = TopicPartition(topic: topic.name, partition: wanted.index)
-                find(wanted, of: entry, isNew: seen.insert(place).inserted, &search, call)
+                find(
+                    wanted,
+                    of: entry,
+                    isUnique: !repeated.contains(place),
+                    mayFollow: mayFollow,
+                    &search,
+                    call
+                )
             }
         }
         guard search.openCount > 0 else { return reply(search.response, to: call) }
@@ -44,20 +54,20 @@ extension KafkaFront {
     private func find(
         _ wanted: ListOffsetsRequest.Partition,
         of entry: TopicIndex.Entry?,
-        isNew: Bool,
+        isUnique: Bool,
+        mayFollow: Bool,
         _ search: inout OffsetSearch,
         _ call: Call
     ) {
         var answer = ListOffsetsResponse.Partition(index: wanted.index)
         do throws(FetchFault) {
-            guard isNew else { throw .code(.invalidRequest) }
+            guard isUnique else { throw .code(.invalidRequest) }
             let query = try OffsetQuery.of(wanted.timestamp, version: call.version)
-            let (group, partition) = try partition(
-                wanted.index,
-                of: entry,
-                epoch: wanted.currentLeaderEpoch,
-                call
-            )
+            let epoch = wanted.currentLeaderEpoch
+            let (group, partition) =
+                try mayFollow
+                ? localReplica(wanted.index, of: entry, epoch: epoch)
+                : self.partition(wanted.index, of: entry, epoch: epoch, call)
             if let query {
                 let look = BatchLook(partition, query, search.isolation)
                 if partition.isCold(query) || look.isLong {

@@ -77,15 +77,15 @@ extension KafkaFront {
         case .metadata: metadata(try message(&reader, call), call)
         case .findCoordinator: findCoordinator(try message(&reader, call), call)
         case .apiVersions: replyVersions(try message(&reader, call), to: call)
-        case .createTopics: createTopics(try message(&reader, call), call)
-        case .deleteTopics: deleteTopics(try message(&reader, call), call)
+        case .createTopics: try serveAdmin(&reader, call, KafkaFront.createTopics)
+        case .deleteTopics: try serveAdmin(&reader, call, KafkaFront.deleteTopics)
         case .deleteRecords: deleteRecords(try message(&reader, call), call)
         case .initProducerID: initProducerID(try message(&reader, call), call)
         case .offsetForLeaderEpoch: offsetForLeaderEpoch(try message(&reader, call), call)
-        case .describeConfigs: describeConfigs(try message(&reader, call), call)
-        case .alterConfigs: alterConfigs(try message(&reader, call), call)
-        case .createPartitions: createPartitions(try message(&reader, call), call)
-        case .incrementalAlterConfigs: alterIncrementally(try message(&reader, call), call)
+        case .describeConfigs: try serveAdmin(&reader, call, KafkaFront.describeConfigs)
+        case .alterConfigs: try serveAdmin(&reader, call, KafkaFront.alterConfigs)
+        case .createPartitions: try serveAdmin(&reader, call, KafkaFront.createPartitions)
+        case .incrementalAlterConfigs: try serveAdmin(&reader, call, KafkaFront.alterIncrementally)
         case .describeCluster: describeCluster(try message(&reader, call), call)
         case .joinGroup: joinGroup(try message(&reader, call), call)
         case .syncGroup: syncGroup(try message(&reader, call), call)
@@ -105,19 +105,42 @@ extension KafkaFront {
         case .describeProducers: describeProducers(try message(&reader, call), call)
         case .describeTransactions: describeTransactions(try message(&reader, call), call)
         case .listTransactions: listTransactions(try message(&reader, call), call)
-        case .alterPartitionReassignments: movePartitions(try message(&reader, call), call)
-        case .listPartitionReassignments: listMoves(try message(&reader, call), call)
-        case .electLeaders: electLeaders(try message(&reader, call), call)
+        case .alterPartitionReassignments: try serveAdmin(&reader, call, KafkaFront.movePartitions)
+        case .listPartitionReassignments: try serveAdmin(&reader, call, KafkaFront.listMoves)
+        case .electLeaders: try serveAdmin(&reader, call, KafkaFront.electLeaders)
         case .describeQuorum: describeQuorum(try message(&reader, call), call)
         case .saslHandshake: handshake(try message(&reader, call), call)
         case .saslAuthenticate: authenticate(try message(&reader, call), call)
-        case .describeUserSCRAMCredentials: describeUsers(try message(&reader, call), call)
-        case .alterUserSCRAMCredentials: alterUsers(try message(&reader, call), call)
+        case .describeUserSCRAMCredentials: try serveAdmin(&reader, call, KafkaFront.describeUsers)
+        case .alterUserSCRAMCredentials: try serveAdmin(&reader, call, KafkaFront.alterUsers)
         case .consumerGroupHeartbeat: consumerHeartbeat(try message(&reader, call), call)
         case .consumerGroupDescribe: describeConsumerGroups(try message(&reader, call), call)
-        case .describeTopicPartitions: describeTopicPartitions(try message(&reader, call), call)
+        case .describeTopicPartitions:
+            try serveAdmin(&reader, call, KafkaFront.describeTopicPartitions)
         case .describeLogDirs: describeLogDirs(try message(&reader, call), call)
-        case .listConfigResources: listConfigResources(try message(&reader, call), call)
+        case .listConfigResources: try serveAdmin(&reader, call, KafkaFront.listConfigResources)
+        }
+    }
+
+    /// Serves an admin request once this node has applied all committed metadata changes.
+    ///
+    /// Kafka forwards changes to its controller, so clients expect any broker to know a topic that was just
+    /// created through another. Without a control leader the handler runs on the local metadata.
+    private func serveAdmin<Request: KafkaMessage>(
+        _ reader: inout KafkaReader,
+        _ call: Call,
+        _ handler: @escaping (KafkaFront) -> (Request, Call) -> Void
+    ) throws(DecodeError) {
+        let request: Request = try message(&reader, call)
+        // A pipelined request must not overtake an earlier one that is still waiting.
+        if shard.status(.control)?.leader == nil,
+            connection(call.key.connection)?.replies.openRequests.count == 1
+        {
+            return handler(self)(request, call)
+        }
+        catchUpWithControl { front, _ in
+            handler(front)(request, call)
+            front.requestTurn()
         }
     }
 

@@ -45,6 +45,17 @@ extension KafkaFront {
             part.part < pending.refusals.count
         else { return }
         switch result {
+        case .metadataChanged(.groupConfigLimitReached):
+            pending.refusals[part.part] = TopicRefusal(
+                .policyViolation,
+                "at most \(GroupConfig.countMax) groups can have settings: delete those of unused groups"
+            )
+        // Clients would retry NOT_CONTROLLER until they time out, and never show the reason.
+        case .refused(.olderNodes):
+            pending.refusals[part.part] = TopicRefusal(
+                .unsupportedVersion,
+                "some nodes are too old for this change: upgrade all nodes first"
+            )
         case .metadataChanged(let delta): pending.refusals[part.part] = delta.topicRefusal
         case .refused(let refusal):
             pending.refusals[part.part] = TopicRefusal(
@@ -64,22 +75,17 @@ extension KafkaFront {
         // Two of one name in one request: neither can be the one that was meant.
         let repeated = request.topics.map(\.name).repeated
         for (place, topic) in request.topics.enumerated() where repeated.contains(topic.name) {
-            parts[place] = .failure(
-                TopicRefusal(.invalidRequest, "'\(topic.name)' is named more than once")
-            )
+            parts[place] = .failure(.duplicate(topic.name.text))
         }
-        if request.validateOnly {
-            let refusals = parts.map { $0.map { objection(to: $0) } }
-            return replyCreated(
-                request,
-                refusals.map {
-                    if case .failure(let refusal) = $0 { refusal } else { try? $0.get() }
-                },
-                call
-            )
+        let records = parts.map { part in
+            part.flatMap { creation -> Result<ClusterRecord?, TopicRefusal> in
+                guard request.validateOnly else { return .success(.topicCreated(creation)) }
+                return objection(to: creation).map { .failure($0) } ?? .success(nil)
+            }
         }
-        propose(parts.map { $0.map { .topicCreated($0) } }, call) { front, refusals in
-            front.replyCreated(request, refusals, call)
+        let creations = parts.map { try? $0.get() }
+        propose(records, call) { front, refusals in
+            front.replyCreated(request, creations, refusals, call)
         }
     }
 
@@ -99,6 +105,11 @@ extension KafkaFront {
         }
         var settings: [TopicSetting] = []
         for config in topic.configs {
+            guard config.value != nil else {
+                return .failure(
+                    TopicRefusal(.invalidConfig, "the value of '\(config.name)' must not be null")
+                )
+            }
             switch sound(config.name, config.value) {
             case .success(let setting): settings.append(setting)
             case .failure(let refusal): return .failure(refusal)
@@ -112,8 +123,13 @@ extension KafkaFront {
             settings
         )
         let refusal =
-            collision(of: topic.name) ?? objection(to: settings, on: creation.replicationFactor)
+            rejection(ofName: topic.name) ?? objection(to: settings, on: creation.replicationFactor)
         return refusal.map { .failure($0) } ?? .success(creation)
+    }
+
+    /// Why a well-formed name cannot be given to a new topic, or nil if it can.
+    func rejection(ofName name: ByteSlice) -> TopicRefusal? {
+        InternalTopics.rejection(of: name) ?? collision(of: name)
     }
 
     /// Kafka takes periods and underscores for the same, so both topics could never be copied to it.
@@ -186,26 +202,27 @@ extension KafkaFront {
 
     private func replyCreated(
         _ request: CreateTopicsRequest,
+        _ creations: [TopicCreation?],
         _ refusals: [TopicRefusal?],
         _ call: Call
     ) {
-        refreshIndexes()
         var response = CreateTopicsResponse()
-        for (topic, refusal) in zip(request.topics, refusals) {
+        for (topic, (creation, refusal)) in zip(request.topics, zip(creations, refusals)) {
             var answer = CreateTopicsResponse.Topic(name: topic.name, errorMessage: nil)
             if let refusal {
                 answer.errorCode = refusal.code
                 answer.errorMessage = refusal.message
                 answer.configs = nil
-            } else if let entry = topics[topic.name] {
-                answer.topicID = KafkaUUID(entry.topic.id)
-                answer.numPartitions = Int32(entry.topic.partitions.count)
-                answer.replicationFactor = Int16(entry.topic.partitions.first?.replicas.count ?? 0)
+            } else if let creation {
+                answer.topicID = KafkaUUID(creation.id)
+                answer.numPartitions = Int32(clamping: creation.partitionCount)
+                answer.replicationFactor = Int16(clamping: creation.replicationFactor)
                 answer.configs = TopicSettingDefinition.all.map { definition in
-                    CreateTopicsResponse.Config(
+                    let own = creation.settings.last { $0.name == definition.name }
+                    return CreateTopicsResponse.Config(
                         name: definition.name,
-                        value: entry.topic.setting(definition.name) ?? definition.initial,
-                        configSource: ConfigSource.of(definition, in: entry.topic).rawValue
+                        value: own?.value ?? definition.initial,
+                        configSource: (own == nil ? ConfigSource.byDefault : .topic).rawValue
                     )
                 }
             }
@@ -217,13 +234,13 @@ extension KafkaFront {
     /// Topics that a client asked about and that are created by that.
     func createTopics(
         named names: [ByteSlice],
-        for wanted: [MetadataRequest.Topic],
+        for request: MetadataRequest,
         _ call: Call
     ) {
         let parts = names.map { name -> Result<ClusterRecord?, TopicRefusal> in
-            collision(of: name).map { .failure($0) } ?? .success(.topicCreated(creation(name)))
+            rejection(ofName: name).map { .failure($0) } ?? .success(.topicCreated(creation(name)))
         }
-        propose(parts, call) { front, _ in front.replyMetadata(of: wanted, to: call) }
+        propose(parts, call) { front, _ in front.replyMetadata(request, to: call) }
     }
 
     func deleteTopics(_ request: DeleteTopicsRequest, _ call: Call) {
@@ -234,7 +251,13 @@ extension KafkaFront {
         let found = wanted.map { topic in
             topic.name.map { topics[$0] } ?? topics[topic.topicID.topicID]
         }
+        let repeated = found.compactMap { $0?.name }.repeated
         let parts = zip(wanted, found).map { topic, entry -> Result<ClusterRecord?, TopicRefusal> in
+            guard (topic.name == nil) != (topic.topicID == .zero) else {
+                return .failure(
+                    TopicRefusal(.invalidRequest, "specify either the topic's name or its ID")
+                )
+            }
             guard let entry else {
                 return .failure(
                     topic.name == nil
@@ -242,6 +265,7 @@ extension KafkaFront {
                         : TopicRefusal(.topicNotFound(topic.name?.text ?? ""))
                 )
             }
+            if repeated.contains(entry.name) { return .failure(.duplicate(entry.topic.name)) }
             return .success(.topicDropped(entry.topic.name))
         }
         propose(parts, call) { front, refusals in
@@ -263,7 +287,9 @@ extension KafkaFront {
 
     func createPartitions(_ request: CreatePartitionsRequest, _ call: Call) {
         refreshIndexes()
+        let repeated = request.topics.map(\.name).repeated
         let parts = request.topics.map { topic -> Result<ClusterRecord?, TopicRefusal> in
+            if repeated.contains(topic.name) { return .failure(.duplicate(topic.name.text)) }
             let record: ClusterRecord
             switch placement((topic.assignments ?? []).map(\.brokerIDs)) {
             case .success(let placement):

@@ -36,18 +36,14 @@ extension KafkaFront {
 
     /// Those that this node coordinates: whoever wants all of them asks every broker.
     func listTransactions(_ request: ListTransactionsRequest, _ call: Call) {
-        guard request.transactionalIDPattern?.isEmpty ?? true else {
-            return reply(
-                ListTransactionsResponse(errorCode: .invalidRegularExpression),
-                to: call
-            )
-        }
         let phases = request.stateFilters.map { name in
             TransactionPhase.allCases.first { $0.name == name }
         }
         var response = ListTransactionsResponse()
+        // Kafka knows two more states, which no stored transaction is ever in.
         response.unknownStateFilters = zip(request.stateFilters, phases)
             .filter { $0.1 == nil }.map { $0.0 }
+            .filter { $0 != "Dead" && $0 != "PrepareEpochFence" }
         let filter = TransactionFilter(
             phases: phases.compactMap { $0 }.once,
             producers: Set(request.producerIDFilters.map { ProducerID($0) }),
@@ -70,6 +66,11 @@ extension KafkaFront {
                 }
             }
         }
+        do throws(CoordinatorError) {
+            try response.keepTransactions(matching: request.transactionalIDPattern ?? "")
+        } catch {
+            response = ListTransactionsResponse(errorCode: error.code)
+        }
         reply(response, to: call)
     }
 
@@ -77,13 +78,12 @@ extension KafkaFront {
         refreshIndexes()
         var seen: Set<TopicPartition> = []
         let topics = request.topics.map { topic in
-            let entry = self.topics[topic.name]
             let partitions = topic.partitions.filter {
                 seen.insert(TopicPartition(topic: topic.name, partition: $0)).inserted
             }
             return DescribeProducersResponse.Topic(
                 name: topic.name,
-                partitions: partitions.map { producers(of: $0, entry, call) }
+                partitions: partitions.map { producers(of: $0, topic.name) }
             )
         }
         reply(DescribeProducersResponse(topics: topics), to: call)
@@ -91,12 +91,12 @@ extension KafkaFront {
 
     private func producers(
         of index: Int32,
-        _ entry: TopicIndex.Entry?,
-        _ call: Call
+        _ topic: ByteSlice
     ) -> DescribeProducersResponse.Partition {
         var answer = DescribeProducersResponse.Partition(index: index)
         do throws(FetchFault) {
-            let (_, partition) = try partition(index, of: entry, epoch: -1, call)
+            guard let entry = topics[topic] else { throw .code(missing(topic)) }
+            let (_, partition) = try localReplica(index, of: entry, epoch: -1)
             answer.activeProducers = partition.activeProducers.map {
                 DescribeProducersResponse.Producer(
                     producerID: $0.id.number,
@@ -149,6 +149,19 @@ extension KafkaFront {
             timestamp: wallTime,
             isEpochOwn: false
         )
+    }
+}
+
+extension ListTransactionsResponse {
+    fileprivate mutating func keepTransactions(matching expression: String) throws(CoordinatorError)
+    {
+        guard !expression.isEmpty else { return }
+        var pattern = try TransactionalIDPattern(ByteSlice(expression))
+        var matching: [Transaction] = []
+        for transaction in transactions where try pattern.matches(transaction.transactionalID) {
+            matching.append(transaction)
+        }
+        transactions = matching
     }
 }
 

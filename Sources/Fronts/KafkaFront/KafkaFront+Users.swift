@@ -11,13 +11,13 @@ extension KafkaFront {
         let table = shard.metadata?.users ?? UserTable()
         // No list and an empty one mean all.
         let wanted = (request.users ?? []).map(\.name)
-        var seen: Set<String> = []
+        let repeated = wanted.repeated
         var response = DescribeUserSCRAMCredentialsResponse(errorMessage: nil)
         response.users =
             wanted.isEmpty
             ? table.users.map { describe($0) }
-            : wanted.map { name in
-                guard seen.insert(name).inserted else {
+            : wanted.once.map { name in
+                guard !repeated.contains(name) else {
                     return failed(name, .duplicateResource, "'\(name)' is named more than once")
                 }
                 guard let user = table[name] else {

@@ -33,8 +33,10 @@ extension KafkaFront {
     /// What all brokers can do, by which clients choose among protocols.
     ///
     /// With `transaction.version` 2 a producer's epoch rises with each transaction, and partitions join
-    /// one by being written to (KIP-890).
-    private static let features: [(name: String, level: Int16)] = [("transaction.version", 2)]
+    /// one by being written to (KIP-890). `group.version` 1 is the consumer protocol (KIP-848).
+    private static let features: [(name: String, level: Int16)] = [
+        ("transaction.version", 2), ("group.version", 1),
+    ]
 
     private static let versions: [APIVersionsResponse.APIVersion] = served.map { api in
         APIVersionsResponse.APIVersion(

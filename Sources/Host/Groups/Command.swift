@@ -65,6 +65,9 @@ public enum CommandKind: UInt8, Sendable, CaseIterable {
     case addPlacedPartitions = 59
     case throttleCopies = 60
 
+    /// Control group only: settings of a consumer group.
+    case configureGroup = 61
+
     /// Partitions only: a batch of records, as its producer sent it.
     case append = 64
 

@@ -20,6 +20,7 @@ enum ControlRecordCodec {
         case .partitionsAdded(_, _, let placement):
             placement.isEmpty ? .addPartitions : .addPlacedPartitions
         case .topicConfigured: .configureTopic
+        case .groupConfigured: .configureGroup
         case .coordinatorsFounded: .foundCoordinators
         case .partitionMoved: .movePartition
         case .moveConcluded: .concludeMove
@@ -58,6 +59,9 @@ enum ControlRecordCodec {
         case .topicConfigured(let topic, let settings, let removed):
             writer.lengthPrefixed(ByteSlice(topic))
             encode(settings, into: &writer)
+            encode(removed, into: &writer)
+        case .groupConfigured(let change, let removed):
+            GroupConfigCodec.encode(change, into: &writer)
             encode(removed, into: &writer)
         case .coordinatorsFounded: break
         case .partitionMoved(let topic, let partition, let replicas):
@@ -115,6 +119,7 @@ enum ControlRecordCodec {
                 settings: try settings(from: &reader),
                 removed: try names(from: &reader)
             )
+        case .configureGroup: return try GroupConfigCodec.record(from: &reader)
         case .foundCoordinators: return .coordinatorsFounded
         case .movePartition:
             return .partitionMoved(
@@ -156,6 +161,7 @@ enum ControlRecordCodec {
         for member in image.removed { writer.byte(member.level.number) }
         writer.varint(UInt64(image.throttles.count))
         for throttle in image.throttles { encode(throttle, into: &writer) }
+        GroupConfigCodec.encode(image.groupConfigs, into: &writer)
         return writer.slice
     }
 
@@ -217,6 +223,10 @@ enum ControlRecordCodec {
         var throttles: [CopyThrottle] = []
         for _ in 0..<(try count(from: &reader, limit: Controller.nodesMax + 1)) {
             throttles.append(try throttle(from: &reader))
+        }
+        // Snapshots below feature level 6 have no group settings.
+        if !reader.isAtEnd {
+            image = image.with(groupConfigs: try GroupConfigCodec.configs(from: &reader))
         }
         return image.with(removed: removed, throttles: throttles)
     }

@@ -126,6 +126,7 @@ struct GroupChanges {
             create(groups.map { WantedGroup(coordinator: $0) }, at: index)
         case .members: compareImage(from: index)
         case .unchanged, .node, .topicConfigured, .user, .userDropped, .copiesThrottled,
+            .groupConfigured, .groupConfigLimitReached,
             .leadersWanted, .refused,
             nil:
             return

@@ -148,7 +148,7 @@ public final class KeyspaceMachine {
         case .registerNode, .createKeyspace, .dropKeyspace, .foundMembers, .addMember,
             .promoteMember, .removeMember, .updateMember, .createTopic, .dropTopic,
             .createPlacedTopic, .addPartitions, .addPlacedPartitions, .throttleCopies,
-            .configureTopic, .foundCoordinators, .movePartition, .concludeMove,
+            .configureTopic, .configureGroup, .foundCoordinators, .movePartition, .concludeMove,
             .wantLeaders, .changeUser, .dropUser,
             .append, .changePartition, .coordinate:
             throw .malformed("another group's command in a keyspace's")

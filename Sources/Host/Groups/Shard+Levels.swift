@@ -70,6 +70,7 @@ extension CommandKind {
         case .changeAccess: .access
         case .expireHistory: .history
         case .createPlacedTopic, .addPlacedPartitions, .throttleCopies: .placement
+        case .configureGroup: .lifecycle
         default: rawValue < Self.createTopic.rawValue ? .first : .streams
         }
     }

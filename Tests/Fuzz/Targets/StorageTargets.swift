@@ -66,7 +66,7 @@ extension FuzzTarget {
         .registerNode, .createKeyspace, .foundMembers, .addMember, .promoteMember, .removeMember,
         .updateMember, .dropKeyspace, .createTopic, .createPlacedTopic, .dropTopic, .addPartitions,
         .addPlacedPartitions, .configureTopic, .foundCoordinators, .movePartition, .concludeMove,
-        .throttleCopies, .wantLeaders, .changeUser, .dropUser,
+        .throttleCopies, .wantLeaders, .changeUser, .dropUser, .configureGroup,
     ]
 
     private static let topic = TopicCreation(
@@ -97,6 +97,7 @@ extension FuzzTarget {
             .leadersWanted([GroupID(1024)]),
             .userChanged(UserChange(name: "alice", credentials: [credential], seed: "seed")),
             .userDropped("alice"),
+            .groupConfigured(GroupConfig(group: "g", settings: topic.settings), removed: ["a"]),
         ]
     }()
 

@@ -108,6 +108,10 @@ import Testing
         .topicDropped("orders"),
         .partitionsAdded(topic: "orders", count: 24),
         .partitionsAdded(topic: "orders", count: 25, placement: [[NodeID(1), NodeID(2)]]),
+        .groupConfigured(
+            GroupConfig(group: "g", settings: [TopicSetting(name: "a", value: "1")]),
+            removed: ["b"]
+        ),
         .copiesThrottled(CopyThrottle(node: NodeID(1), bytesPerSecond: 1 << 40)),
         .topicConfigured(
             topic: "orders",
@@ -167,6 +171,8 @@ import Testing
         _ = controller.apply(.memberRemoved(NodeID(4)))
         let throttle = CopyThrottle(node: NodeID(2), bytesPerSecond: 1_000_000)
         _ = controller.apply(.copiesThrottled(throttle))
+        let config = GroupConfig(group: "g", settings: [TopicSetting(name: "a", value: "1")])
+        _ = controller.apply(.groupConfigured(config, removed: []))
         let topic = TopicCreation(
             name: "orders",
             id: TopicID(high: 7, low: 8),
@@ -214,7 +220,7 @@ import Testing
             #expect(cut.topics.map(\.settings) == image.topics.map(\.settings))
             earlier += 1
         }
-        // Versions of before levels, users, moves, racks, and the levels of former members end so.
-        #expect(earlier == 5)
+        // Versions of before levels, users, moves, racks, former members' levels and group settings end so.
+        #expect(earlier == 6)
     }
 }

@@ -59,7 +59,7 @@ import Testing
             ),
             version: 0
         )
-        #expect(some.users.map(\.errorCode) == [.resourceNotFound, .none, .duplicateResource])
+        #expect(some.users.map(\.errorCode) == [.resourceNotFound, .duplicateResource])
     }
 
     @Test func whatCannotBeACredentialIsRefused() throws {

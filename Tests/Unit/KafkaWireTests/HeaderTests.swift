@@ -57,11 +57,11 @@ import Testing
             #expect(api.advertisedVersions.lowerBound <= api.versions.lowerBound)
             #expect(api.advertisedVersions.upperBound <= api.versions.upperBound)
         }
-        // Each other version that has a codec is advertised: the last one here asks for a pattern.
+        // Every version that has a codec is advertised.
         let withheld = KafkaAPI.allCases.filter {
             $0.advertisedVersions.upperBound < $0.versions.upperBound
         }
-        #expect(withheld == [.listTransactions])
+        #expect(withheld.isEmpty)
         #expect(KafkaAPI.produce.advertisedVersions == 0...13)
         #expect(KafkaAPI.fetch.name == "Fetch")
     }

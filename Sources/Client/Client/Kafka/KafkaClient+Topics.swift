@@ -95,7 +95,9 @@ extension KafkaClient {
         _ settings: [(name: String, value: String?)],
         isDryRun: Bool = false
     ) async throws(KafkaClientError) {
-        let configs = settings.map { setting in
+        // Brokers reject a setting that is named twice; the last value wins.
+        var seen: Set<String> = []
+        let configs = settings.reversed().filter { seen.insert($0.name).inserted }.map { setting in
             IncrementalAlterConfigsRequest.Config(
                 name: setting.name,
                 configOperation: setting.value == nil ? 1 : 0,

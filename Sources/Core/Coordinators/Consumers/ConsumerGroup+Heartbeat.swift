@@ -48,7 +48,7 @@ extension ConsumerGroup {
             return ConsumerHeartbeatAnswer(error: .unknownMemberID, member: request.member)
         }
         var answer = ConsumerHeartbeatAnswer(member: member.id, epoch: member.epoch)
-        answer.heartbeatInterval = step.settings.consumerHeartbeatInterval
+        answer.heartbeatInterval = step.settings.timing(of: id).heartbeatInterval
         let isFull = request.saysWhatItWants && request.owned != nil
         let holdsOther = request.owned.map { $0.sorted() != member.assigned } ?? false
         let isNew = request.epoch == ConsumerEpoch.joining || request.epoch != former.epoch

@@ -11,7 +11,11 @@ extension ConsumerGroup {
         guard patterns.follow(catalog, for: ordered.compactMap(\.pattern)) else { return }
         catalogVersion = catalog.version
         if mayDiffer, topics(in: catalog) != record.topics { raiseEpoch(&step) }
-        if record.epoch > record.assignmentEpoch { assign(catalog, &step) }
+        guard record.epoch > record.assignmentEpoch else { return }
+        let interval = Int64(step.settings.timing(of: id).assignmentInterval)
+        if let assignedAt, interval > 0, step.now < assignedAt + interval { return }
+        assignedAt = step.now
+        assign(catalog, &step)
     }
 
     /// What the members are subscribed to and what there is, by name.

@@ -30,6 +30,9 @@ struct ConsumerGroup: Sendable {
     /// The catalog that `record.topics` was last compared with.
     var catalogVersion: UInt64?
 
+    /// When this leader last computed the target assignment.
+    var assignedAt: GroupTime?
+
     /// What the members' regular expressions stand for.
     var patterns = GroupPatterns()
 
@@ -132,7 +135,7 @@ struct ConsumerGroup: Sendable {
 
     mutating func extendSession(of member: ByteSlice, _ settings: GroupSettings, now: GroupTime) {
         let timeout = record.member(member)?.classic?.sessionTimeout
-        let deadline = now + Int64(timeout ?? settings.consumerSessionTimeout)
+        let deadline = now + Int64(timeout ?? settings.timing(of: id).sessionTimeout)
         sessions[member] = deadline
         wake(at: deadline)
     }

@@ -191,7 +191,7 @@ extension GroupCoordinator {
         var description = ConsumerGroupDescription(group: id)
         let stored = state.group(id)?.consumers
         guard let record = consumerGroups[id]?.record ?? stored else {
-            description.error = .groupIDNotFound
+            description.error = id.isEmpty ? .invalidGroupID : .groupIDNotFound
             return description
         }
         description.phase = consumerGroups[id]?.phase ?? .empty

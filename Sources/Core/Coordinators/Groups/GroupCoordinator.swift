@@ -13,7 +13,8 @@ public import Model
 /// stamps it. Reads (`fetchOffsets`, `describe`, `list`) are answered from the state they are given, so
 /// whoever calls makes sure that it is not that of a leader who has been followed by another.
 public struct GroupCoordinator: Sendable {
-    let settings: GroupSettings
+    /// A change applies to each member from its next heartbeat.
+    public var settings: GroupSettings
     let term: Term
     var groups: [ByteSlice: ClassicGroup] = [:]
     var consumerGroups: [ByteSlice: ConsumerGroup] = [:]

@@ -1,3 +1,5 @@
+public import Bytes
+
 /// What an operator may set of groups; times in milliseconds.
 public struct GroupSettings: Sendable, Equatable {
     /// How long the first member of an empty group waits for others: Kafka's
@@ -21,6 +23,9 @@ public struct GroupSettings: Sendable, Equatable {
     /// How often it is to be heard: Kafka's `group.consumer.heartbeat.interval.ms`.
     public var consumerHeartbeatInterval: Int32 = 5_000
 
+    /// The timing of groups that have settings of their own, by group ID.
+    public var timings: [ByteSlice: ConsumerGroupTiming] = [:]
+
     public var sessionTimeoutMin = Limits.sessionTimeoutMin
     public var sessionTimeoutMax = Limits.sessionTimeoutMax
     public var membersMax = Limits.membersMax
@@ -30,4 +35,14 @@ public struct GroupSettings: Sendable, Equatable {
     #endif
 
     public init() {}
+
+    /// The timing of groups without settings of their own.
+    public var defaultTiming: ConsumerGroupTiming {
+        ConsumerGroupTiming(
+            sessionTimeout: consumerSessionTimeout,
+            heartbeatInterval: consumerHeartbeatInterval
+        )
+    }
+
+    func timing(of group: ByteSlice) -> ConsumerGroupTiming { timings[group] ?? defaultTiming }
 }

@@ -48,11 +48,11 @@ struct TopicPattern: Sendable {
         begin()
     }
 
-    /// Whether the whole name is as the expression says.
-    mutating func matches(_ name: ByteSlice) -> Bool {
+    /// Whether the whole name is as the expression says; false once `work` exceeds `workMax`.
+    mutating func matches(_ name: ByteSlice, workMax: Int = .max) -> Bool {
         var state = 0
         for place in 0..<name.count {
-            guard name[place] < 128 else { return false }
+            guard name[place] < 128, work <= workMax else { return false }
             state = successor(of: state, name[place])
             guard !states[state].steps.isEmpty else { return false }
         }

@@ -250,7 +250,7 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .describeCluster: 0...2
         case .describeProducers: 0...0
         case .describeTransactions: 0...0
-        case .listTransactions: 0...1
+        case .listTransactions: 0...2
         case .consumerGroupHeartbeat: 0...1
         case .consumerGroupDescribe: 0...1
         case .listConfigResources: 0...1

@@ -1,0 +1,82 @@
+internal import KafkaWire
+
+/// One resource of an AlterConfigs or IncrementalAlterConfigs (KIP-339) request.
+struct ConfigAlteration {
+    struct Resource: Hashable {
+        let type: Int8
+        let name: String
+    }
+
+    enum Operation {
+        case set(String)
+        case delete
+        case append(String)
+        case subtract(String)
+
+        /// The new value of a setting that is not a list, or nil to restore its default.
+        func scalarValue(of name: String) throws(TopicRefusal) -> String? {
+            switch self {
+            case .set(let value): return value
+            case .delete: return nil
+            case .append, .subtract:
+                throw TopicRefusal(.invalidConfig, "'\(name)' is not a list: set it or delete it")
+            }
+        }
+    }
+
+    let resource: Resource
+
+    /// Whether settings that are not named return to their defaults, as with AlterConfigs.
+    let replacesAll: Bool
+    private let configs: [IncrementalAlterConfigsRequest.Config]
+
+    init(_ request: AlterConfigsRequest.Resource) {
+        resource = Resource(type: request.resourceType, name: request.resourceName)
+        replacesAll = true
+        configs = request.configs.map {
+            IncrementalAlterConfigsRequest.Config(
+                name: $0.name,
+                configOperation: 0,
+                value: $0.value
+            )
+        }
+    }
+
+    init(_ request: IncrementalAlterConfigsRequest.Resource) {
+        resource = Resource(type: request.resourceType, name: request.resourceName)
+        replacesAll = false
+        configs = request.configs
+    }
+
+    /// The requested operations; throws INVALID_REQUEST for a duplicate name or a missing value.
+    func operations() throws(TopicRefusal) -> [(name: String, operation: Operation)] {
+        if let name = configs.map(\.name).repeated.min() { throw TopicRefusal.duplicate(name) }
+        var operations: [(name: String, operation: Operation)] = []
+        for config in configs { operations.append((config.name, try Self.operation(config))) }
+        return operations
+    }
+
+    private static func operation(
+        _ config: IncrementalAlterConfigsRequest.Config
+    ) throws(TopicRefusal) -> Operation {
+        switch (config.configOperation, config.value) {
+        case (0, let value?): return .set(value)
+        case (1, _): return .delete
+        case (2, let value?): return .append(value)
+        case (3, let value?): return .subtract(value)
+        case (0...3, nil):
+            throw TopicRefusal(.invalidRequest, "the value of '\(config.name)' must not be null")
+        default:
+            throw TopicRefusal(
+                .invalidRequest,
+                "operation \(config.configOperation): 0 sets, 1 deletes, 2 appends, 3 subtracts"
+            )
+        }
+    }
+}
+
+extension TopicRefusal {
+    static func duplicate(_ name: String) -> TopicRefusal {
+        TopicRefusal(.invalidRequest, "'\(name)' is named more than once")
+    }
+}
