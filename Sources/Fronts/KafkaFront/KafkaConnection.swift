@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Environment
 internal import Groups
+internal import KafkaWire
 internal import Model
 public import NIOCore
 internal import Transport
@@ -9,6 +10,9 @@ internal import Transport
 ///
 /// Lives on the front's event loop. What a client does not read is not made without end: requests
 /// are read only while its answers go out.
+///
+/// The connection outlives its socket until every completely received request has been processed, like
+/// Kafka's `Selector.closingChannels`: a producer with acks=0 closes without waiting for anything.
 public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandler {
     public typealias InboundIn = ByteBuffer
     public typealias OutboundIn = ByteBuffer
@@ -56,7 +60,7 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
     private var tookAt = Instant.zero
 
     /// Requests that came with others and wait until some of those are answered.
-    private var waiting: [ByteSlice] = []
+    private var waiting = RequestBacklog()
 
     /// What comes is dropped; it closes once all that is owed is out and the client has closed.
     private(set) var isLeaving = false
@@ -86,10 +90,11 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
         self.isEncrypted = isEncrypted
     }
 
-    var eventLoop: (any EventLoop)? { context?.eventLoop }
+    private(set) var eventLoop: (any EventLoop)?
 
     public func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
+        eventLoop = context.eventLoop
         host = ByteSlice("/" + (context.remoteAddress?.ipAddress ?? ""))
         isPrivate = isPrivate || context.remoteAddress?.isLoopback == true
         guard let (number, firstRequest) = front.add(self) else {
@@ -101,14 +106,16 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
         replies = ReplyQueue(firstRequest: firstRequest)
     }
 
-    public func handlerRemoved(context: ChannelHandlerContext) { forget() }
+    public func handlerRemoved(context: ChannelHandlerContext) { disconnect() }
 
     public func channelInactive(context: ChannelHandlerContext) {
-        forget()
+        disconnect()
         context.fireChannelInactive()
     }
 
     public func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        // After a reset NIO ends the read without this event, and TLS would keep what it has decrypted.
+        if error is IOError { context.pipeline.syncOperations.fireChannelReadComplete() }
         // The socket or TLS failed; nothing can be said to this client any longer.
         context.close(promise: nil)
     }
@@ -143,7 +150,8 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
     }
 
     public func read(context: ChannelHandlerContext) {
-        guard isLeaving || context.channel.isWritable && mayTakeMore else {
+        // NIO asks during a write only if the write failed: the last chance to read what has arrived.
+        guard isWriting || isLeaving || context.channel.isWritable && mayTakeMore else {
             isReadHeldBack = true
             return
         }
@@ -151,7 +159,7 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
     }
 
     private func countGathered() {
-        gatheredBytes = frames.heldBytes + waiting.reduce(0) { $0 + $1.count }
+        gatheredBytes = frames.heldBytes + waiting.byteCount
     }
 
     private func countUnsent() { unsentBytes = replies.waitingBytes + promisedBytes }
@@ -193,7 +201,7 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
     /// Says no more: the client broke the protocol where it has no word for that.
     func leave() {
         isLeaving = true
-        waiting = []
+        waiting = RequestBacklog()
         noteOutput()
     }
 
@@ -221,9 +229,10 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
 
     func flush() {
         isFlushNoted = false
-        guard !isWriting, let context else { return }
+        guard !isWriting else { return }
+        guard let context else { return drain() }
         writeReplies(to: context)
-        guard number != nil else { return askForTurn() }
+        guard number != nil, self.context != nil else { return askForTurn() }
         countUnsent()
         if gatheredBytes > 0 { countGathered() }
         if isLeaving {
@@ -253,7 +262,7 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
             isWriting = false
             if isCorked { context.cork(false) }
         }
-        while context.channel.isWritable {
+        while self.context != nil, context.channel.isWritable {
             var byteCount = 0
             repeat {
                 while byteCount < Limits.bytesPerBufferMax, context.channel.isWritable,
@@ -278,8 +287,8 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
 
     /// Whether a request that waited has been taken up.
     private func serveWaiting() -> Bool {
-        guard !waiting.isEmpty, mayTakeMore else { return false }
-        serve(waiting.removeFirst())
+        guard !waiting.isEmpty, mayTakeMore, let request = waiting.popFirst() else { return false }
+        if context != nil || !Self.isFetch(request) { serve(request) }
         return true
     }
 
@@ -314,14 +323,60 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
     /// Who has nothing to say and waits for nothing costs a place among the connections.
     func passTime() {
         if front.now >= loginUntil, login.session == nil, front.isStranger(self) { return close() }
-        if isReadHeldBack || !waiting.isEmpty { noteOutput() }
+        if isReadHeldBack || !waiting.isEmpty || context == nil { noteOutput() }
         guard front.now >= idleUntil, replies.openCount == 0 else { return }
         // Who reads slowly is not idle; but nobody is waited for who is told no more.
         guard isCloseOrdered || front.now >= tookAt + Limits.idleNanosecondsMax else { return }
         close()
     }
 
-    func close() { context?.close(promise: nil) }
+    /// Closes from the server's side; requests that have not started are dropped.
+    func close() {
+        guard let context else { return forget() }
+        waiting = RequestBacklog()
+        context.close(promise: nil)
+    }
+
+    /// The socket has closed; `drain` processes the remaining requests.
+    private func disconnect() {
+        guard let number, context != nil else { return }
+        guard hasUnprocessedRequests else { return forget() }
+        context = nil
+        frames = RequestFrames()
+        // A long poll would hold up the requests behind it.
+        for request in replies.openRequests {
+            let key = CallKey(connection: number, request: request)
+            guard case .fetch? = front.calls[key] else { continue }
+            front.end(key)
+            replies.answer(request, nil)
+        }
+        noteOutput()
+    }
+
+    /// Processes a closed connection's backlog under the usual backpressure, and discards the responses.
+    private func drain() {
+        guard number != nil else { return }
+        repeat { replies.discardAnswered() } while serveWaiting()
+        countUnsent()
+        countGathered()
+        askForTurn()
+        if !hasUnprocessedRequests { forget() }
+    }
+
+    /// Whether a request has not started, or has records that may not have been proposed yet.
+    private var hasUnprocessedRequests: Bool {
+        guard let number else { return false }
+        guard waiting.isEmpty else { return true }
+        return replies.openRequests.contains { request in
+            let call = front.calls[CallKey(connection: number, request: request)]
+            return if case .produce? = call { true } else { false }
+        }
+    }
+
+    private static func isFetch(_ request: ByteSlice) -> Bool {
+        var reader = KafkaReader(request, elementsMax: Limits.elementsOfRequestMax)
+        return (try? KafkaRequestHeader(decoding: &reader))?.api == .fetch
+    }
 
     private func forget() {
         guard let number else { return }
@@ -329,7 +384,7 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
         front.remove(number)
         self.number = nil
         context = nil
-        waiting = []
+        waiting = RequestBacklog()
         replies = ReplyQueue()
         countUnsent()
     }

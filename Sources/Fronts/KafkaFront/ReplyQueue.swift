@@ -83,6 +83,13 @@ struct ReplyQueue {
         return part
     }
 
+    /// Drops the responses that are ready to be sent, because the client has disconnected.
+    mutating func discardAnswered() {
+        waitingBytes -= underWay?.reply.heldBytes ?? 0
+        underWay = nil
+        while let reply = takeNext() { waitingBytes -= reply.heldBytes }
+    }
+
     private mutating func takeNext() -> Reply? {
         defer { forgetSent() }
         while start < slots.count {
