@@ -110,10 +110,11 @@ let modules: [Module] = [
         layer: .host,
         uses: ["Bytes", "CPosix", "Environment", "Model"]
     ),
+    Module(name: "Sockets", layer: .host, packages: [nioCore, nioPosix], hasTests: false),
     Module(
         name: "Transport",
         layer: .host,
-        uses: ["Bytes", "Environment", "Model", "PeerWire"],
+        uses: ["Bytes", "Environment", "Model", "PeerWire", "Sockets"],
         packages: [nioCore, nioPosix, nioSSL]
     ),
 
@@ -154,7 +155,7 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "Compression", "Credentials", "EtcdWire", "HTTP2Wire", "KafkaWire",
-            "KeyspaceModel", "Model", "SASLWire", "Streams",
+            "KeyspaceModel", "Model", "SASLWire", "Sockets", "Streams",
         ],
         packages: [nioCore, nioPosix, nioSSL],
         testPackages: [nioEmbedded]

@@ -1,6 +1,7 @@
 internal import NIOCore
 internal import NIOPosix
 internal import NIOSSL
+internal import Sockets
 
 #if canImport(Glibc)
 internal import Glibc
@@ -17,10 +18,12 @@ extension Endpoint {
         let loop = MultiThreadedEventLoopGroup.singleton.next()
         let made = NIOLoopBoundBox<Session?>.makeEmptyBox(eventLoop: loop)
         let channel = try await ClientBootstrap(group: loop)
+            .resolver(HostLookup(host: host, port: port, on: loop))
             .connectTimeout(.seconds(timeoutSeconds))
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
+                    try Keepalive.enable(on: channel)
                     let pipeline = channel.pipeline.syncOperations
                     if let tls {
                         try pipeline.addHandler(

@@ -5,9 +5,12 @@
 #include <malloc.h>
 #include <pthread.h>
 #include <sched.h>
+#include <stdio.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include <sys/utsname.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 int martlet_open(const char *path, int flags, mode_t mode) {
@@ -15,6 +18,16 @@ int martlet_open(const char *path, int flags, mode_t mode) {
 }
 
 int martlet_sync_all(int descriptor) { return syncfs(descriptor); }
+
+long martlet_file_system(int descriptor) {
+    struct statfs status;
+    return fstatfs(descriptor, &status) == 0 ? (long)status.f_type : -1;
+}
+
+void martlet_kernel_version(int *major, int *minor) {
+    struct utsname name;
+    if (uname(&name) != 0 || sscanf(name.release, "%d.%d", major, minor) != 2) *major = *minor = 0;
+}
 
 /* Where a file system cannot do so, the next sync writes it all. */
 void martlet_begin_writing(int descriptor) {

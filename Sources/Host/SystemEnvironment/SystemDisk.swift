@@ -16,6 +16,7 @@ public final class SystemDisk: Disk {
 
     /// Of the root, since before the first write: only then does `syncfs` tell of all that failed.
     private var rootDescriptor: Int32 = -1
+    private var isSyncfsReliable = false
 
     /// Nil until a log is written: most threads have none.
     private var blockWriter: BlockWriter?
@@ -28,8 +29,13 @@ public final class SystemDisk: Disk {
     }
 
     public func list(_ directory: String) throws(DiskError) -> [String] {
-        guard let stream = opendir(absolute(directory)) else {
+        let descriptor = openDescriptor(directory, O_RDONLY | O_DIRECTORY)
+        guard descriptor >= 0 else {
             if errno == ENOENT { return [] }
+            throw failure(directory)
+        }
+        guard let stream = fdopendir(descriptor) else {
+            defer { Glibc.close(descriptor) }
             throw failure(directory)
         }
         defer { closedir(stream) }
@@ -89,7 +95,7 @@ public final class SystemDisk: Disk {
             case .create: O_RDWR | O_CREAT | O_EXCL
             }
         if mode != .read { openRoot() }
-        let descriptor = martlet_open(absolute(path), flags, 0o600)
+        let descriptor = openDescriptor(path, flags)
         guard descriptor >= 0 else { throw failure(path) }
         if case .readWrite = mode { forgetCache(of: descriptor) }
         nextNumber += 1
@@ -100,7 +106,12 @@ public final class SystemDisk: Disk {
 
     private func openRoot() {
         guard rootDescriptor < 0 else { return }
-        rootDescriptor = martlet_open(root, O_RDONLY | O_DIRECTORY, 0)
+        rootDescriptor = openDescriptor("", O_RDONLY | O_DIRECTORY)
+        isSyncfsReliable = rootDescriptor >= 0 && SyncfsSupport.isReliable(on: rootDescriptor)
+    }
+
+    private func openDescriptor(_ path: String, _ flags: Int32) -> Int32 {
+        Descriptors.acquire { martlet_open(absolute(path), flags, 0o600) }
     }
 
     /// Clean pages are read anew, from the disk.
@@ -158,7 +169,7 @@ public final class SystemDisk: Disk {
     public func share(_ file: FileID) -> SharedFile? {
         guard let own = try? plainDescriptor(file) else { return nil }
         let count = Self.sharedCount.add(1, ordering: .relaxed).newValue
-        let descriptor = count <= Limits.sharedFilesMax ? fcntl(own, F_DUPFD_CLOEXEC, 0) : -1
+        let descriptor = count <= Self.sharedMax ? fcntl(own, F_DUPFD_CLOEXEC, 0) : -1
         guard descriptor >= 0 else {
             Self.sharedCount.subtract(1, ordering: .relaxed)
             return nil
@@ -170,6 +181,7 @@ public final class SystemDisk: Disk {
     }
 
     private static let sharedCount = Atomic(0)
+    private static let sharedMax = Descriptors.budget.sharedFiles
 
     public func write(
         _ file: FileID,
@@ -237,13 +249,13 @@ public final class SystemDisk: Disk {
     }
 
     public func syncDirectory(_ path: String) throws(DiskError) {
-        let descriptor = martlet_open(absolute(path), O_RDONLY | O_DIRECTORY, 0)
+        let descriptor = openDescriptor(path, O_RDONLY | O_DIRECTORY)
         guard descriptor >= 0 else { throw failure(path) }
         defer { Glibc.close(descriptor) }
         guard fsync(descriptor) == 0 else { throw failure(path) }
     }
 
-    /// Many by one call for the whole file system.
+    /// Many by one call for the whole file system, where that call reports errors (`SyncfsSupport`).
     ///
     /// Each sync of its own waits for a commit of the file system and for the disk's cache; this does so
     /// once. It also writes what others have not synced there, so a few are synced by themselves.
@@ -251,10 +263,15 @@ public final class SystemDisk: Disk {
         if files.count + directories.count >= Limits.syncsTogetherMin {
             let isNew = rootDescriptor < 0
             openRoot()
-            if rootDescriptor >= 0, martlet_sync_all(rootDescriptor) == 0 { return }
-            // One that was opened just now may tell of what failed before, in whichever file; then
-            // those asked for tell of themselves.
-            guard isNew else { throw failure("") }
+            if isSyncfsReliable {
+                // `syncfs` can succeed on a file system that was shut down after an error.
+                if martlet_sync_all(rootDescriptor) == 0, fsync(rootDescriptor) == 0 { return }
+                // One that was opened just now may tell of what failed before, in whichever file; then
+                // those asked for tell of themselves.
+                guard isNew else { throw failure("") }
+            }
+            // Starting all writes first lets the syncs share the file system's commits.
+            for file in files { martlet_begin_writing(try descriptor(file)) }
         }
         for file in files { try sync(file) }
         for directory in directories { try syncDirectory(directory) }

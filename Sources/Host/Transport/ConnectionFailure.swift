@@ -1,5 +1,6 @@
 internal import NIOCore
 internal import NIOPosix
+internal import NIOSSL
 
 #if canImport(Glibc)
 import Glibc
@@ -16,7 +17,22 @@ public enum ConnectionFailure {
         case SocketAddressError.unknown(let host, _): "the name '\(host)' has no address"
         case let error as SocketAddressError.UnknownHost:
             "the name '\(error.host)' has no address"
+        case NIOSSLError.handshakeFailed(.sslError(let stack)):
+            "TLS handshake failed: \(reasons(in: stack))"
+        case BoringSSLError.sslError(let stack): "TLS error: \(reasons(in: stack))"
         default: "\(error)"
         }
+    }
+
+    /// Extracts `REASON` from each of BoringSSL's `error:code:library:function:REASON at file:line`.
+    private static func reasons(in stack: [BoringSSLInternalError]) -> String {
+        let reasons = stack.map { error -> String in
+            let text = error.description
+            let word = text.split(separator: " ").first { $0.hasPrefix("error:") }
+            guard let word else { return text }
+            let fields = text[word.startIndex...].split(separator: ":")
+            return fields.count > 4 ? String(fields[4].prefix { $0 != " " }) : text
+        }
+        return reasons.joined(separator: ", ")
     }
 }

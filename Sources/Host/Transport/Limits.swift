@@ -20,6 +20,9 @@ public enum Limits {
     /// who have not said hello.
     static let acceptedConnectionsMax = 4_096
 
+    /// How long a listener pauses after `accept` has failed.
+    static let acceptBackoffMilliseconds: Int64 = 100
+
     /// Connections of one peer: the one in use, and those before it that time out.
     ///
     /// Each may hold a frame that has not come in whole.

@@ -71,7 +71,7 @@ final class PeerGreeter: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        close(context, "\(error)")
+        close(context, ConnectionFailure.sentence(of: error))
     }
 
     func channelInactive(context: ChannelHandlerContext) {

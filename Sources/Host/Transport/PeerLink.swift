@@ -4,6 +4,7 @@ internal import NIOCore
 internal import NIOPosix
 internal import NIOSSL
 internal import PeerWire
+internal import Sockets
 internal import Synchronization
 
 /// The dialling side: keeps a connection to one peer and sends this node's frames on it.
@@ -70,28 +71,37 @@ final class PeerLink: Sendable {
         loop.execute { self.flush() }
     }
 
+    /// Resolves the peer's name before the connect timeout starts.
+    ///
+    /// A slow answer is therefore still used, and a link never has more than one lookup in flight.
     private func dial() {
         guard !state.value.isStopped else { return }
-        let watermark = ChannelOptions.Types.WriteBufferWaterMark(
-            low: Limits.writtenBytesMax / 2,
-            high: Limits.writtenBytesMax
-        )
-        ClientBootstrap(group: loop)
-            .connectTimeout(settings.timings.hello)
-            .channelOption(.socketOption(.so_keepalive), value: 1)
-            .channelOption(.tcpOption(.tcp_nodelay), value: 1)
-            .channelOption(.writeBufferWaterMark, value: watermark)
-            .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try self.prepare(channel) }
-            }
-            .connect(host: peer.host, port: peer.port)
+        let lookup = HostLookup(host: peer.host, port: peer.port, on: loop)
+        lookup.addresses.flatMap { _ in self.connect(lookup) }
             .whenFailure { error in
                 self.complain("cannot be reached: \(ConnectionFailure.sentence(of: error))")
                 self.redial()
             }
     }
 
+    private func connect(_ lookup: HostLookup) -> EventLoopFuture<any Channel> {
+        let watermark = ChannelOptions.Types.WriteBufferWaterMark(
+            low: Limits.writtenBytesMax / 2,
+            high: Limits.writtenBytesMax
+        )
+        return ClientBootstrap(group: loop)
+            .resolver(lookup)
+            .connectTimeout(settings.timings.hello)
+            .channelOption(.tcpOption(.tcp_nodelay), value: 1)
+            .channelOption(.writeBufferWaterMark, value: watermark)
+            .channelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture { try self.prepare(channel) }
+            }
+            .connect(host: peer.host, port: peer.port)
+    }
+
     private func prepare(_ channel: any Channel) throws {
+        try Keepalive.enable(on: channel)
         channel.stopPacing(ifLoopback: try? SocketAddress(ipAddress: peer.host, port: peer.port))
         if let tls {
             try channel.pipeline.syncOperations.addHandler(

@@ -10,6 +10,7 @@ final class PeerOffice: Sendable {
     let own: NodeID
     let timings: PeerTimings
     let deliver: @Sendable (NodeID, ByteSlice) -> Void
+    private let connectionsMax: Int
     private let directory: Mutex<Directory>
     private let tell: @Sendable (PeerFact) -> Void
     private let open = Mutex(OpenConnections())
@@ -23,30 +24,34 @@ final class PeerOffice: Sendable {
         cluster = settings.cluster
         own = settings.own
         timings = settings.timings
-        directory = Mutex(
-            Directory(peers: Set(settings.peers.map(\.node)).subtracting([settings.own]))
-        )
+        connectionsMax = settings.connectionsMax
+        directory = Mutex(Directory(peers: settings.peers.filter { $0.node != settings.own }))
         self.deliver = deliver
         self.tell = tell
     }
 
     /// Who is let in, and who was once.
     private struct Directory {
-        var peers: Set<NodeID>
+        var peers: [PeerAddress]
         var removed: Set<NodeID> = []
     }
 
     func verdict(on node: NodeID) -> PeerHello.Verdict {
         directory.withLock {
-            if $0.peers.contains(node) { return .welcome }
+            if $0.peers.contains(where: { $0.node == node }) { return .welcome }
             return $0.removed.contains(node) ? .removed : .unknown
         }
     }
 
+    /// The host name or IP address at which this node dials the peer.
+    func host(of node: NodeID) -> String? {
+        directory.withLock { $0.peers.first { $0.node == node }?.host }
+    }
+
     /// Others are let in from now on; the connections of those who are not any more are closed.
-    func admitOnly(_ peers: Set<NodeID>, removed: Set<NodeID>) {
+    func admitOnly(_ peers: [PeerAddress], removed: Set<NodeID>) {
         let former = directory.withLock { directory in
-            let former = directory.peers.subtracting(peers)
+            let former = Set(directory.peers.map(\.node)).subtracting(peers.map(\.node))
             directory = Directory(peers: peers, removed: removed)
             return former
         }
@@ -54,14 +59,14 @@ final class PeerOffice: Sendable {
     }
 
     /// Tells why a connection was closed, unless it was told lately.
-    func refused(_ reason: String) {
+    func refused(_ reason: String, from source: SocketAddress?) {
         guard refusals.withLock({ $0.isNews(reason, at: .now()) }) else { return }
-        tell(.refused(reason))
+        tell(.refused("connection from \(source?.ipAddress ?? "an unknown address"): \(reason)"))
     }
 
     /// Remembers the connection until it is closed; false if there are too many.
     func admit(_ channel: any Channel) -> Bool {
-        guard open.withLock({ $0.insert(channel) }) else { return false }
+        guard open.withLock({ $0.insert(channel, limit: connectionsMax) }) else { return false }
         channel.closeFuture.whenComplete { _ in self.open.withLock { $0.remove(channel) } }
         return true
     }
@@ -87,8 +92,8 @@ struct OpenConnections {
     private var ofPeers: [NodeID: [ObjectIdentifier]] = [:]
     private var isStopped = false
 
-    mutating func insert(_ channel: any Channel) -> Bool {
-        guard !isStopped, channels.count < Limits.acceptedConnectionsMax else { return false }
+    mutating func insert(_ channel: any Channel, limit: Int) -> Bool {
+        guard !isStopped, channels.count < limit else { return false }
         channels[ObjectIdentifier(channel)] = channel
         return true
     }

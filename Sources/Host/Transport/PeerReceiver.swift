@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Model
 internal import NIOCore
+internal import NIOSSL
 internal import PeerWire
 
 /// The accepted connection's handler: answers a hello, delivers frames, answers pings.
@@ -17,12 +18,16 @@ final class PeerReceiver: ChannelInboundHandler {
     }
 
     private let office: PeerOffice
+    private let tls: NIOSSLServerHandler?
     private var state = State.awaitingHello
     private var assembler = FrameAssembler()
     private var lastHeard = NIODeadline.now()
     private var watch: RepeatedTask?
 
-    init(_ office: PeerOffice) { self.office = office }
+    init(_ office: PeerOffice, tls: NIOSSLServerHandler? = nil) {
+        self.office = office
+        self.tls = tls
+    }
 
     func channelActive(context: ChannelHandlerContext) {
         let bound = NIOLoopBound((self, context), eventLoop: context.eventLoop)
@@ -51,12 +56,18 @@ final class PeerReceiver: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        close(context, "\(error)")
+        close(context, ConnectionFailure.sentence(of: error))
     }
 
     private func receiveHello(in bytes: inout ByteBufferView, _ context: ChannelHandlerContext) {
         do throws(PeerRefusal) {
             guard let hello = try assembler.hello(from: &bytes) else { return }
+            if let host = office.host(of: hello.source), !hasCertificate(for: host, context) {
+                return close(
+                    context,
+                    "the certificate of node \(hello.source) does not name '\(host)'"
+                )
+            }
             let verdict = office.verdict(on: hello.source)
             answer(hello, verdict, context)
             try hello.check(cluster: office.cluster, own: office.own, dialled: nil)
@@ -70,6 +81,16 @@ final class PeerReceiver: ChannelInboundHandler {
         } catch {
             close(context, "\(error)")
         }
+    }
+
+    /// Whether the peer's certificate names its host or its source address; true without TLS.
+    ///
+    /// The signature alone is not enough, because the same authority may sign client certificates.
+    private func hasCertificate(for host: String, _ context: ChannelHandlerContext) -> Bool {
+        guard let tls else { return true }
+        guard let certificate = tls.peerCertificate else { return false }
+        let names = CertificateNames(certificate)
+        return names.covers(host) || context.remoteAddress?.ipAddress.map(names.covers) == true
     }
 
     private func answer(
@@ -145,7 +166,7 @@ final class PeerReceiver: ChannelInboundHandler {
     private func close(_ context: ChannelHandlerContext, _ reason: String) {
         if case .closed = state { return }
         state = .closed
-        office.refused(reason)
+        office.refused(reason, from: context.remoteAddress)
         context.close(promise: nil)
     }
 }

@@ -13,22 +13,32 @@ public enum PeerTLS {
         let chain = try NIOSSLCertificate.fromPEMFile(certificateFile)
         let key = try NIOSSLPrivateKey(file: keyFile, format: .pem)
         let authorities = try NIOSSLCertificate.fromPEMFile(authoritiesFile)
-        return configuration(chain: chain, key: key, authorities: authorities)
+        return try configuration(chain: chain, key: key, authorities: authorities)
     }
 
-    /// One configuration for both roles: a node dials and accepts with the same identity.
+    /// The configuration for dialling a peer.
     static func configuration(
         chain: [NIOSSLCertificate],
         key: NIOSSLPrivateKey,
         authorities: [NIOSSLCertificate]
-    ) -> TLSConfiguration {
+    ) throws -> TLSConfiguration {
         var configuration = TLSConfiguration.makeClientConfiguration()
         configuration.minimumTLSVersion = .tlsv13
         configuration.certificateChain = chain.map { .certificate($0) }
         configuration.privateKey = .privateKey(key)
-        configuration.trustRoots = .certificates(authorities)
-        // On the accepting side it demands a certificate, whose name nobody can know beforehand.
+        configuration.trustRoots = try TLSPolicy.trustRoots(authorities)
+        TLSPolicy.enableKeyTypes(in: &configuration)
         configuration.certificateVerification = .fullVerification
         return configuration
+    }
+
+    /// The context for accepting peers, with the identity that the node dials with.
+    ///
+    /// With full verification NIOSSL would require the source IP address in the certificate. Instead,
+    /// `PeerReceiver` checks the names once the hello says which node is connecting.
+    static func serverContext(_ dialling: TLSConfiguration) throws -> NIOSSLContext {
+        var configuration = dialling
+        configuration.certificateVerification = .noHostnameVerification
+        return try NIOSSLContext(configuration: configuration)
     }
 }

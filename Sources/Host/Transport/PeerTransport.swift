@@ -23,6 +23,7 @@ public final class PeerTransport: Network, Sendable {
     private let links = Mutex(Links())
     private let tell: @Sendable (PeerFact) -> Void
     private let office: PeerOffice
+    private let clientTLS: NIOSSLContext?
     private let serverTLS: NIOSSLContext?
     private let listener = Mutex<(any Channel)?>(nil)
 
@@ -41,11 +42,11 @@ public final class PeerTransport: Network, Sendable {
         deliver: @escaping @Sendable (NodeID, ByteSlice) -> Void,
         tell: @escaping @Sendable (PeerFact) -> Void
     ) throws {
-        let context = try settings.tls.map { try NIOSSLContext(configuration: $0) }
+        clientTLS = try settings.tls.map { try NIOSSLContext(configuration: $0) }
         self.settings = settings
         self.group = group
         office = PeerOffice(settings, deliver: deliver, tell: tell)
-        serverTLS = context
+        serverTLS = try settings.tls.map(PeerTLS.serverContext)
         self.tell = tell
         let peers = settings.peers.filter { $0.node != settings.own }
         links.withLock { links in
@@ -54,7 +55,7 @@ public final class PeerTransport: Network, Sendable {
     }
 
     private func link(to peer: PeerAddress) -> PeerLink {
-        PeerLink(to: peer, from: settings, tls: serverTLS, on: group.next(), tell: tell)
+        PeerLink(to: peer, from: settings, tls: clientTLS, on: group.next(), tell: tell)
     }
 
     /// These are the peers from now on, at these addresses; the node itself is none, whatever is said.
@@ -63,7 +64,7 @@ public final class PeerTransport: Network, Sendable {
     /// is told that it was removed.
     public func connect(to peers: [PeerAddress], removed: [NodeID]) {
         let peers = peers.filter { $0.node != settings.own }
-        office.admitOnly(Set(peers.map(\.node)), removed: Set(removed))
+        office.admitOnly(peers, removed: Set(removed))
         let (opened, closed) = links.withLock { links in
             guard !links.isStopped else { return ([PeerLink](), [PeerLink]()) }
             let former = links.ofPeers
@@ -128,11 +129,13 @@ public final class PeerTransport: Network, Sendable {
     }
 
     private func accept(_ channel: any Channel) throws {
-        guard office.admit(channel) else { throw TooManyConnections() }
-        if let serverTLS {
-            try channel.pipeline.syncOperations.addHandler(NIOSSLServerHandler(context: serverTLS))
+        guard office.admit(channel) else {
+            office.refused("too many connections on the peer port", from: channel.remoteAddress)
+            throw TooManyConnections()
         }
-        try channel.pipeline.syncOperations.addHandler(PeerReceiver(office))
+        let tls = serverTLS.map { NIOSSLServerHandler(context: $0) }
+        if let tls { try channel.pipeline.syncOperations.addHandler(tls) }
+        try channel.pipeline.syncOperations.addHandler(PeerReceiver(office, tls: tls))
     }
 }
 

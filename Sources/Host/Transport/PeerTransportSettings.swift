@@ -16,6 +16,9 @@ public struct PeerTransportSettings: Sendable {
     /// As `PeerTLS` makes it; nil: the nodes talk in plain text and trust the network.
     public var tls: TLSConfiguration?
 
+    /// The number of accepted connections that may be open at once.
+    public var connectionsMax = Limits.acceptedConnectionsMax
+
     var timings = PeerTimings()
 
     public init(

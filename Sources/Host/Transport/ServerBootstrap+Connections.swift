@@ -1,5 +1,6 @@
 public import NIOCore
 public import NIOPosix
+internal import Sockets
 
 extension ServerBootstrap {
     /// Listens for connections whose answers leave at once, and of which as much is read at a time as has
@@ -12,7 +13,16 @@ extension ServerBootstrap {
         ServerBootstrap(group: group)
             .serverChannelOption(.backlog, value: 1024)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-            .childChannelOption(.socketOption(.so_keepalive), value: 1)
+            .serverChannelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture {
+                    // Without a pause, an `accept` that fails with EMFILE would spin the event loop.
+                    try channel.pipeline.syncOperations.addHandler(
+                        AcceptBackoffHandler(backoffProvider: { _ in
+                            .milliseconds(Limits.acceptBackoffMilliseconds)
+                        })
+                    )
+                }
+            }
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .childChannelOption(
                 .recvAllocator,
@@ -23,7 +33,10 @@ extension ServerBootstrap {
                 )
             )
             .childChannelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try prepare(channel) }
+                channel.eventLoop.makeCompletedFuture {
+                    try Keepalive.enable(on: channel)
+                    try prepare(channel)
+                }
             }
     }
 }

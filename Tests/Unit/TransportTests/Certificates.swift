@@ -13,7 +13,7 @@ enum Certificates {
         let authority = Array((self == .ours ? Self.ourAuthority : Self.othersAuthority).utf8)
         let certificate = Array((self == .ours ? Self.ourNode : Self.othersNode).utf8)
         let key = Array((self == .ours ? Self.ourKey : Self.othersKey).utf8)
-        return PeerTLS.configuration(
+        return try PeerTLS.configuration(
             chain: try NIOSSLCertificate.fromPEMBytes(certificate),
             key: try NIOSSLPrivateKey(bytes: key, format: .pem),
             authorities: try NIOSSLCertificate.fromPEMBytes(authority)

@@ -13,6 +13,12 @@ int martlet_open(const char *path, int flags, mode_t mode);
 /* Syncs the whole file system that the descriptor is on. */
 int martlet_sync_all(int descriptor);
 
+/* Returns the magic number of the descriptor's file system (statfs(2)), or -1. */
+long martlet_file_system(int descriptor);
+
+/* Stores the running kernel's version, or 0.0 if it is unknown. */
+void martlet_kernel_version(int *major, int *minor);
+
 /* Has the disk write what is cached of the file, and does not wait for it. */
 void martlet_begin_writing(int descriptor);
 

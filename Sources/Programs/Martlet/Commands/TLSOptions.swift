@@ -1,5 +1,6 @@
 import ArgumentParser
 import NIOSSL
+import Transport
 
 /// How a command talks to nodes whose clients connect by TLS; named as etcdctl's flags are.
 struct TLSOptions: ParsableArguments {
@@ -27,7 +28,10 @@ struct TLSOptions: ParsableArguments {
         }
         do {
             var configuration = TLSConfiguration.makeClientConfiguration()
-            configuration.trustRoots = .file(cacert)
+            TLSPolicy.enableKeyTypes(in: &configuration)
+            // `.file` also reads a directory of certificates, and reports a file that cannot be read.
+            let authorities = try? NIOSSLCertificate.fromPEMFile(cacert)
+            configuration.trustRoots = try authorities.map(TLSPolicy.trustRoots) ?? .file(cacert)
             configuration.applicationProtocols = protocols
             if let cert, let key {
                 configuration.certificateChain = try NIOSSLCertificate.fromPEMFile(cert)

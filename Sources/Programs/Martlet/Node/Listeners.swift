@@ -3,6 +3,8 @@ import KafkaFront
 import NIOCore
 import NIOPosix
 import NIOSSL
+import SystemEnvironment
+import Telemetry
 import Transport
 
 /// The ports that clients connect to.
@@ -11,17 +13,21 @@ enum Listeners {
         for configuration: NodeConfiguration,
         on group: MultiThreadedEventLoopGroup,
         shard: NIOLoopBound<ShardLoop>,
-        tls: NIOSSLContext?
+        tls: NIOSSLContext?,
+        log: Log
     ) async throws -> [any Channel] {
         let kafkaTLS = try configuration.kafkaTLSFiles.map(ServerTLS.context)
+        let clients = gate(log) { Descriptors.budget.clientConnections }
+        // Health checks and metrics keep working when clients have used up their share.
+        let monitoring = gate(log) { Descriptors.budget.httpConnections }
         let etcd = try await bootstrap(group) { channel in
+            try clients.admit(channel, on: "etcd")
             guard let tls else {
                 return try channel.pipeline.syncOperations.addHandler(
                     EtcdConnection(shard.value.front)
                 )
             }
-            let encryption = NIOSSLServerHandler(context: tls)
-            try channel.pipeline.syncOperations.addHandler(encryption)
+            let encryption = try clients.secure(channel, on: "etcd", with: tls)
             try channel.pipeline.syncOperations.addHandler(
                 EtcdConnection(shard.value.front) {
                     encryption.peerCertificate?.subjectName.first { $0.type == .commonName }?.value
@@ -30,15 +36,13 @@ enum Listeners {
         }
         .bind(at: configuration.etcd)
         let http = try await bootstrap(group) { channel in
+            try (monitoring.isFull ? clients : monitoring).admit(channel, on: "http")
             try channel.pipeline.syncOperations.addHandler(PlainHTTPConnection(shard.value.front))
         }
         .bind(at: configuration.http)
         let kafka = try await bootstrap(group) { channel in
-            if let kafkaTLS {
-                try channel.pipeline.syncOperations.addHandler(
-                    NIOSSLServerHandler(context: kafkaTLS)
-                )
-            }
+            try clients.admit(channel, on: "kafka")
+            if let kafkaTLS { try clients.secure(channel, on: "kafka", with: kafkaTLS) }
             try channel.pipeline.syncOperations.addHandler(
                 KafkaConnection(shard.value.kafka, isEncrypted: kafkaTLS != nil)
             )
@@ -46,6 +50,17 @@ enum Listeners {
         .bind(at: configuration.kafka)
         kafka.stopPacing(ifLoopback: kafka.localAddress)
         return [etcd, http, kafka]
+    }
+
+    private static func gate(_ log: Log, limit: @escaping @Sendable () -> Int) -> ConnectionGate {
+        ConnectionGate(limit: limit) { rejection in
+            let fields: [LogRecord.Field] = [
+                .text("listener", rejection.listener),
+                .text("client", rejection.source?.ipAddress ?? "unknown"),
+                .text("reason", rejection.reason),
+            ]
+            log.tell(LogRecord(.warn, "rejected a connection", fields))
+        }
     }
 
     /// Bytes read from a client at once: a batch of 64 KiB, as many producers send it, with what stands

@@ -112,13 +112,11 @@ final class Node: Sendable {
                 for: configuration,
                 on: group,
                 shard: shard,
-                tls: tls
+                tls: tls,
+                log: log
             )
             if let transport { try await transport.listen(on: configuration) }
-            log.tell(configuration.started)
-            for damage in recovered.damages {
-                log.tell(LogRecord(.error, "damage on the disk", [.text("what", "\(damage)")]))
-            }
+            beginLogging(to: log, configuration, damages: recovered.damages)
             return Node(
                 configuration: configuration,
                 directory: directory,
@@ -132,6 +130,26 @@ final class Node: Sendable {
             )
         } catch {
             throw Listeners.complaint(error, configuration)
+        }
+    }
+
+    private static func beginLogging(
+        to log: Log,
+        _ configuration: NodeConfiguration,
+        damages: [StorageError]
+    ) {
+        log.tell(configuration.started)
+        for damage in damages {
+            log.tell(LogRecord(.error, "damage on the disk", [.text("what", "\(damage)")]))
+        }
+        Descriptors.waitWhenExhausted { reason in
+            log.tell(
+                LogRecord(
+                    .error,
+                    "storage is waiting for a file descriptor",
+                    [.text("reason", reason)]
+                )
+            )
         }
     }
 

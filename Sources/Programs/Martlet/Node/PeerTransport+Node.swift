@@ -1,6 +1,7 @@
 import Model
 import NIOCore
 import NIOSSL
+import SystemEnvironment
 import Transport
 
 extension PeerTransport {
@@ -14,7 +15,7 @@ extension PeerTransport {
         let peers = configuration.firstPeers.map { peer in
             PeerAddress(node: peer.node, host: peer.address.host, port: peer.address.port)
         }
-        let settings = PeerTransportSettings(
+        var settings = PeerTransportSettings(
             cluster: configuration.cluster,
             own: configuration.id,
             host: listen.host,
@@ -22,6 +23,7 @@ extension PeerTransport {
             peers: peers,
             tls: try configuration.peerTLS.map(tlsConfiguration)
         )
+        settings.connectionsMax = Descriptors.budget.peerConnections
         return try PeerTransport(
             settings,
             on: group,

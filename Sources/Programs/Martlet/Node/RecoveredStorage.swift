@@ -107,14 +107,9 @@ struct RecoveredStorage: Sendable {
         )
     }
 
-    /// Open segments take one in so many of the process's descriptors: clients need most.
-    private static let segmentsDescriptorShare: UInt64 = 16
-
     private static var segmentSettings: SegmentSettings {
         var settings = SegmentSettings()
-        if let limit = ProcessStatistics.openFilesMax {
-            settings.filesOpenMax = min(settings.filesOpenMax, Int(limit / segmentsDescriptorShare))
-        }
+        settings.filesOpenMax = Descriptors.budget.openSegments
         return settings
     }
 

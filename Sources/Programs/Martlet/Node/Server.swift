@@ -18,6 +18,7 @@ enum Server {
     ) async throws {
         Heap.keepFreedMemory()
         Descriptors.raiseLimit()
+        Descriptors.share(amongNodes: configurations.count)
         let (endings, continuation) = AsyncStream.makeStream(of: Ending.self)
         let trap = SignalTrap { isFirst in
             // Who asks twice does not want to wait for an orderly end; recovery does without one.

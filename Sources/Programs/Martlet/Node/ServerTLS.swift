@@ -1,4 +1,5 @@
 import NIOSSL
+import Transport
 
 /// TLS for clients, from PEM files.
 enum ServerTLS {
@@ -12,11 +13,12 @@ enum ServerTLS {
                 privateKey: .privateKey(try NIOSSLPrivateKey(file: files.key, format: .pem))
             )
             configuration.minimumTLSVersion = .tlsv12
+            TLSPolicy.enableKeyTypes(in: &configuration)
             // gRPC clients offer HTTP/2 alone. Who offers both, as curl does, wants the plain pages,
             // which are served by HTTP/1.1.
             configuration.applicationProtocols = ["http/1.1", "h2"]
             if let authority = files.clientAuthority {
-                configuration.trustRoots = .certificates(
+                configuration.trustRoots = try TLSPolicy.trustRoots(
                     try NIOSSLCertificate.fromPEMFile(authority)
                 )
                 configuration.certificateVerification = .noHostnameVerification

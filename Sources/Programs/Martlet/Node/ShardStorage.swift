@@ -9,6 +9,7 @@ struct ShardStorage: Sendable {
     /// Nil until it is recovered; nothing is submitted before.
     private let journal: IOThread<JournalThread<SystemDisk>?>
     private let snapshots: IOThread<SnapshotThread<SystemDisk>?>
+    private let concurrentSaves = Descriptors.budget.concurrentSaves
 
     init(
         journal: IOThread<JournalThread<SystemDisk>?>,
@@ -36,7 +37,7 @@ struct ShardStorage: Sendable {
     }
 
     func carryOut(_ jobs: [SnapshotJob], for mailbox: ShardMailbox) {
-        for part in SnapshotJob.parted(jobs) {
+        for part in SnapshotJob.parted(jobs).flatMap(split) {
             snapshots.submit { thread in
                 guard let thread else { return }
                 let start = SystemClock().now
@@ -49,6 +50,13 @@ struct ShardStorage: Sendable {
                     mailbox.post(.completion(completion))
                 }
             }
+        }
+    }
+
+    /// Splits jobs that run together, and keep their files open meanwhile, to fit the descriptor budget.
+    private func split(_ jobs: [SnapshotJob]) -> [[SnapshotJob]] {
+        stride(from: 0, to: jobs.count, by: concurrentSaves).map {
+            Array(jobs[$0...].prefix(concurrentSaves))
         }
     }
 
