@@ -132,7 +132,7 @@ class Subject:
 
 def idlers(subject, descriptors):
     """Connections that say nothing, and fetches that wait for a record in an empty topic."""
-    room = descriptors - 1_000
+    room = descriptors * 3 // 4 - 500  # The node reserves descriptors for storage and peers.
     count = min(POLLS, room // 4)
     idle = min(IDLE, room - count)
     if idle < IDLE:
