@@ -14,6 +14,13 @@ extension Shard {
         else { return report(chunk.mark, .done, received: chunk.totalBytes, to: node, in: group) }
         guard group.snapshots.incoming?.isWriting != true else { return }
         if chunk.offset == 0 {
+            guard hasDiskSpace(for: chunk, in: group) else {
+                let reason = "not enough disk space for a replica of \(chunk.totalBytes) bytes"
+                effects.facts.append(.snapshotFailed(group.id, reason))
+                // An earlier, unfinished transfer must not block the snapshots that free space.
+                group.snapshots.incoming = nil
+                return report(chunk.mark, .refused, received: 0, to: node, in: group)
+            }
             flushBeforeReceiving(group)
             // None is taken while one arrives, and the journal would keep all for the one that is owed.
             guard !group.owesSnapshot else {

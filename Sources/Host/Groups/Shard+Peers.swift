@@ -28,11 +28,12 @@ extension Shard {
         case .raft(let id, let message):
             guard message.source == ReplicaID(node.number) else { return }
             // Whose disk takes nothing could not be elected.
-            if case .timeoutNow = message.body, !takesOffice {
+            if case .timeoutNow = message.body, !takesOffice || !hasDiskSpace(toLead: id) {
                 return with(id) { $0.raft.decline(message) }
             }
             with(id) { group in
                 if lacksMemory(for: message, in: group) { return counters.appendsDeclined += 1 }
+                guard reserveDiskSpace(for: message, in: group) else { return }
                 group.raft.step(message)
             }
         case .proposal(let id, let proposal): with(id) { accept(proposal, from: node, in: $0) }
@@ -47,6 +48,7 @@ extension Shard {
         case .snapshotProgress(let id, let progress):
             with(id) { accept(progress, from: node, in: $0) }
         case .note(let note):
+            guard !peerDisks.receive(note, from: node, at: tick) else { return }
             if voice.isProven { effects.notes.append(PeerNote(node: node, bytes: note)) }
         }
     }

@@ -40,7 +40,9 @@ extension Shard {
         guard payload.count <= Limits.commandBytesMax else {
             return refuseProposal(waiter, .commandTooLarge)
         }
-        guard !journal.isFull else { return refuseProposal(waiter, .storageFull) }
+        guard !journal.isFull, reserveDiskSpace(for: payload, in: group) else {
+            return refuseProposal(waiter, .storageFull)
+        }
         guard !isHalted(group) else { return refuseProposal(waiter, .groupDamaged) }
         guard group.proposals.openCount < Limits.proposalsInFlightMax else {
             return refuseProposal(waiter, .tooManyRequests)
@@ -200,7 +202,7 @@ extension Shard {
         guard !isBeyondOlderNodes(proposal.payload), !isOfUnknownReach(proposal.payload) else {
             return giveBack(proposal, to: origin, in: group)
         }
-        guard !journal.isFull else {
+        guard !journal.isFull, reserveDiskSpace(for: proposal.payload, in: group) else {
             return refuse(proposal, .storageFull, to: origin, in: group)
         }
         guard journal.gatheredBytes < Limits.gatheredBytesMax else {

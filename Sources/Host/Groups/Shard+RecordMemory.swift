@@ -17,7 +17,7 @@ extension Shard {
     /// Not if there is no space for them, which he should rather hear. The last sixth is for what is
     /// under way, which is counted only once it is applied.
     public var isRecordMemoryShort: Bool {
-        !journal.isFull
+        !journal.isFull && diskPressure == .normal
             && (recordMemoryUsed > settings.recordMemoryBytes / 6 * 5
                 || journal.gatheredBytes > Limits.gatheredBytesMax / 2)
     }

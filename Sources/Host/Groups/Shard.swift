@@ -131,6 +131,9 @@ public final class Shard {
     /// By how much this disk is slower than the others.
     var diskLag = DiskLag()
 
+    var diskReserve: DiskReserve
+    var peerDisks = PeerDiskPressure()
+
     /// How many ticks in a row have come a whole tick late.
     var lateTicks = 0
 
@@ -156,6 +159,7 @@ public final class Shard {
         self.boots = boots
         self.settings = settings
         commonLevel = settings.level
+        diskReserve = DiskReserve(byteCount: settings.diskReserveBytes)
         recordShare = settings.recordMemoryBytes / 4
         let groups = recovered.map { replica in
             Group(replica, on: node, boots: boots, settings: settings, seed: seed)
@@ -291,6 +295,7 @@ public final class Shard {
         passTickForReturns()
         passTickForLeavingReplicas()
         passTickForRecords()
+        passTickForDiskSpace()
         passTickForPutOffSnapshots()
         passTickForLevels()
         passTickForHistory()

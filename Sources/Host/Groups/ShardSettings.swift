@@ -65,6 +65,9 @@ public struct ShardSettings: Sendable {
     /// What each keyspace keeps of its history; nil: all, until somebody compacts it.
     public var historyRetention: HistoryRetention?
 
+    /// Free disk space that records may not use, in bytes; zero reserves nothing.
+    public var diskReserveBytes = 0
+
     /// How long a full disk is left alone before the append is tried again.
     public var storageRetryTicks = 20
 

@@ -21,7 +21,24 @@ public final class SystemDisk: Disk {
     /// Nil until a log is written: most threads have none.
     private var blockWriter: BlockWriter?
 
-    public init(root: String) { self.root = root }
+    /// The free space that writes to some files must leave for the others.
+    public struct SpaceFloor: Sendable {
+        let byteCount: Int
+        let fileSuffix: String
+
+        public init(byteCount: Int, fileSuffix: String) {
+            self.byteCount = byteCount
+            self.fileSuffix = fileSuffix
+        }
+    }
+
+    private let floor: SpaceFloor?
+
+    /// A `write` that would go below `floor` fails as if the disk were full.
+    public init(root: String, floor: SpaceFloor? = nil) {
+        self.root = root
+        self.floor = floor
+    }
 
     deinit {
         for descriptor in descriptors.values { Glibc.close(descriptor) }
@@ -188,8 +205,17 @@ public final class SystemDisk: Disk {
         at offset: Int,
         _ slices: [ByteSlice]
     ) throws(DiskError) {
+        try checkFloor(writing: slices, to: file)
         var writer = VectorWriter(descriptor: try plainDescriptor(file), offset: offset)
         guard writer.write(slices) else { throw failure(name(file)) }
+    }
+
+    private func checkFloor(writing slices: [ByteSlice], to file: FileID) throws(DiskError) {
+        guard let floor, floor.byteCount > 0, name(file).hasSuffix(floor.fileSuffix) else { return }
+        var status = statvfs()
+        guard fstatvfs(try descriptor(file), &status) == 0, status.f_blocks > 0 else { return }
+        let needed = slices.reduce(floor.byteCount) { $0 + $1.count }
+        if status.f_bavail * status.f_frsize < needed { throw .full(path: name(file)) }
     }
 
     public func append(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {

@@ -15,11 +15,12 @@ public final class WorkerPool: Workers {
     private let lastTicket = Atomic<UInt64>(0)
     private let threads: Mutex<[SystemThread]>
 
-    public init(name: String) {
+    /// With `isBackground` false the threads have normal priority, for jobs on the write path.
+    public init(name: String, isBackground: Bool = true) {
         let queue = queue
         threads = Mutex(
             (1...Limits.workersPerNode).map { number in
-                SystemThread("\(name)-\(number)", .low) {
+                SystemThread("\(name)-\(number)", isBackground ? .low : .normal) {
                     while let job = queue.takeFirst() { job.body() }
                 }
             }

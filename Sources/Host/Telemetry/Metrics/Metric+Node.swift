@@ -3,7 +3,8 @@ extension Metric {
     static var ours: [Metric] {
         [
             build, connections, turns, turnTimes, loopHolds, journalBatches, journalWrites,
-            journalEntriesCarried, storageFull, groups, groupsAwake, groupsDamaged, groupsHalted,
+            journalEntriesCarried, storageFull, diskPressure, groups, groupsAwake, groupsDamaged,
+            groupsHalted,
             scrubbedBytes, scrubDamages, groupsRepaired,
         ]
     }
@@ -53,6 +54,11 @@ extension Metric {
         "martlet_storage_full",
         .gauge,
         "1 while writes are refused for want of space on the disk, else 0."
+    )
+    public static let diskPressure = Metric(
+        "martlet_disk_pressure",
+        .gauge,
+        "0 while the disk has space for records, 1 while producers are rejected to protect the reserve, 2 when the reserve is exhausted."
     )
     public static let groups = Metric(
         "martlet_groups",

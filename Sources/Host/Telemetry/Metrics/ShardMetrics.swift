@@ -177,6 +177,7 @@ extension ShardMetrics {
         if let quota = shard.quotaBytes { page.write(.quota, UInt64(max(0, quota))) }
         page.write(.journalEntriesCarried, shard.counters.entriesCarried)
         page.write(.storageFull, isTrue: shard.isStorageFull)
+        page.write(.diskPressure, UInt64(shard.diskPressure.rawValue))
         page.write(.groups, UInt64(shard.groupCount))
         page.write(.groupsAwake, UInt64(shard.awakeGroupCount))
         page.write(.groupsDamaged, UInt64(shard.damagedGroupCount))

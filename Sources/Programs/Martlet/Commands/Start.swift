@@ -89,6 +89,9 @@ struct Start: AsyncParsableCommand {
     @Option(help: "Records that this node keeps in memory; older ones are read from disk.")
     var recordMemoryBytes: String?
 
+    @Option(help: "Free disk space that topics may not use; a fifth of the disk, up to 1 GiB.")
+    var diskReserveBytes: String?
+
     @Option(help: "How often watches that want it are told their progress; 10m by default.")
     var watchProgressNotifyInterval: String?
 
@@ -135,6 +138,7 @@ struct Start: AsyncParsableCommand {
             compactionMode: autoCompactionMode,
             compactionRetention: autoCompactionRetention,
             recordMemoryBytes: recordMemoryBytes,
+            diskReserveBytes: diskReserveBytes,
             progressInterval: watchProgressNotifyInterval,
             kafkaAuthentication: kafkaAuth,
             kafkaSession: kafkaSessionLifetime

@@ -48,6 +48,9 @@ struct NodeConfiguration: Sendable {
     /// What all partitions together may have of their records in memory.
     var recordMemoryBytes = Limits.recordMemoryBytes
 
+    /// Free disk space that topics may not use; nil derives it from the size of the disk.
+    var diskReserveBytes: Int?
+
     /// etcd's: 2 GiB.
     static let quotaBytesDefault = 2 << 30
 

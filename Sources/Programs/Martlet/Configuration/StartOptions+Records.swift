@@ -15,4 +15,20 @@ extension StartOptions {
         }
         return number
     }
+
+    /// Larger than any disk, and small enough that sums with it cannot overflow.
+    private static let diskReserveBytesMax = 1 << 60
+
+    func parseDiskReserve() throws(Complaint) -> Int? {
+        guard let diskReserveBytes else { return nil }
+        guard let number = Int(diskReserveBytes), (0...Self.diskReserveBytesMax).contains(number)
+        else {
+            throw Complaint(
+                failure: "invalid disk reserve '\(diskReserveBytes)'",
+                cause: "--disk-reserve-bytes takes a whole number of bytes, or 0 for no reserve",
+                fix: "--disk-reserve-bytes \(1 << 30)"
+            )
+        }
+        return number
+    }
 }

@@ -23,6 +23,7 @@ struct StartOptions: Equatable {
     var compactionMode: String?
     var compactionRetention: String?
     var recordMemoryBytes: String?
+    var diskReserveBytes: String?
     var progressInterval: String?
     var kafkaAuthentication: String?
     var kafkaSession: String?
@@ -42,6 +43,7 @@ struct StartOptions: Equatable {
             ("auto-compaction-mode", \.compactionMode),
             ("auto-compaction-retention", \.compactionRetention),
             ("record-memory-bytes", \.recordMemoryBytes),
+            ("disk-reserve-bytes", \.diskReserveBytes),
             ("watch-progress-notify-interval", \.progressInterval),
             ("kafka-auth", \.kafkaAuthentication), ("kafka-session-lifetime", \.kafkaSession),
         ]
@@ -189,6 +191,7 @@ struct StartOptions: Equatable {
             quotaBytes: try parseQuota(),
             historyRetention: try parseHistoryRetention(),
             recordMemoryBytes: try parseRecordMemory(),
+            diskReserveBytes: try parseDiskReserve(),
             progressNanoseconds: try progressInterval.map { (text) throws(Complaint) in
                 try Interval.parse(
                     text,

@@ -16,6 +16,7 @@ struct RecoveredStorage: Sendable {
     let held: HeldReplicas
     let boots: UInt64
     let life: NodeLife
+    let layout: DiskLayout
 
     /// What was found damaged, repaired since or not.
     let damages: [StorageError]
@@ -25,6 +26,7 @@ struct RecoveredStorage: Sendable {
         settings.quotaBytes = configuration.quotaBytes
         settings.historyRetention = configuration.historyRetention
         settings.recordMemoryBytes = configuration.recordMemoryBytes
+        settings.diskReserveBytes = layout.reserveBytes
         return Shard(
             node: configuration.id,
             peers: configuration.firstPeers.map(\.node),
@@ -47,6 +49,7 @@ struct RecoveredStorage: Sendable {
         incarnation: Incarnation
     ) async throws(Complaint) -> RecoveredStorage {
         let root = configuration.dataDirectory
+        let layout = DiskLayout(configuration)
         let journal = IOThread<JournalThread<SystemDisk>?>(name: "journal-0", isQuick: true) { nil }
         let snapshots = IOThread<SnapshotThread<SystemDisk>?>(name: "snapshots-0") { nil }
         let seeds = seeds(of: configuration)
@@ -61,14 +64,14 @@ struct RecoveredStorage: Sendable {
                 let (journal, recovered) = try Journal.open(
                     on: SystemDisk(root: root),
                     in: "shard-0/journal",
-                    settings: journalSettings(hasPeers: hasPeers)
+                    settings: journalSettings(layout, hasPeers: hasPeers)
                 )
                 thread = JournalThread(journal)
                 return (recovered, journal.damages, journal.durableBatchNumber)
             }
             async let loaded = snapshots.open { thread in
                 let store = try SnapshotStore(
-                    on: SystemDisk(root: root),
+                    on: SystemDisk(root: root, floor: layout.segmentFloor),
                     in: groupsFolder,
                     settings: JournalSettings()
                 )
@@ -103,6 +106,7 @@ struct RecoveredStorage: Sendable {
             held: held,
             boots: boots,
             life: NodeLife(incarnation: incarnation, batch: batch),
+            layout: layout,
             damages: damages
         )
     }
@@ -113,10 +117,11 @@ struct RecoveredStorage: Sendable {
         return settings
     }
 
-    private static func journalSettings(hasPeers: Bool) -> JournalSettings {
+    private static func journalSettings(_ layout: DiskLayout, hasPeers: Bool) -> JournalSettings {
         var settings = JournalSettings()
         // What no client can guess, no client can forge a batch of within a value.
         settings.salt = SystemRandomSource().next()
+        settings.fileBytes = layout.journalFileBytes
         settings.isRepairable = hasPeers
         return settings
     }

@@ -35,6 +35,7 @@ final class ShardLoop {
     private var ticker: RepeatedTask?
     private var quietTicks = 0
     private var trimmer: HeapTrimmer
+    private var diskSpace: DiskSpaceMonitor
 
     /// How long turns have followed one another without a look at the sockets.
     private var heldNanoseconds: UInt64 = 0
@@ -65,6 +66,7 @@ final class ShardLoop {
         self.transport = transport
         self.telemetry = telemetry
         trimmer = HeapTrimmer(recordMemoryBytes: configuration.recordMemoryBytes)
+        diskSpace = DiskSpaceMonitor(path: configuration.dataDirectory, log: telemetry.log)
         registration = NodeRegistration(configuration) { telemetry.tellOutdated() }
         directory = PeerDirectory(configuration, transport, noteJoiners: noteJoiners)
         front = EtcdFront(
@@ -140,6 +142,7 @@ final class ShardLoop {
             case .completion(let completion): shard.completed(completion)
             case .records(let outcome): shard.completed(outcome)
             case .timing(let timing): telemetry.note(timing)
+            case .diskSpace(let statistics): diskSpace.finish(statistics, for: shard)
             case .peerFact(let fact):
                 directory.note(fact)
                 telemetry.tell(fact)
@@ -158,6 +161,7 @@ final class ShardLoop {
         sealIfQuiet()
         passTimeRetiring()
         turn()
+        if let mailbox { diskSpace.passTick(of: shard, storage, mailbox) }
         // Here, as the loop would wait for the allocator's lock anyway.
         trimmer.passTick(
             recordBytes: shard.recordBytes,

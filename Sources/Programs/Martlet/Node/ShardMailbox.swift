@@ -2,6 +2,7 @@ import Bytes
 import Groups
 import Model
 import NIOCore
+import Telemetry
 import Transport
 import Synchronization
 
@@ -16,6 +17,7 @@ final class ShardMailbox: Sendable {
         case completion(StorageCompletion)
         case records(RecordReadOutcome)
         case timing(StorageTiming)
+        case diskSpace(DiskStatistics?)
         case peerFact(PeerFact)
     }
 

@@ -95,6 +95,11 @@ struct ShardStorage: Sendable {
         }
     }
 
+    /// Measures on the journal's thread, so that the result reflects every append submitted so far.
+    func measureSpace(at path: String, for mailbox: ShardMailbox) {
+        journal.submit { _ in mailbox.post(.diskSpace(DiskStatistics(of: path))) }
+    }
+
     /// Waits for what was submitted.
     func stop() {
         // Whether it could be sealed or not, there is nobody left to tell.
