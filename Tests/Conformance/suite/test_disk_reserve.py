@@ -1,6 +1,7 @@
 """A topic cannot fill the disk: producers are rejected while everything else keeps working."""
 
 import shutil
+import signal
 from functools import partial
 
 import grpc
@@ -118,6 +119,28 @@ def test_partitions_continue_without_a_disk_that_another_program_filled(make_clu
     for partition in range(3):
         produce(cluster, "topic", [b"last"], partition=partition)
     assert len(consume(cluster, "topic")) == 33
+
+
+def test_retention_reaches_a_follower_that_cannot_catch_up(make_cluster):
+    cluster = make_cluster(3, start=False)
+    small = cluster.nodes[1]
+    use_small_disk(small, DISK_MIB)
+    cluster.start()
+    create_topic(cluster, "big")
+    create_topic(cluster, "other")
+    small.process.send_signal(signal.SIGSTOP)
+    settings = {"bootstrap.servers": cluster.nodes[0].kafka, "topic.metadata.refresh.interval.ms": 500}
+    produce(cluster, "big", [VALUE] * (DISK_MIB * MIB // len(VALUE)), settings)
+    small.process.send_signal(signal.SIGCONT)
+    wait_until(
+        lambda: shutil.disk_usage(small_disk(small)).free < 9 * MIB or "not enough disk space" in small.log,
+        "the follower to run out of space",
+    )
+    assert_keys_and_leases_work(cluster)
+    shorten_retention(cluster, "big")
+    assert_recovers(cluster, small)
+    cluster.nodes[2].kill()
+    produce(cluster, "big", [b"needs the small node"])
 
 
 def test_the_reserve_is_configurable(make_cluster):

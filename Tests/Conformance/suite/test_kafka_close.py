@@ -9,6 +9,7 @@ import termios
 from contextlib import suppress
 
 import pytest
+from confluent_kafka.admin import AdminClient, NewTopic
 
 from harness import consume, create_topic, produce, wait_until
 from harness.raw_produce import partition_leader, produce_frame, produce_once
@@ -83,7 +84,10 @@ def test_requests_whose_responses_cannot_be_sent_are_processed(single, name):
 
 
 def test_librdkafka_exits_after_acks_0_with_a_node_down(degraded, name):
-    create_topic(degraded, name, replicas=2)
+    # One replica on a live broker: a leader change would lose acks=0 records legitimately.
+    broker = next(number for number, node in degraded.brokers().items() if node.is_running)
+    admin = AdminClient(degraded.kafka_config())
+    admin.create_topics([NewTopic(name, 1, replica_assignment=[[broker]])])[name].result(90)
     produce(degraded, name, [b"first"])
     produce(degraded, name, VALUES, {"acks": 0, "enable.idempotence": False, "batch.num.messages": 1})
     assert_stored(degraded, name, VALUES)
