@@ -48,6 +48,12 @@ public final class DataDirectory: Sendable {
         name: String,
         peers: String? = nil
     ) throws(DataDirectoryError) -> DataDirectory {
+        // A directory that a node has already used holds acknowledged data, whatever else is in it.
+        if let found = ForeignData.find(in: path), try !isUsed(path),
+            try !names(in: path).contains(where: { $0.hasPrefix("shard-") })
+        {
+            throw .foreign(path, found)
+        }
         try make(path)
         let lock = try take("\(path)/lock", in: path)
         do throws(DataDirectoryError) {
@@ -269,6 +275,9 @@ public struct JoinedNode: Sendable, Equatable {
 public enum DataDirectoryError: Error, Sendable, Equatable {
     case locked(String)
     case otherCluster(String)
+
+    /// It holds another system's data and none of a node.
+    case foreign(String, ForeignData)
 
     /// To be filled, and it holds something.
     case notEmpty(String)

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Bytes
 import Client
+import Controller
 import Environment
 import EtcdWire
 import Groups
@@ -16,10 +17,17 @@ struct Snapshot: AsyncParsableCommand {
         subcommands: [Save.self, Status.self, Restore.self]
     )
 
+    private static let omitted =
+        "other keyspaces, topics and their records, consumer groups and their offsets, "
+        + "Kafka transactions or Kafka users"
+
     struct Save: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Save what a node has to a file.",
-            discussion: "The same as etcdctl snapshot save; either file can be restored."
+            abstract: "Save one keyspace to a file.",
+            discussion: """
+                The same as etcdctl snapshot save; either file can be restored.
+                The file does not contain \(Snapshot.omitted).
+                """
         )
 
         @OptionGroup var endpoints: Endpoints
@@ -37,6 +45,12 @@ struct Snapshot: AsyncParsableCommand {
                     }
                     let saved = try target.finish()
                     print("saved \(file): \(saved) bytes")
+                    let keyspace = endpoints.keyspace ?? KeyspaceName.ofDefault
+                    Output.flush()
+                    Output.writeError(
+                        "note: this snapshot holds only the keyspace '\(keyspace)'. "
+                            + "It does not contain \(Snapshot.omitted).\n"
+                    )
                 } catch {
                     target.abandon()
                     throw error
@@ -112,6 +126,11 @@ struct Snapshot: AsyncParsableCommand {
                 print(
                     "restored \(keyspace.keyCount) keys at revision \(keyspace.revision) "
                         + "for node \(configuration.name) in \(dataDir)"
+                )
+                Output.flush()
+                Output.writeError(
+                    "note: the restored keyspace is named 'default'. "
+                        + "A snapshot does not contain \(Snapshot.omitted).\n"
                 )
             } catch {
                 Output.complain(error)

@@ -1,15 +1,25 @@
 import SystemEnvironment
+import Telemetry
 
 extension DataDirectory {
     static func open(for configuration: NodeConfiguration) throws(Complaint) -> DataDirectory {
         do throws(DataDirectoryError) {
-            return try open(
+            let directory = try open(
                 configuration.dataDirectory,
                 cluster: { configuration.cluster(from: $0) },
                 node: configuration.id,
                 name: configuration.name,
                 peers: configuration.admission?.peersText
             )
+            if let found = ForeignData.find(in: directory.path) {
+                let record = LogRecord(
+                    .warn,
+                    "the data directory also holds another system's data, which is not served",
+                    [.text("system", found.system), .text("found", found.marker)]
+                )
+                configuration.log.open(node: configuration.name).tell(record)
+            }
+            return directory
         } catch {
             throw error.complaint
         }
@@ -42,6 +52,13 @@ extension DataDirectoryError {
                 failure: "\(path) belongs to a node of another cluster",
                 cause: "a cluster is known by the names of all its nodes, and --cluster differs",
                 fix: "correct --cluster, or give this node another --data-dir"
+            )
+        case .foreign(let path, let found):
+            Complaint(
+                failure:
+                    "\(path) is a data directory of \(found.system): it contains \(found.marker)",
+                cause: "Martlet cannot read that format and would serve an empty store",
+                fix: "use an empty --data-dir; to migrate data, see docs/operations/restore.md"
             )
         case .notEmpty(let path):
             Complaint(
