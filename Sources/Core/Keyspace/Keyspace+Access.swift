@@ -54,8 +54,27 @@ extension Keyspace {
         }
     }
 
-    /// The server proposes some commands itself; renewals are taken from everybody, as etcd takes them:
-    /// its clients send none of their tokens with them, or old ones.
+    /// Rejects a renewal unless the login may write every key of the lease (etcd's `checkLeaseRenew`).
+    public func authorizeRenewal(of lease: LeaseID, by login: Login) throws(KeyspaceError) {
+        let permit = try permit(for: login)
+        try Self.check { () throws(AccessRefusal) in
+            try permit.checkWrite(allOf: leaseTable.nextKey(of: lease))
+        }
+    }
+
+    /// Rejects a lease listing unless the login may read every leased key (etcd's `checkLeaseLeases`).
+    public func authorizeLeaseList(by login: Login) throws(KeyspaceError) {
+        let permit = try permit(for: login)
+        guard !permit.isUnlimited else { return }
+        try Self.check { () throws(AccessRefusal) in
+            for lease in leases { try permit.checkRead(allOf: leaseTable.nextKey(of: lease)) }
+        }
+    }
+
+    /// The server proposes some commands itself.
+    ///
+    /// Renewals are authorized before they are proposed: existing logs hold anonymous renewals, which
+    /// must replay with the same result.
     func authorize(_ command: KeyspaceCommand, by login: Login) throws(KeyspaceError) {
         switch command {
         case .expireLeases, .expireHistory, .advanceTime, .alarm, .leaseKeepAlive: return

@@ -16,6 +16,9 @@ struct Call {
     /// The front's `moment` when its headers came.
     let begun: Instant
 
+    /// The request's authority, if that alone selected a keyspace other than `default`.
+    var keyspaceAuthority: String?
+
     /// When the client gives up, by its `grpc-timeout`.
     var deadline: Deadline?
 
@@ -130,6 +133,12 @@ struct WatchCall {
 
 /// A stream of lease renewals.
 struct KeepAliveCall {
+    /// The token that opened the stream; each renewal counts as a use, which postpones its expiry.
+    var token: ByteSlice?
+
+    /// A lease that the local state denies the caller, pending a recheck after a linearizable read.
+    var denied: Int64?
+
     /// Renewals whose outcome is not known.
     var inFlight = 0
 

@@ -22,7 +22,7 @@ extension EtcdConnection {
         // The members have no revision; etcd says none here either.
         answer(
             key,
-            MemberListResponse(header: header(key, 0), members: front.cluster.messages)
+            MemberListResponse(header: header(key, 0), members: members(for: key))
         )
     }
 

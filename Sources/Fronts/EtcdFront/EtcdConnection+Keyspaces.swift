@@ -12,23 +12,34 @@ internal import Model
 // Whoever says nothing is given the keyspace that a cluster begins with.
 extension EtcdConnection {
     /// The group of the keyspace that the headers name.
-    func namedGroup() throws(GRPCStatus) -> GroupID {
-        guard let name = namedKeyspace, name != KeyspaceName.ofDefault else {
-            return .defaultKeyspace
+    func namedGroup(for method: EtcdMethod, _ head: RequestHead) throws(GRPCStatus) -> GroupID {
+        let header = http.currentHeader("martlet-keyspace")
+        if head.keyspaceHeaderCount > 1,
+            http.currentHeaders.contains(where: {
+                $0.name == "martlet-keyspace" && $0.value != header
+            })
+        {
+            throw ErrorMapping.conflictingKeyspaces
         }
-        guard KeyspaceName.isSound(name) else { throw ErrorMapping.malformed(name) }
-        guard let keyspace = front.shard.metadata?.keyspace(named: name),
-            front.shard.keyspace(keyspace.group) != nil
-        else { throw ErrorMapping.unknown(keyspace: name) }
-        return keyspace.group
+        let name = header?.text ?? authority.flatMap(KeyspaceHost.init)?.keyspace
+        let group = try front.group(named: name)
+        let isOfKafkaUsers = method == .setUser || method == .listUsers || method == .deleteUser
+        if isOfKafkaUsers, group != .defaultKeyspace { throw ErrorMapping.kafkaUsersInKeyspace }
+        return group
     }
 
-    private var namedKeyspace: String? {
-        if let header = http.currentHeader("martlet-keyspace") { return header.text }
-        guard let host = http.currentHeader(":authority")?.text,
-            let dot = host.firstIndex(of: "."), host[dot...].hasPrefix(".keyspace.")
-        else { return nil }
-        return String(host[..<dot])
+    /// The authority of the request whose headers are being delivered.
+    var authority: String? {
+        (http.currentHeader(":authority") ?? http.currentHeader("host"))?.text
+    }
+
+    /// The members, with client URLs that keep the caller in its keyspace.
+    func members(for key: CallKey) -> [Member] {
+        let cluster = front.cluster
+        guard let host = calls[key]?.keyspaceAuthority.flatMap(KeyspaceHost.init) else {
+            return cluster.messages
+        }
+        return host.rewriting(cluster, local: cluster.member(front.node)).messages
     }
 
     /// The state that a call is about; nil if its keyspace is no more.
@@ -108,7 +119,30 @@ extension EtcdConnection {
     }
 }
 
+extension ErrorMapping {
+    static let conflictingKeyspaces = GRPCStatus(
+        .invalidArgument,
+        "martlet: the request names more than one keyspace: send one martlet-keyspace header"
+    )
+
+    static let kafkaUsersInKeyspace = GRPCStatus(
+        .invalidArgument,
+        "martlet: Kafka users belong to the whole cluster: omit the keyspace, or manage the "
+            + "keyspace's own users with etcdctl user"
+    )
+}
+
 extension EtcdFront {
+    /// The group of the keyspace `name`, or of the default keyspace if it is nil.
+    func group(named name: String?) throws(GRPCStatus) -> GroupID {
+        guard let name, name != KeyspaceName.ofDefault else { return .defaultKeyspace }
+        guard KeyspaceName.isSound(name) else { throw ErrorMapping.malformed(name) }
+        guard let keyspace = shard.metadata?.keyspace(named: name),
+            shard.keyspace(keyspace.group) != nil
+        else { throw ErrorMapping.unknown(keyspace: name) }
+        return keyspace.group
+    }
+
     func summary(of keyspace: KeyspaceRecord) -> KeyspaceSummary {
         let state = shard.keyspace(keyspace.group)?.keyspace
         return KeyspaceSummary(

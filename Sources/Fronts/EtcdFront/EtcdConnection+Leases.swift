@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import EtcdWire
 internal import Groups
@@ -34,26 +35,26 @@ extension EtcdConnection {
         guard let keyspace = machine(key)?.keyspace else {
             return fail(key, ErrorMapping.status(of: .unknownGroup))
         }
-        if request.keys {
-            do throws(KeyspaceError) {
-                try keyspace.authorizeKeys(of: LeaseID(request.id), by: calls.login(of: key))
-            } catch {
-                return fail(key, ErrorMapping.status(of: error))
-            }
+        let login = calls.login(of: key)
+        do throws(KeyspaceError) {
+            _ = try keyspace.permit(for: login)
+            if request.keys { try keyspace.authorizeKeys(of: LeaseID(request.id), by: login) }
+        } catch {
+            return fail(key, ErrorMapping.status(of: error))
         }
         let time = front.shard.groupTime(calls.group(of: key))
         let header = header(key)
         let isLong =
             request.keys
             && keyspace.keyCount(attachedTo: LeaseID(request.id)) > Limits.keysReadOnLoopMax
-        answerList(key, isLong: isLong) {
+        answerList(key, isLong: isLong) { () -> Result<LeaseTimeToLiveResponse, GRPCStatus> in
             var response = keyspace.timeToLive(
                 of: LeaseID(request.id),
                 at: time,
                 keys: request.keys
             )
             response.header = header
-            return response
+            return .success(response)
         }
     }
 
@@ -62,12 +63,17 @@ extension EtcdConnection {
             return fail(key, ErrorMapping.status(of: .unknownGroup))
         }
         let header = header(key)
-        answerList(key, isLong: keyspace.leaseCount > Limits.leasesReadOnLoopMax) {
+        let login = calls.login(of: key)
+        let isLong = keyspace.leaseCount > Limits.leasesReadOnLoopMax
+        answerList(key, isLong: isLong) { () -> Result<LeaseLeasesResponse, GRPCStatus> in
+            do throws(KeyspaceError) {
+                try keyspace.authorizeLeaseList(by: login)
+            } catch {
+                return .failure(ErrorMapping.status(of: error))
+            }
             // etcd lists them by their ends.
-            LeaseLeasesResponse(
-                header: header,
-                leases: keyspace.leasesByDeadline.map { LeaseStatus(id: $0.number) }
-            )
+            let leases = keyspace.leasesByDeadline.map { LeaseStatus(id: $0.number) }
+            return .success(LeaseLeasesResponse(header: header, leases: leases))
         }
     }
 
@@ -81,6 +87,9 @@ extension EtcdConnection {
         guard call.waiting.count < Limits.keepAlivesWaitingMax else {
             return fail(key, ErrorMapping.tooManyRequests)
         }
+        if let token = call.token, let machine = machine(key), machine.isGuarded {
+            _ = front.login(by: token, in: calls.group(of: key), machine.keyspace.access)
+        }
         // Else a copy of the queue stayed in the table, and every change copied all of it.
         calls[key]?.work = .receiving
         call.waiting.append(request.id)
@@ -90,23 +99,57 @@ extension EtcdConnection {
 
     private func renewWaiting(_ key: CallKey) {
         while case .keepingAlive(var call)? = calls[key]?.work,
-            call.inFlight < Limits.keepAlivesInFlightMax
+            call.inFlight < Limits.keepAlivesInFlightMax, call.denied == nil, let number
         {
             calls[key]?.work = .receiving
             let next = call.waiting.takeFirst()
-            if next != nil { call.inFlight += 1 }
+            if let next {
+                call.inFlight += 1
+                if renewalError(of: next, key) != nil { call.denied = next }
+            }
             calls[key]?.work = .keepingAlive(call)
             guard let next else { return }
-            LeaseKeepAliveRequest(id: next).encoded.withUnsafeBytes { bytes in
-                propose(key, .leaseKeepAlive, bytes) {
-                    (_: LeaseKeepAliveRequest) throws(KeyspaceError) in
-                }
+            if call.denied == nil {
+                proposeRenewal(of: next, key)
+            } else {
+                // This node may not have applied the caller's user or permission yet.
+                front.shard.read(
+                    calls.group(of: key),
+                    for: Waiter(client: number, request: key.number)
+                )
+                front.requestTurn()
+            }
+        }
+    }
+
+    /// Why the caller may not renew the lease according to the local state; nil if it may.
+    private func renewalError(of lease: Int64, _ key: CallKey) -> GRPCStatus? {
+        guard let machine = machine(key), machine.isGuarded else { return nil }
+        do throws(KeyspaceError) {
+            try machine.keyspace.authorizeRenewal(of: LeaseID(lease), by: calls.login(of: key))
+            return nil
+        } catch {
+            return ErrorMapping.status(of: error)
+        }
+    }
+
+    private func proposeRenewal(of lease: Int64, _ key: CallKey) {
+        LeaseKeepAliveRequest(id: lease).encoded.withUnsafeBytes { bytes in
+            propose(key, .leaseKeepAlive, bytes) {
+                (_: LeaseKeepAliveRequest) throws(KeyspaceError) in
             }
         }
     }
 
     func renewed(_ key: CallKey, _ result: CompletionResult) {
         guard case .keepingAlive(var call)? = calls[key]?.work else { return }
+        if case .readable = result, let lease = call.denied {
+            if let error = renewalError(of: lease, key) { return fail(key, error) }
+            call.denied = nil
+            calls[key]?.work = .keepingAlive(call)
+            proposeRenewal(of: lease, key)
+            return front.requestTurn()
+        }
         call.inFlight -= 1
         calls[key]?.work = .keepingAlive(call)
         switch result {

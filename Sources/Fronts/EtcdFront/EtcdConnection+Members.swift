@@ -100,7 +100,7 @@ extension EtcdConnection {
 
     private func answerChange(of member: NodeID, _ key: CallKey) {
         let header = header(key, 0)
-        let members = front.cluster.messages
+        let members = members(for: key)
         switch calls[key]?.method {
         case .memberAdd:
             let added = members.first { $0.id == member.number }

@@ -8,13 +8,14 @@ extension EtcdConnection {
         guard case .plain(var session) = mode, let number else { return }
         mode = .closed
         front.refreshLeader()
+        if isInputClosed { session.closeInput() }
         let need = session.advance(front)
         mode = .plain(session)
         switch need {
         case .nothing: break
-        case .read:
+        case .read(let group):
             front.shard.read(
-                front.group,
+                group,
                 for: Waiter(client: number, request: plainKey.number)
             )
             wantTurn()
@@ -55,12 +56,21 @@ extension PlainHTTP {
 
 extension EtcdFront {
     /// The answer of plain HTTP; healths are counted.
-    func answer(_ route: PlainHTTP, readFailure: String?) -> PlainResponse {
+    func answer(_ route: PlainHTTP, in group: GroupID, readFailure: String?) -> PlainResponse {
+        let health = health(of: group)
         let response = route.response(
             health,
             readFailure: readFailure,
             metrics: metricsPage
         )
+        // etcd's metrics have no keyspace label, so they count only the default keyspace.
+        guard group == self.group else { return response }
+        if case .probe(let probe) = route {
+            for check in probe.checks {
+                let failure = probe.failure(of: check, health, readFailure: readFailure)
+                counters.probes.record(check, of: probe.name, isPassing: failure == nil)
+            }
+        }
         if case .health = route {
             if response.status == .ok {
                 counters.healthSuccesses += 1

@@ -46,16 +46,22 @@ extension EtcdConnection {
     func answerList<Response: WireMessage>(
         _ key: CallKey,
         isLong: Bool,
-        _ make: @escaping @Sendable () -> Response
+        _ make: @escaping @Sendable () -> Result<Response, GRPCStatus>
     ) {
-        guard isLong else { return answerWhole(key, make()) }
-        elsewhere(key) {
-            let response = make()
-            let length = response.encodedLength
-            guard length <= Limits.responseBytesMax else {
-                return .failure(.tooLarge(length, limit: Limits.responseBytesMax))
+        guard isLong else {
+            switch make() {
+            case .success(let response): return answerWhole(key, response)
+            case .failure(let status): return fail(key, status)
             }
-            return .success(response.encoded)
+        }
+        elsewhere(key) {
+            make().flatMap { response -> Result<ByteSlice, GRPCStatus> in
+                let length = response.encodedLength
+                guard length <= Limits.responseBytesMax else {
+                    return .failure(.tooLarge(length, limit: Limits.responseBytesMax))
+                }
+                return .success(response.encoded)
+            }
         } then: {
             $0.begin(LargeResponse($1), key)
         }

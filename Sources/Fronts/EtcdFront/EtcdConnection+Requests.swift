@@ -16,7 +16,7 @@ extension EtcdConnection: HTTP2EventSink {
         let group: GroupID
         let login: Login
         do throws(GRPCStatus) {
-            group = head.namesKeyspace ? try namedGroup() : .defaultKeyspace
+            group = head.namesKeyspace ? try namedGroup(for: method, head) : .defaultKeyspace
             login = try self.login(for: method, in: group)
         } catch {
             front.counters.noteEnd(method, error.code)
@@ -31,6 +31,9 @@ extension EtcdConnection: HTTP2EventSink {
             return refuse(stream, ErrorMapping.noLeader)
         }
         var call = Call(stream: stream, method: method, group: group, begun: front.moment)
+        if group != .defaultKeyspace, head.keyspaceHeaderCount == 0 {
+            call.keyspaceAuthority = authority
+        }
         if case .after(let nanoseconds) = head.timeout {
             call.deadline = .after(nanoseconds)
             timerAt = front.now
@@ -204,7 +207,9 @@ extension EtcdConnection: HTTP2EventSink {
         guard let stream = calls[key]?.stream else { return }
         switch method {
         case .watch: calls[key]?.work = .watching(WatchCall())
-        case .leaseKeepAlive: calls[key]?.work = .keepingAlive(KeepAliveCall())
+        case .leaseKeepAlive:
+            let call = KeepAliveCall(token: token)
+            calls[key]?.work = .keepingAlive(call)
         default: calls[key]?.work = .reflecting
         }
         http.respondHeaders(stream)
@@ -220,6 +225,21 @@ extension EtcdConnection: HTTP2EventSink {
             .elsewhere, .sending,
             .streaming, .longRange, .healthWatching, .recipe, nil:
             return
+        }
+    }
+
+    /// Ends the calls that cannot finish after the connection's input has ended.
+    ///
+    /// A half-close looks the same as a client that has exited, so calls that wait indefinitely are
+    /// cancelled: a lock must not pass to a dead client.
+    func endCallsAfterInput() {
+        for place in calls.places {
+            guard let key = calls.key(at: place), let method = calls[key]?.method else { continue }
+            if [.watch, .healthWatch, .lock, .campaign, .observe].contains(method) {
+                end(key, GRPCStatus(.cancelled, "context canceled"))
+            } else if case .http2 = mode {
+                halfClose(key)
+            }
         }
     }
 

@@ -21,6 +21,8 @@ extension EtcdConnection {
                 tellProgress(key)
             }
         }
+        // A half-closed client cannot extend an HTTP/2 window, so a response may stall for good.
+        if isInputClosed { return passSilence() }
         if case .plain(let session) = mode, !session.isWaiting { passSilence() }
     }
 

@@ -71,6 +71,9 @@ public final class EtcdConnection: ChannelInboundHandler, ChannelOutboundHandler
     private(set) var isLeaving = false
     private var isCloseOrdered = false
 
+    /// The client has shut down its sending side; the connection closes after the last response.
+    private(set) var isInputClosed = false
+
     /// What a connection allows its client.
     public static var settings: HTTP2Settings {
         var settings = HTTP2Settings()
@@ -97,6 +100,7 @@ public final class EtcdConnection: ChannelInboundHandler, ChannelOutboundHandler
 
     public func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
+        RemoteHalfClosure.allow(on: context.channel)
         number = front.add(.etcd(self))
         if number == nil { context.close(promise: nil) }
         silentUntil = front.now + Limits.silenceNanosecondsMax
@@ -110,7 +114,34 @@ public final class EtcdConnection: ChannelInboundHandler, ChannelOutboundHandler
         context.fireChannelInactive()
     }
 
+    public func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case ChannelEvent.inputClosed = event, !isInputClosed { closeInput(context) }
+        context.fireUserInboundEventTriggered(event)
+    }
+
+    private func closeInput(_ context: ChannelHandlerContext) {
+        isInputClosed = true
+        guard !isCloseOrdered else { return RemoteHalfClosure.closeWhenFlushed(context.channel) }
+        front.lookAtClock()
+        restartCloseTimeout()
+        switch mode {
+        case .http2:
+            endCallsAfterInput()
+            // A client that has exited answers with a reset, which frees its responses at once.
+            if http.streamCount > 0 { http.ping(0) }
+        case .plain: servePlain()
+        case .sniffing, .closed: RemoteHalfClosure.closeWhenFlushed(context.channel)
+        }
+        flush()
+    }
+
+    private func restartCloseTimeout() {
+        silentUntil = front.now + Limits.silenceNanosecondsMax
+        timerAt = min(timerAt ?? silentUntil, silentUntil)
+    }
+
     public func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        if RemoteHalfClosure.isEndOfInput(error) { return }
         // The socket or TLS failed; nothing can be said to this client any longer.
         context.close(promise: nil)
     }
@@ -134,6 +165,7 @@ public final class EtcdConnection: ChannelInboundHandler, ChannelOutboundHandler
     public func channelWritabilityChanged(context: ChannelHandlerContext) {
         if context.channel.isWritable {
             front.lookAtClock()
+            if isInputClosed { restartCloseTimeout() }
             flush()
         }
         context.fireChannelWritabilityChanged()
@@ -218,7 +250,10 @@ public final class EtcdConnection: ChannelInboundHandler, ChannelOutboundHandler
             http.resumeSending(into: self)
         }
         if hasWritten { context.flush() }
-        if http.isClosed || http.isDrained { leave(context, isAllWritten: !http.hasOutput) }
+        let isAnswered = isInputClosed && http.streamCount == 0
+        if http.isClosed || http.isDrained || isAnswered {
+            leave(context, isAllWritten: !http.hasOutput)
+        }
     }
 
     /// Closes once the socket has taken what was written; at once would drop what it has not.
@@ -227,11 +262,11 @@ public final class EtcdConnection: ChannelInboundHandler, ChannelOutboundHandler
     private func leave(_ context: ChannelHandlerContext, isAllWritten: Bool) {
         if !isLeaving {
             isLeaving = true
-            silentUntil = front.now + Limits.silenceNanosecondsMax
-            timerAt = min(timerAt ?? silentUntil, silentUntil)
+            restartCloseTimeout()
         }
         guard isAllWritten, !isCloseOrdered else { return }
         isCloseOrdered = true
+        guard !isInputClosed else { return RemoteHalfClosure.closeWhenFlushed(context.channel) }
         context.writeLast(wrapOutboundOut(context.channel.allocator.buffer(capacity: 0)))
     }
 
@@ -240,6 +275,7 @@ public final class EtcdConnection: ChannelInboundHandler, ChannelOutboundHandler
         repeat {
             // What is not carried waits at the server's end, which so learns that its client is slow.
             if context.channel.isWritable { carryGateway() }
+            if isInputClosed { endCallsAfterInput() }
             if context.channel.isWritable, writePlain(context) {
                 hasWritten = true
                 // Requests that waited for room behind the answers before them.

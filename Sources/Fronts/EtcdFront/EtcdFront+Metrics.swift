@@ -12,6 +12,7 @@ extension EtcdFront {
         page.write(.serverID, labelled: String(node.number, radix: 16))
         page.write(.healthSuccesses, counters.healthSuccesses)
         page.write(.healthFailures, counters.healthFailures)
+        counters.probes.write(into: &page)
         page.write(.events, counters.events)
         page.write(.connections, UInt64(connectionCount))
         page.write(.clientReceivedBytes, counters.receivedBytes)

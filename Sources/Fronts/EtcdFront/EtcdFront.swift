@@ -262,8 +262,6 @@ extension EtcdFront {
         return leader != nil
     }
 
-    var machine: KeyspaceMachine? { shard.keyspace(group) }
-
     func header(_ revision: Int64, of group: GroupID) -> ResponseHeader {
         ResponseHeader(
             clusterID: cluster.cluster.number,

@@ -12,6 +12,7 @@ struct FrontCounters {
     var events: UInt64 = 0
     var healthSuccesses: UInt64 = 0
     var healthFailures: UInt64 = 0
+    var probes = ProbeCounters()
 
     private(set) var started = Self.oneEach
     private(set) var messagesReceived = Self.oneEach

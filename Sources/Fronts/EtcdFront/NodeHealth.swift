@@ -1,10 +1,12 @@
 internal import Groups
 internal import Keyspace
 internal import KeyspaceModel
+internal import Model
 
 /// What a probe is told of a node, apart from reading.
 struct NodeHealth: Equatable {
     var hasLeader: Bool
+    var isLearner: Bool
     var alarms = AlarmTable()
 
     var isCorrupt: Bool { alarms.isCorrupt }
@@ -16,8 +18,12 @@ struct NodeHealth: Equatable {
 }
 
 extension EtcdFront {
-    var health: NodeHealth {
-        NodeHealth(hasLeader: leader != nil, alarms: machine?.keyspace.alarms ?? AlarmTable())
+    func health(of group: GroupID) -> NodeHealth {
+        NodeHealth(
+            hasLeader: isLed(group),
+            isLearner: isLearner,
+            alarms: shard.keyspace(group)?.keyspace.alarms ?? AlarmTable()
+        )
     }
 }
 

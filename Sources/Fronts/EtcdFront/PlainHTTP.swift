@@ -1,4 +1,5 @@
 internal import Bytes
+internal import EtcdWire
 
 /// What a probe or a person asks over plain HTTP, with etcd's answers: `/version`, `/health`,
 /// `/livez` and `/readyz` with their checks, and `/metrics`.
@@ -13,7 +14,6 @@ enum PlainHTTP: Equatable {
     struct Probe: Equatable {
         var name: String
         var checks: [Check]
-        var excluded: [String]
         var isVerbose: Bool
     }
 
@@ -37,7 +37,7 @@ enum PlainHTTP: Equatable {
         case "metrics" where words.count == 1: self = .metrics
         case "health" where words.count == 1:
             self = .health(
-                isSerializable: request.values(of: "serializable") == ["true"],
+                isSerializable: request.values(of: "serializable").first == "true",
                 excluded: request.values(of: "exclude")
             )
         case "livez": self = Self.probe("livez", Self.liveChecks, words, request)
@@ -58,23 +58,31 @@ enum PlainHTTP: Equatable {
     ) -> PlainHTTP {
         let named = words.count == 1 ? checks : checks.filter { words.dropFirst() == [$0.rawValue] }
         guard !named.isEmpty else { return .notFound }
+        // As in etcd, the path of a single check ignores `exclude`.
+        let excluded = words.count == 1 ? request.values(of: "exclude") : []
         return .probe(
             Probe(
                 name: name,
-                checks: named,
-                excluded: request.values(of: "exclude"),
+                checks: named.filter { !excluded.contains($0.rawValue) },
                 isVerbose: !request.values(of: "verbose").isEmpty
             )
         )
     }
 
-    /// Whether the answer depends on a linearizable read.
-    var needsRead: Bool {
+    /// Whether the answer describes one keyspace and not the whole node.
+    var isPerKeyspace: Bool {
         switch self {
-        case .health(let isSerializable, _): !isSerializable
-        case .probe(let probe):
-            probe.checks.contains(.linearizableRead)
-                && !probe.excluded.contains(Check.linearizableRead.rawValue)
+        case .health, .probe: true
+        case .version, .metrics, .notFound, .methodNotAllowed: false
+        }
+    }
+
+    /// Whether the answer depends on a linearizable read.
+    func needsRead(_ health: NodeHealth) -> Bool {
+        switch self {
+        case .health(let isSerializable, let excluded):
+            !isSerializable && health.alarm(excluding: excluded) == nil
+        case .probe(let probe): probe.checks.contains(.linearizableRead)
         case .version, .metrics, .notFound, .methodNotAllowed: false
         }
     }
@@ -96,8 +104,13 @@ enum PlainHTTP: Equatable {
                 body: "{\"etcdserver\":\"\(ServerVersion.etcd)\",\"etcdcluster\":"
                     + "\"\(ServerVersion.cluster)\",\"storage\":\"\(ServerVersion.storage)\"}"
             )
-        case .health(_, let excluded):
-            Self.health(health, excluded: excluded, readFailure: readFailure)
+        case .health(let isSerializable, let excluded):
+            Self.health(
+                health,
+                isSerializable: isSerializable,
+                excluded: excluded,
+                readFailure: readFailure
+            )
         case .probe(let probe): probe.response(health, readFailure: readFailure)
         case .notFound: PlainResponse(status: .notFound, body: "404 page not found\n")
         case .methodNotAllowed:
@@ -107,22 +120,25 @@ enum PlainHTTP: Equatable {
 
     private static func health(
         _ health: NodeHealth,
+        isSerializable: Bool,
         excluded: [String],
         readFailure: String?
     ) -> PlainResponse {
         let reason =
             if let alarm = health.alarm(excluding: excluded) {
                 "ALARM \(alarm)"
-            } else if !health.hasLeader {
+            } else if !isSerializable, !health.hasLeader {
                 "RAFT NO LEADER"
             } else {
-                readFailure.map { "QGET ERROR:\($0)" } ?? ""
+                readFailure.map { "RANGE ERROR:\($0)" } ?? ""
             }
         let isHealthy = reason.isEmpty
+        var body = Array("{\"health\":\"\(isHealthy)\",\"reason\":".utf8)
+        ProtoJSON.append(reason, to: &body)
         return PlainResponse(
             status: isHealthy ? .ok : .unavailable,
             contentType: .json,
-            body: "{\"health\":\"\(isHealthy)\",\"reason\":\"\(reason)\"}"
+            body: String(decoding: body, as: UTF8.self) + (isHealthy ? "}" : "}\n")
         )
     }
 }
@@ -132,25 +148,18 @@ extension PlainHTTP.Probe {
         var report = ""
         var hasFailed = false
         for check in checks {
-            let failure = failure(of: check, health, readFailure: readFailure)
-            if excluded.contains(check.rawValue) {
-                report += "[+]\(check.rawValue) excluded: ok\n"
-            } else if let failure {
+            if let failure = failure(of: check, health, readFailure: readFailure) {
                 report += "[-]\(check.rawValue) failed: \(failure)\n"
                 hasFailed = true
             } else {
                 report += "[+]\(check.rawValue) ok\n"
             }
         }
-        let known = checks.map(\.rawValue)
-        for name in excluded where !known.contains(name) {
-            report += "warn: some health checks cannot be excluded: no matches for \"\(name)\"\n"
-        }
-        if hasFailed { return PlainResponse(status: .unavailable, body: report) }
+        if hasFailed { return PlainResponse(status: .unavailable, body: report + "\n") }
         return PlainResponse(status: .ok, body: isVerbose ? report + "ok\n" : "ok\n")
     }
 
-    private func failure(
+    func failure(
         of check: PlainHTTP.Check,
         _ health: NodeHealth,
         readFailure: String?
@@ -158,7 +167,8 @@ extension PlainHTTP.Probe {
         switch check {
         case .dataCorruption: health.isCorrupt ? "alarm activated: CORRUPT" : nil
         case .linearizableRead: readFailure
-        case .serializableRead, .nonLearner: nil
+        case .nonLearner: health.isLearner ? "not supported for learner" : nil
+        case .serializableRead: nil
         }
     }
 }

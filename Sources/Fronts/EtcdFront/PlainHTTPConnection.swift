@@ -26,6 +26,7 @@ public final class PlainHTTPConnection: ChannelInboundHandler, ChannelOutboundHa
 
     public func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
+        RemoteHalfClosure.allow(on: context.channel)
         number = front.add(.plain(self))
         key = CallKey(serial: front.takeSerial(), place: 0)
         if number == nil { context.close(promise: nil) }
@@ -43,6 +44,14 @@ public final class PlainHTTPConnection: ChannelInboundHandler, ChannelOutboundHa
     public func channelInactive(context: ChannelHandlerContext) {
         forget()
         context.fireChannelInactive()
+    }
+
+    public func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case ChannelEvent.inputClosed = event {
+            session.closeInput()
+            serve()
+        }
+        context.fireUserInboundEventTriggered(event)
     }
 
     public func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -86,8 +95,8 @@ public final class PlainHTTPConnection: ChannelInboundHandler, ChannelOutboundHa
         guard let number, !isCloseOrdered else { return }
         front.refreshLeader()
         repeat {
-            if case .read = session.advance(front) {
-                front.shard.read(front.group, for: Waiter(client: number, request: key.number))
+            if case .read(let group) = session.advance(front) {
+                front.shard.read(group, for: Waiter(client: number, request: key.number))
                 front.requestTurn()
             }
         } while flush()

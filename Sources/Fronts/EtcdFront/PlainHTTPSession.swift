@@ -1,4 +1,6 @@
 internal import EtcdWire
+internal import HTTP2Wire
+internal import Model
 
 /// One connection's plain HTTP: requests in order, one at a time, answers gathered in `output`.
 ///
@@ -10,7 +12,7 @@ struct PlainHTTPSession {
         case nothing
 
         /// A linearizable read; `finishRead` tells its end.
-        case read
+        case read(GroupID)
 
         /// A call; its answer goes to `output`, and `finishCall` tells its end.
         case call(GatewayRequest)
@@ -21,7 +23,7 @@ struct PlainHTTPSession {
 
         /// A call whose body is not all there.
         case gathering(PlainRequest, EtcdMethod, PlainBody)
-        case reading(PlainRequest, PlainHTTP)
+        case reading(PlainRequest, PlainHTTP, GroupID)
         case calling
         case finished
     }
@@ -29,6 +31,7 @@ struct PlainHTTPSession {
     private let servesCalls: Bool
     private var input: [UInt8] = []
     private var state = State.idle
+    private var isInputClosed = false
 
     /// Bytes to be sent; whoever sends them empties it.
     var output: [UInt8] = []
@@ -76,6 +79,9 @@ struct PlainHTTPSession {
         input.append(contentsOf: bytes)
     }
 
+    /// Records the end of input: `advance` answers the complete requests and then finishes.
+    mutating func closeInput() { isInputClosed = true }
+
     /// Answers what can be answered, and says what the next request needs.
     ///
     /// Small requests may have large answers, as `/metrics` has: those that come behind a full output
@@ -86,13 +92,19 @@ struct PlainHTTPSession {
                 switch state {
                 case .idle:
                     guard let request = try PlainRequest.take(from: &input) else {
+                        guard isInputClosed else { return .nothing }
+                        guard input.allSatisfy({ $0 == 0x0d || $0 == 0x0a }) else {
+                            throw .malformed
+                        }
+                        finish()
                         return .nothing
                     }
-                    if try take(request, front) { return .read }
+                    if let group = try take(request, front) { return .read(group) }
                 case .gathering(let request, let method, var body):
                     // Else a copy of the body stayed in the state.
                     state = .calling
                     guard try body.take(from: &input) else {
+                        if isInputClosed { throw .malformed }
                         state = .gathering(request, method, body)
                         return .nothing
                     }
@@ -100,8 +112,7 @@ struct PlainHTTPSession {
                         GatewayRequest(
                             method: method,
                             body: body.bytes,
-                            timeout: request.timeout,
-                            authorization: request.authorization,
+                            metadata: request.metadata,
                             keepsAlive: request.keepsAlive,
                             takesChunks: request.takesChunks
                         )
@@ -116,23 +127,36 @@ struct PlainHTTPSession {
         }
     }
 
-    /// True if it needs a linearizable read.
+    /// Returns the group on which the request needs a linearizable read, if it does.
     private mutating func take(
         _ request: PlainRequest,
         _ front: EtcdFront
-    ) throws(PlainRequest.Failure) -> Bool {
+    ) throws(PlainRequest.Failure) -> GroupID? {
         if servesCalls, let method = GatewayRequest.method(of: request.path) {
             try take(request, method)
-            return false
+            return nil
         }
         let route = PlainHTTP(request)
-        if route.needsRead, front.leader != nil {
-            state = .reading(request, route)
-            return true
+        let group: GroupID
+        do throws(GRPCStatus) {
+            group = try front.group(
+                named: route.isPerKeyspace ? request.metadata.selectedKeyspace : nil
+            )
+        } catch {
+            answer(
+                request,
+                PlainResponse(status: PlainResponse.Status(error.code), body: error.message + "\n")
+            )
+            return nil
         }
-        let failure = front.leader == nil ? ErrorMapping.noLeader.message : nil
-        answer(request, front.answer(route, readFailure: failure))
-        return false
+        let health = front.health(of: group)
+        if route.needsRead(health), health.hasLeader {
+            state = .reading(request, route, group)
+            return group
+        }
+        let failure = route.needsRead(health) ? ErrorMapping.noLeader.message : nil
+        answer(request, front.answer(route, in: group, readFailure: failure))
+        return nil
     }
 
     private mutating func take(
@@ -161,9 +185,9 @@ struct PlainHTTPSession {
 
     /// The read that was asked for has ended.
     mutating func finishRead(_ front: EtcdFront, failure: String?) {
-        guard case .reading(let request, let route) = state else { return }
+        guard case .reading(let request, let route, let group) = state else { return }
         state = .idle
-        answer(request, front.answer(route, readFailure: failure))
+        answer(request, front.answer(route, in: group, readFailure: failure))
     }
 
     private mutating func answer(_ request: PlainRequest, _ response: PlainResponse) {
@@ -185,16 +209,17 @@ struct PlainHTTPSession {
     private mutating func refuse(_ failure: PlainRequest.Failure) {
         let status: PlainResponse.Status =
             switch failure {
-            case .malformed: .badRequest
+            case .malformed, .conflictingKeyspaces: .badRequest
             case .headTooLarge: .headTooLarge
             case .bodyTooLarge: .bodyTooLarge
             case .unknownEncoding: .notImplemented
             }
-        refuse(status)
+        let isConflict = failure == .conflictingKeyspaces
+        refuse(status, reason: isConflict ? ErrorMapping.conflictingKeyspaces.message : nil)
     }
 
-    private mutating func refuse(_ status: PlainResponse.Status) {
-        PlainResponse(status: status, body: status.rawValue + "\n")
+    private mutating func refuse(_ status: PlainResponse.Status, reason: String? = nil) {
+        PlainResponse(status: status, body: (reason ?? status.rawValue) + "\n")
             .encode(keepsAlive: false, withBody: true, into: &output)
         finish()
     }

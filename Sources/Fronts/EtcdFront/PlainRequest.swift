@@ -1,4 +1,5 @@
 internal import Bytes
+internal import HTTP2Wire
 
 /// The head of an HTTP/1.1 request, as far as probes and calls in JSON need it.
 struct PlainRequest: Equatable {
@@ -16,17 +17,10 @@ struct PlainRequest: Equatable {
     /// Whether the client waits to be told that its body is wanted.
     var expectsContinue = false
 
-    /// How long the client waits, as its `Grpc-Timeout` says it: etcd's gateway takes it as well.
-    var timeout: String?
-
-    /// Who the client says it is, for calls in JSON; etcd's gateway takes it by these names.
-    var authorization: String?
+    var metadata = RequestMetadata()
 
     /// Whether the client speaks HTTP/1.1, and so knows bodies in chunks.
     var takesChunks = true
-
-    /// How often it names the host that it is for.
-    private var hosts = 0
 
     /// How its body ends.
     enum Body: Equatable {
@@ -50,6 +44,7 @@ extension PlainRequest {
         case malformed
         case headTooLarge
         case bodyTooLarge
+        case conflictingKeyspaces
 
         /// A body that is encoded in another way than in chunks.
         case unknownEncoding
@@ -93,16 +88,18 @@ extension PlainRequest {
         keepsAlive = takesChunks
         for header in headers where !header.isEmpty { try take(header) }
         // RFC 9112, section 3.2: whoever is on the way may have chosen by another than we see.
-        guard hosts == 1 || hosts == 0 && !takesChunks else { throw .malformed }
+        guard metadata.host != nil || !takesChunks else { throw .malformed }
     }
 
     /// What could be read in two ways is refused: another on the way may have read it in the other.
     private mutating func take(_ header: String) throws(Failure) {
         guard let colon = header.firstIndex(of: ":"), colon > header.startIndex,
-            header[header.index(before: colon)] != " ", header[header.index(before: colon)] != "\t"
+            header[..<colon].utf8.allSatisfy({ $0 > 0x20 }),
+            header.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7f || $0 == 0x09 })
         else { throw .malformed }
-        let given = header[header.index(after: colon)...]
-        let text = given.filter { $0 != " " && $0 != "\t" }
+        var bytes = header[header.index(after: colon)...].utf8.drop { $0 <= 0x20 }
+        while let last = bytes.last, last <= 0x20 { bytes = bytes.dropLast() }
+        let text = String(decoding: bytes, as: UTF8.self)
         let value = text.lowercased()
         switch header[..<colon].lowercased() {
         case "connection": keepsAlive = keepsAlive && !value.contains("close")
@@ -111,11 +108,7 @@ extension PlainRequest {
             guard value == "chunked" else { throw .unknownEncoding }
             body = .chunks
         case "expect": expectsContinue = value == "100-continue"
-        case "grpc-timeout": timeout = text
-        case "authorization", "grpc-metadata-authorization", "grpc-metadata-token":
-            authorization = String(given.drop { $0 == " " || $0 == "\t" })
-        case "host": hosts += 1
-        default: break
+        case let name: try metadata.add(name, text)
         }
     }
 
@@ -131,8 +124,8 @@ extension PlainRequest {
         query.split(separator: "&").map { pair in
             let sides = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             return QueryItem(
-                name: String(sides[0]),
-                value: sides.count > 1 ? String(sides[1]) : ""
+                name: PercentEncoding.decode(component: sides[0]),
+                value: sides.count > 1 ? PercentEncoding.decode(component: sides[1]) : ""
             )
         }
     }

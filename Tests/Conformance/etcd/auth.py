@@ -213,7 +213,7 @@ RECIPES = ("Lock", "Unlock", "Campaign", "Leader")
 LATER_FOR_USERS = [
     ("LeaseGrant", made("LeaseGrant", TTL=600, ID=71)), ("LeaseRevoke", made("LeaseRevoke", ID=99)),
     ("LeaseTimeToLive", made("LeaseTimeToLive", ID=99)), ("LeaseLeases", None), ("Status", None),
-    ("Alarm", None),
+    ("Alarm", None), ("LeaseKeepAlive", made("LeaseKeepAlive", ID=99)),
 ]
 LATER_FOR_ROOT = [
     ("Compact", made("Compact", revision=99)), ("Alarm", made("Alarm", action=2, alarm=1)),
@@ -238,7 +238,6 @@ def access(systems):
                     refusal = ("UNKNOWN", refusal[1])
                 systems.later("who may not learns nothing else", refusal, who, name, request)
     for who in (None, "garbage", "guest"):
-        systems.ask(who, "LeaseKeepAlive", ID=99)
         systems.ask(who, "Authenticate", name="x", password="x")
         systems.later("a node that joins must know", is_served, who, "MemberList")
     for allowed, calls in (({"guest", "root"}, LATER_FOR_USERS), ({"root"}, LATER_FOR_ROOT)):

@@ -16,8 +16,8 @@ READ, WRITE, BOTH = Permission.READ, Permission.WRITE, Permission.READWRITE
 # For root alone; 3.5.1 does some for everybody, and refuses others in other words.
 FOR_ROOT = {"Compact", "HashKV"}
 
-# For everybody, as clients renew leases with old tokens or none.
-FOR_STRANGERS = {"Authenticate", "LeaseKeepAlive", "MemberList"}
+# Served without a login.
+FOR_STRANGERS = {"Authenticate", "MemberList"}
 
 
 def interval(key, end):
@@ -35,7 +35,7 @@ class Need:
 
 
 def needs(request, keys_of, depth=0):
-    """The rights that a request takes; `keys_of` tells the keys of a lease."""
+    """The rights that a request takes; `keys_of` tells the keys of a lease, or of all for None."""
     if isinstance(request, rpc.RangeRequest):
         yield Need(READ, request.key, request.range_end, depth > 1)
     elif isinstance(request, rpc.PutRequest):
@@ -56,6 +56,10 @@ def needs(request, keys_of, depth=0):
                 yield from needs(getattr(operation, kind), keys_of, depth + 1)
     elif isinstance(request, rpc.LeaseRevokeRequest):
         yield from (Need(WRITE, key) for key in keys_of(request.ID))
+    elif isinstance(request, rpc.LeaseKeepAliveRequest):
+        yield from (Need(WRITE, key, is_forgotten=True) for key in keys_of(request.ID))
+    elif request.DESCRIPTOR.name == "LeaseLeasesRequest":
+        yield from (Need(READ, key, is_forgotten=True) for key in keys_of(None))
     elif isinstance(request, rpc.LeaseTimeToLiveRequest) and request.keys:
         yield from (Need(READ, key, is_forgotten=True) for key in keys_of(request.ID))
 

@@ -194,6 +194,9 @@ class Run:
             self.generator.compacted = request.revision
 
     def keys_of(self, lease):
+        if lease is None:
+            leases = self.theirs[0].ask("root", "LeaseLeases").leases
+            return [key for one in leases for key in self.keys_of(one.ID)]
         found = self.theirs[0].ask("root", "LeaseTimeToLive", ID=lease, keys=True)
         return list(found.keys)
 

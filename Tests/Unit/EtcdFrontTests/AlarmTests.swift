@@ -102,7 +102,7 @@ import Testing
             #expect(status.errors == ["memberID:7 alarm:\(name) "])
             let health = try Self.get("/health", node)
             #expect(health.hasPrefix("HTTP/1.1 503"))
-            #expect(health.hasSuffix("{\"health\":\"false\",\"reason\":\"ALARM \(name)\"}"))
+            #expect(health.hasSuffix("{\"health\":\"false\",\"reason\":\"ALARM \(name)\"}\n"))
             #expect(try Self.get("/health?exclude=\(name)", node).hasPrefix("HTTP/1.1 200"))
             #expect(try Self.get("/health?exclude=X", node).hasPrefix("HTTP/1.1 503"))
             let ready = try Self.get("/readyz", node)

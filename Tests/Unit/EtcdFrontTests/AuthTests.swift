@@ -67,7 +67,7 @@ import Testing
         let (_, client) = try Self.guarded()
         let open: Set<EtcdMethod> = [
             .authenticate, .healthCheck, .healthWatch, .serverReflectionInfo,
-            .serverReflectionInfoAlpha, .leaseKeepAlive, .watch, .memberList,
+            .serverReflectionInfoAlpha, .watch, .memberList,
         ]
         for method in EtcdMethod.allCases where !open.contains(method) {
             let nobody = try client.call(method, RangeRequest(key: "a"))
@@ -79,6 +79,67 @@ import Testing
             }
             #expect(Self.said(nobody) == "2 etcdserver: user name is empty", "\(method)")
         }
+    }
+
+    @Test func leaseCallsNeedPermissionOnTheLeasedKeys() throws {
+        let (node, client) = try Self.guarded()
+        let root = try Self.logIn(client, "root", "r")
+        let ann = try Self.logIn(client, "ann", "a")
+        _ = try client.call(.leaseGrant, LeaseGrantRequest(ttl: 60, id: 7), fields: root)
+        _ = try client.call(.put, PutRequest(key: "a", lease: 7), fields: root)
+        let stream = client.open(.leaseKeepAlive, fields: ann)
+        try client.say(LeaseKeepAliveRequest(id: 7), on: stream)
+        #expect(try client.take(stream, as: LeaseKeepAliveResponse.self).map(\.ttl) == [60])
+        #expect(try client.call(.leaseLeases, LeaseLeasesRequest(), fields: ann).status == .ok)
+
+        _ = try client.call(.put, PutRequest(key: "x", lease: 7), fields: root)
+        let lastIndex = node.lastIndex
+        try client.say(LeaseKeepAliveRequest(id: 7), on: stream)
+        #expect(Self.said(client.reply(stream)) == Self.denied)
+        #expect(node.lastIndex == lastIndex)
+        #expect(
+            Self.said(try client.call(.leaseLeases, LeaseLeasesRequest(), fields: ann))
+                == Self.denied
+        )
+    }
+
+    @Test func aRenewalDeniedByStaleStateIsCheckedAgain() throws {
+        let (node, client) = try Self.guarded()
+        let root = try Self.logIn(client, "root", "r")
+        let stream = client.open(.leaseKeepAlive, fields: try Self.logIn(client, "ann", "a"))
+        _ = try client.call(.leaseGrant, LeaseGrantRequest(ttl: 60, id: 7), fields: root)
+        _ = try client.call(.put, PutRequest(key: "x", lease: 7), fields: root)
+        node.appendsLeft = 0
+        _ = try client.call(
+            .userGrantRole,
+            AuthUserGrantRoleRequest(user: "ann", role: "root"),
+            fields: root
+        )
+        node.appendsLeft = .max
+        node.finishAppend()
+        client.http.sendMessage(stream, LeaseKeepAliveRequest(id: 7).encoded)
+        try client.say(LeaseKeepAliveRequest(id: 8), on: stream)
+        #expect(try client.take(stream, as: LeaseKeepAliveResponse.self).map(\.ttl) == [60, 0])
+    }
+
+    @Test func enablingAuthenticationEndsAnonymousRenewals() throws {
+        let client = try TestClient(Node())
+        client.node.found()
+        let stream = client.open(.leaseKeepAlive)
+        try Self.guardKeys(client)
+        try client.say(LeaseKeepAliveRequest(id: 7), on: stream)
+        #expect(Self.said(client.reply(stream)) == Self.nobody)
+    }
+
+    @Test func renewalsKeepTheTokenValid() throws {
+        let (node, client) = try Self.guarded()
+        let ann = try Self.logIn(client, "ann", "a")
+        let stream = client.open(.leaseKeepAlive, fields: ann)
+        for _ in 0..<2 {
+            try client.say(LeaseKeepAliveRequest(id: 7), on: stream)
+            node.pass(milliseconds: 160_000)
+        }
+        #expect(try client.call(.put, PutRequest(key: "a"), fields: ann).status == .ok)
     }
 
     /// Calls whose headers came before, and on a node that had not heard of it.

@@ -40,7 +40,11 @@ import Testing
         let node = Node(isAlone: false)
         let health = try get("/health", node)
         #expect(health.hasPrefix("HTTP/1.1 503"))
-        #expect(body(health) == "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}")
+        #expect(body(health) == "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}\n")
+        #expect(try get("/health?serializable=true", node).hasPrefix("HTTP/1.1 200"))
+        #expect(try get("/readyz?exclude=linearizable%5Fread", node).hasPrefix("HTTP/1.1 200"))
+        let single = try get("/readyz/linearizable_read?exclude=linearizable_read", node)
+        #expect(single.hasPrefix("HTTP/1.1 503"))
         let ready = try get("/readyz", node)
         #expect(ready.hasPrefix("HTTP/1.1 503"))
         #expect(body(ready).contains("[-]linearizable_read failed: etcdserver: no leader\n"))
@@ -50,11 +54,27 @@ import Testing
     @Test func probesListTheirChecksWhenAsked() throws {
         #expect(body(try get("/readyz")) == "ok\n")
         #expect(
-            body(try get("/readyz?verbose&exclude=data_corruption"))
-                == "[+]data_corruption excluded: ok\n[+]serializable_read ok\n"
+            body(try get("/readyz?verbose&exclude=data_corruption&exclude=unknown"))
+                == "[+]serializable_read ok\n"
                 + "[+]linearizable_read ok\n[+]non_learner ok\nok\n"
         )
         #expect(body(try get("/readyz/linearizable_read")) == "ok\n")
+    }
+
+    @Test func aLearnerIsAliveButNotReady() throws {
+        let node = Node()
+        var members = node.front.cluster.members
+        members[0].isLearner = true
+        node.front.cluster = ClusterView(cluster: node.front.cluster.cluster, members: members)
+        #expect(try get("/livez", node).hasPrefix("HTTP/1.1 200"))
+        #expect(try get("/readyz", node).hasPrefix("HTTP/1.1 503"))
+        #expect(
+            body(try get("/readyz/non_learner", node))
+                == "[-]non_learner failed: not supported for learner\n\n"
+        )
+        let metrics = try get("/metrics", node)
+        #expect(metrics.contains(#"healthcheck{name="serializable_read",type="livez"} 1"#))
+        #expect(metrics.contains(#"_total{name="non_learner",status="error",type="readyz"} 2"#))
     }
 
     @Test func whatIsNotServedIsNotFound() throws {

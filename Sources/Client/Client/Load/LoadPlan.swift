@@ -22,6 +22,9 @@ public struct LoadPlan: Sendable {
 
     public var endpoints: [Endpoint]
 
+    /// The name of the keyspace that receives the load; nil sends no keyspace header.
+    public var keyspaceName: String?
+
     /// By which the servers know who asks; nil where they do not want to.
     public var token: ByteSlice?
     public var operation = Operation.put

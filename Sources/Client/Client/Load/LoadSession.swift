@@ -39,6 +39,8 @@ final class LoadSession: ChannelInboundHandler {
             path: ByteSlice(requests.method.path),
             authority: ByteSlice(authority)
         )
+        head.fields =
+            plan.keyspaceName.map { [HeaderField("martlet-keyspace", ByteSlice($0))] } ?? []
         head.secrets = plan.token.map { [HeaderField("token", $0)] } ?? []
         request = RepeatedRequest(head)
         underWay = LoadSlots(limit: plan.outstanding)

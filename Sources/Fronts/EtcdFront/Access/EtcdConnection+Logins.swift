@@ -49,7 +49,7 @@ extension EtcdConnection {
         return login
     }
 
-    private var token: ByteSlice? {
+    var token: ByteSlice? {
         let scheme: ByteSlice = "Bearer "
         guard let given = http.currentHeader("token") ?? http.currentHeader("authorization") else {
             return nil

@@ -21,14 +21,12 @@ extension EtcdMethod {
         case .authenticate, .healthCheck, .healthWatch, .serverReflectionInfo,
             .serverReflectionInfoAlpha:
             .none
-        // Clients renew leases without a token, or with an old one: etcd does not look at it.
-        case .leaseKeepAlive: .none
         // A node that joins asks who belongs to the cluster, and is no user.
         case .memberList: .none
         // Refuses each watch by itself: clients log in anew by what it says.
         case .watch: .none
         case .range, .rangeStream, .put, .deleteRange, .txn, .leaseGrant, .leaseRevoke,
-            .leaseTimeToLive, .leaseLeases, .alarm, .status, .userGet, .roleGet,
+            .leaseKeepAlive, .leaseTimeToLive, .leaseLeases, .alarm, .status, .userGet, .roleGet,
             .lock, .unlock, .campaign, .proclaim, .leader, .observe, .resign:
             .login
         case .compact, .defragment, .hash, .hashKV, .snapshot, .moveLeader, .authEnable,

@@ -55,15 +55,25 @@ final class GatewayClient: HTTP2EventSink {
     }
 
     private func open(_ request: GatewayRequest, _ messages: [ByteSlice]) {
-        var outgoing = OutgoingRequest(path: ByteSlice(request.method.path), authority: "gateway")
-        if let text = request.timeout {
+        let metadata = request.metadata
+        var outgoing = OutgoingRequest(
+            path: ByteSlice(request.method.path),
+            authority: ByteSlice(metadata.host ?? "")
+        )
+        if let text = metadata.timeout, !text.isEmpty {
             guard case .after(let nanoseconds) = GRPCTimeout(text) else {
                 exchange = Exchange(request: request, stream: StreamID(0))
                 return finish(.invalidArgument, "invalid grpc-timeout: \(text)")
             }
             outgoing.timeoutNanoseconds = nanoseconds
         }
-        if let authorization = request.authorization {
+        if let keyspace = metadata.keyspace {
+            outgoing.fields.append(HeaderField("martlet-keyspace", ByteSlice(keyspace)))
+        }
+        if let hasLeader = metadata.hasLeader {
+            outgoing.fields.append(HeaderField("hasleader", ByteSlice(hasLeader)))
+        }
+        if let authorization = metadata.token ?? metadata.authorization {
             outgoing.secrets = [HeaderField("authorization", ByteSlice(authorization))]
         }
         guard let stream = http.startRequest(outgoing) else {

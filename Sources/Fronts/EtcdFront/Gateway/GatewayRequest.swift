@@ -4,13 +4,7 @@ internal import EtcdWire
 struct GatewayRequest {
     var method: EtcdMethod
     var body: [UInt8]
-
-    /// The client's `Grpc-Timeout`.
-    var timeout: String?
-
-    /// The client's `Authorization`.
-    var authorization: String?
-
+    var metadata: RequestMetadata
     var keepsAlive: Bool
 
     /// Whether the client knows bodies in chunks; else a stream ends with the connection.

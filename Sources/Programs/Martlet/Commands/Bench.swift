@@ -116,7 +116,10 @@ struct BenchKV: AsyncParsableCommand {
         do {
             var plan = try plan()
             if let user = try endpoints.login.user() {
-                plan.token = try await EtcdClient.withConnection(to: plan.endpoints) {
+                plan.token = try await EtcdClient.withConnection(
+                    to: plan.endpoints,
+                    keyspace: plan.keyspaceName
+                ) {
                     try await $0.token(of: user)
                 }
             }
@@ -150,6 +153,7 @@ struct BenchKV: AsyncParsableCommand {
             )
         }
         var plan = LoadPlan(endpoints: try endpoints.addresses())
+        plan.keyspaceName = endpoints.keyspace
         plan.operation = op
         plan.connections = try Bench.within(1...Self.connectionsMax, connections, "--connections")
         plan.outstanding = try Bench.within(1...Self.outstandingMax, outstanding, "--outstanding")

@@ -1,13 +1,18 @@
 import ArgumentParser
 import Client
+import Controller
+import EtcdFront
 
 /// Which nodes a client command talks to.
 struct Endpoints: ParsableArguments {
     @Option(help: "Nodes to try in turn, HOST:PORT,…")
     var endpoints = "127.0.0.1:2379"
 
-    @Option(help: "The keyspace that is meant, if not 'default'; see 'martlet keyspace list'.")
-    var keyspace: String?
+    @Option(
+        name: .customLong("keyspace"),
+        help: "The keyspace that is meant, if not 'default'; see 'martlet keyspace list'."
+    )
+    var keyspaceOption: String?
 
     @Option(help: "Seconds to wait for an answer.")
     var timeout = 5
@@ -15,6 +20,13 @@ struct Endpoints: ParsableArguments {
     @OptionGroup var tls: TLSOptions
 
     @OptionGroup var login: LoginOptions
+
+    /// The keyspace that `--keyspace` or else the endpoints' host names select.
+    ///
+    /// It is always sent as a header, so it also applies when a command connects to other members.
+    var keyspace: String? {
+        keyspaceOption ?? (try? addresses())?.first.flatMap { KeyspaceHost($0.host) }?.keyspace
+    }
 
     /// Runs `body` with a connection; what fails is told in three lines.
     func withClient(_ body: (EtcdClient) async throws -> Void) async throws {
@@ -51,6 +63,15 @@ struct Endpoints: ParsableArguments {
             found.append(Endpoint(host: address.host, port: address.port))
         }
         guard !found.isEmpty else { throw Address.complaint(endpoints, option: "--endpoints") }
+        let selected = Set(found.map { KeyspaceHost($0.host)?.keyspace ?? KeyspaceName.ofDefault })
+        guard keyspaceOption != nil || selected.count == 1 else {
+            throw Complaint(
+                failure: "--endpoints select different keyspaces: "
+                    + selected.sorted().joined(separator: ", "),
+                cause: "the keyspace would depend on which node answers",
+                fix: "use host names of one keyspace, or add --keyspace NAME"
+            )
+        }
         return found
     }
 

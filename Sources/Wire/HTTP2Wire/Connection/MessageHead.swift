@@ -56,7 +56,9 @@ enum MessageHead {
                 head.contentType = ContentType(rawValue: UInt8(field.number)) ?? .other
             case .te: head.acceptsTrailers = true
             case .authority: head.namesKeyspace = head.namesKeyspace || field.number == 1
-            case .keyspace: head.namesKeyspace = true
+            case .keyspace:
+                head.namesKeyspace = true
+                head.keyspaceHeaderCount += 1
             case .grpcEncoding: head.isCompressed = field.number != 0
             case .grpcTimeout:
                 head.timeout = decoder.withValue(of: field) { GRPCTimeout(decoding: $0) }
@@ -66,6 +68,14 @@ enum MessageHead {
                 }
                 head.contentLength = length
             default: break
+            }
+        }
+        // A proxy that translates from HTTP/1 may send `host` instead (RFC 9113, section 8.3.1).
+        if !pseudo.contains(.authority), !head.namesKeyspace,
+            let host = decoder.field(named: "host")
+        {
+            head.namesKeyspace = decoder.withValue(of: host) {
+                HeaderRules.isOfKeyspace(authority: $0)
             }
         }
         // Of a list that is too large the rest is unknown; it is refused, not malformed.

@@ -17,6 +17,9 @@ public struct RequestHead: Sendable, Equatable {
     /// `martlet-keyspace` was sent, or the host is `NAME.keyspace.…`.
     public var namesKeyspace = false
 
+    /// The number of `martlet-keyspace` headers.
+    public var keyspaceHeaderCount = 0
+
     public var contentLength: Int?
 
     /// The request has no body.

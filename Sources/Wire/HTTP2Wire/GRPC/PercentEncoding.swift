@@ -1,7 +1,7 @@
 internal import Bytes
 
 /// How `grpc-message` carries any text: visible ASCII but `%` as it is, other bytes as `%XX`.
-enum PercentEncoding {
+public enum PercentEncoding {
     private static let digits = Array("0123456789ABCDEF".utf8)
 
     static func encode(_ text: String) -> ByteSlice {
@@ -25,6 +25,11 @@ enum PercentEncoding {
         let space = Array("%20".utf8)
         if encoded.last == 0x20 { encoded.replaceSubrange((encoded.count - 1)..., with: space) }
         if encoded.first == 0x20 { encoded.replaceSubrange(..<1, with: space) }
+    }
+
+    /// Decodes a component of a URL's query.
+    public static func decode(component: Substring) -> String {
+        Array(component.utf8).withUnsafeBytes { decode($0) }
     }
 
     /// What is not a valid escape stays as it is, and text that is not UTF-8 is repaired.

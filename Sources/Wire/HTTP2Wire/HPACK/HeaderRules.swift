@@ -1,9 +1,9 @@
 /// What RFC 9113, section 8.2.1, asks of names and values, and what a value means.
 enum HeaderRules {
-    /// Whether the second label of the host is `keyspace`.
+    /// Whether the second label of the host is `keyspace`, in any case.
     static func isOfKeyspace(authority: UnsafeRawBufferPointer) -> Bool {
         guard let dot = authority.firstIndex(of: UInt8(ascii: ".")) else { return false }
-        return UnsafeRawBufferPointer(rebasing: authority[dot...]).starts(with: ".keyspace.")
+        return authority[dot...].starts(with: ".keyspace.".utf8) { $0 | 0x20 == $1 }
     }
 
     /// Lower-case, visible, without a colon but at the start of a pseudo-header.
