@@ -51,6 +51,17 @@ public enum Limits {
     /// Leader epochs remembered; what is older counts to the first one kept.
     static let leaderEpochsMax = 100_000
 
+    /// Invalid records reported for one batch.
+    ///
+    /// This bounds the response to a highly compressed batch.
+    static let invalidRecordsReportedMax = 1_000
+
+    /// The arrival time of records without timestamps is overestimated by at most one part in this many
+    /// of the oldest one's age.
+    ///
+    /// A year of continuous writes then needs about 2,000 checkpoints.
+    static let arrivalTimeResolution: Int64 = 100
+
     /// Headers of a record; a bound for what a wrong count can cost.
     static let headersPerRecordMax = 1 << 20
 

@@ -12,6 +12,7 @@
 //
 //   Records/     record batch v2: checked, read, written
 //   Partition/   the state machine: offsets, producers, transactions, epochs; read, trimmed, saved
+//   Retention/   which records have expired
 //
 // What is not here: compaction; compressed batches are looked into by whoever can decompress them.
 //

@@ -60,11 +60,18 @@ struct BatchLook: Sendable {
     /// from there on reads what was asked for.
     private var recordInMemory: TimestampedOffset? {
         var answer = answer(from: start)
-        for _ in 0..<Limits.batchesSearchedMax {
-            guard case .compressed(let batch, let search) = answer,
-                let payload = try? batch.decompressedPayload()
-            else { break }
-            if let found = search.record(in: batch, payload: payload) { return found }
+        var searched = 0
+        while case .compressed(let batch, let search) = answer, searched < Limits.batchesSearchedMax
+        {
+            if let payload = try? batch.decompressedPayload() {
+                if let found = search.record(in: batch, payload: payload) { return found }
+            } else {
+                guard case .timestamp(let wanted) = query, batch.knownTimestamp < wanted else {
+                    break
+                }
+            }
+            // A miss is expected where the header did not promise a match.
+            if !batch.hasUnsetMaxTimestamp { searched += 1 }
             answer = self.answer(from: batch.lastOffset.next)
         }
         return place(answer)
@@ -85,7 +92,7 @@ struct BatchLook: Sendable {
         case .compressed(let batch, _):
             TimestampedOffset(
                 offset: max(batch.baseOffset, partition.logStartOffset),
-                timestamp: batch.maxTimestamp,
+                timestamp: batch.knownTimestamp,
                 leaderEpoch: batch.leaderEpoch
             )
         }

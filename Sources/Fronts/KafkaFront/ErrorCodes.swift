@@ -34,10 +34,12 @@ extension BatchError {
         switch self {
         case .corrupt: .corruptMessage
         case .tooLarge, .recordsTooLarge: .messageTooLarge
-        case .magicUnsupported: .unsupportedForMessageFormat
-        case .notOneBatch, .invalid, .recordInvalid: .invalidRecord
+        case .magicUnsupported, .notOneBatch, .invalid, .decompressionFailed: .invalidRecord
+        case .recordsInvalid(let records):
+            records.contains { $0.fault.code == .invalidTimestamp }
+                ? .invalidTimestamp : .invalidRecord
         case .codecUnsupported: .unsupportedCompressionType
-        case .timestampInvalid: .invalidTimestamp
+        case .compressionFailed: .kafkaStorageError
         }
     }
 }
@@ -50,26 +52,37 @@ extension BatchError {
         case .corrupt: "the batch was damaged on its way: send it again"
         case .tooLarge(let byteCount, let limit):
             "the batch has \(byteCount) bytes, and the topic takes \(limit) (max.message.bytes)"
-        case .recordsTooLarge(let limit): "the batch has more than \(limit) bytes of records"
+        case .recordsTooLarge(let limit):
+            "the batch decompresses to more than \(limit) bytes: send smaller batches"
         case .magicUnsupported(let magic):
             "batches of format \(magic) are not taken: the client is older than Kafka 0.11"
         case .notOneBatch: "a request has one batch for each partition"
         case .invalid(let fault): "the batch contradicts itself: \(fault)"
-        case .recordInvalid(let index, let fault): "record \(index) of the batch: \(fault.sentence)"
+        case .recordsInvalid(let records):
+            records.prefix(3).map { "record \($0.index) of the batch: \($0.fault.sentence)" }
+                .joined(separator: "; ")
+        case .decompressionFailed(let codec): "the batch's \(codec) data is truncated or corrupt"
+        case .compressionFailed(let codec): "out of memory while compressing with \(codec): retry"
         case .codecUnsupported(let number):
             "compression \(number) is not taken of this client: none, gzip, snappy or lz4 is"
-        case .timestampInvalid(let timestamp):
-            "the time \(timestamp) is too far from now, or not a client's to set"
         }
     }
 }
 
 extension RecordFault {
+    fileprivate var code: KafkaErrorCode {
+        switch self {
+        case .malformed, .keyMissing: .invalidRecord
+        case .timestampOutOfRange, .timestampType: .invalidTimestamp
+        }
+    }
+
     var sentence: String {
         switch self {
-        case .malformed: "its bytes are no record"
-        case .offset: "it is out of order"
-        case .timestamp: "it is later than its batch says"
+        case .malformed: "it is truncated or malformed"
+        case .timestampOutOfRange(let timestamp, let allowed):
+            "timestamp \(timestamp) is outside the allowed range \(allowed)"
+        case .timestampType: "a producer must not set the timestamp type to LogAppendTime"
         case .keyMissing: "it has no key, which a compacted topic needs"
         }
     }

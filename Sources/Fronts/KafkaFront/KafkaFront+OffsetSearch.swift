@@ -135,7 +135,10 @@ extension KafkaFront {
         let part = search.parts[key.part]
         switch result {
         case .success(let found?):
-            search.response.topics[part.topic].partitions[part.partition].take(found)
+            search.response.topics[part.topic].partitions[part.partition].take(
+                found,
+                for: part.query
+            )
         case .success(nil): break
         case .failure(let fault):
             search.response.topics[part.topic].partitions[part.partition].errorCode = fault.code
@@ -147,7 +150,9 @@ extension KafkaFront {
 }
 
 extension ListOffsetsResponse.Partition {
-    mutating func take(_ found: TimestampedOffset) {
+    mutating func take(_ found: TimestampedOffset, for query: OffsetQuery) {
+        // A log without timestamps has no record with the largest one.
+        if query == .maxTimestamp, found.timestamp < 0 { return }
         offset = found.offset.number
         timestamp = found.timestamp
         leaderEpoch = found.leaderEpoch.number

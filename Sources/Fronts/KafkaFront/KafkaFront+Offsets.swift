@@ -73,7 +73,7 @@ extension KafkaFront {
                 if partition.isCold(query) || look.isLong {
                     search.addPart(group, query)
                 } else if let found = look.result {
-                    answer.take(found)
+                    answer.take(found, for: query)
                 }
             }
         } catch {
@@ -140,6 +140,9 @@ extension KafkaFront {
                 )
                 do throws(FetchFault) {
                     let (group, _) = try self.partition(partition.index, of: entry, epoch: -1, call)
+                    guard entry?.settings.allowsDeleteRecords == true else {
+                        throw .code(.policyViolation)
+                    }
                     let part = PartKey(call.key, part: pending.parts.count)
                     let command = PartitionCommand.deleteRecords(before: Offset(partition.offset))
                     shard.propose(

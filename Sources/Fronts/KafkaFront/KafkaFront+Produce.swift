@@ -2,9 +2,11 @@ internal import Bytes
 internal import Compression
 internal import Controller
 internal import Coordinators
+internal import Environment
 internal import Groups
 internal import KafkaWire
 internal import Model
+internal import NIOCore
 internal import Streams
 
 /// A request to Produce, until each of its partitions has an outcome.
@@ -27,6 +29,7 @@ extension KafkaFront {
             return refuse(request, .invalidRequiredAcks, call)
         }
         connection(call.key.connection)?.isProducer = true
+        if let loop = connection(call.key.connection)?.eventLoop { validations.loop = loop }
         var pending = PendingProduce()
         var joining = JoiningPartitions(request.transactionalID, call.version)
         pending.isSilent = request.acks == 0
@@ -51,6 +54,7 @@ extension KafkaFront {
         calls[call.key] = .produce(call, pending)
         wantTurn(call)
         ask(for: joining)
+        startValidations()
     }
 
     /// Acks=0: there is no answer, so nothing but the connection's end can say that a part failed.
@@ -92,50 +96,101 @@ extension KafkaFront {
         guard shard.status(group)?.isLeader == true else { throw .notLeader(group) }
         guard !shard.isRecordMemoryFull else { throw .code(.kafkaStorageError) }
         guard let bytes = partition.records?.joined else { throw .code(.invalidRecord) }
-        let now = wallTime
         let rules = entry.rules(call)
         let batch: RecordBatch
         do throws(BatchError) {
-            batch = try RecordBatch.produced(bytes, under: rules, now: now)
+            batch = try RecordBatch.produced(bytes, under: rules)
         } catch {
             throw .batch(error)
         }
-        counters.producedBytes &+= UInt64(bytes.count)
-        heldRecordBytes += bytes.count
-        let final = entry.settings.stampsAppendTime ? stamped(batch, at: now) : bytes
-        let place = TopicPartition(topic: entry.name, partition: partition.index)
-        if inspections.isWaitedAt(group) || rules.isCompacted && batch.records == nil,
-            let loop = connection(call.key.connection)?.eventLoop
+        let produced = ProducedBatch(
+            part: part,
+            batch: batch,
+            rules: rules,
+            receivedAt: wallTime,
+            place: TopicPartition(topic: entry.name, partition: partition.index),
+            group: group,
+            transactionalID: joining.transactionalID,
+            durability: entry.settings.durability,
+            version: call.version
+        )
+        // An uncompressed batch must not overtake compressed ones of its partition.
+        if batch.needsCodec(under: rules) || validations.hasBatches(for: group),
+            validations.loop != nil
         {
-            let inspected = InspectionQueue.Batch(
-                part: part,
-                batch: batch,
-                rules: rules,
-                bytes: final,
-                place: place,
-                transactionalID: joining.transactionalID,
-                durability: entry.settings.durability,
-                version: call.version,
-                loop: loop
-            )
-            return try inspect(inspected, for: group)
+            guard !validations.isFull else { throw .code(.kafkaStorageError) }
+            return validations.append(produced)
         }
+        let outcome = ValidationJob.Outcome { () throws(BatchError) in
+            try batch.normalized(under: rules, now: produced.receivedAt)
+        }
+        try propose(produced, outcome, &joining)
+    }
+
+    private func propose(
+        _ produced: ProducedBatch,
+        _ outcome: ValidationJob.Outcome,
+        _ joining: inout JoiningPartitions
+    ) throws(ProduceFault) {
+        let batch = try outcome.mapError { ProduceFault.batch($0) }.get()
+        counters.producedBytes &+= UInt64(produced.batch.bytes.count)
+        heldRecordBytes += batch.bytes.count
         try propose(
-            final,
+            batch.bytes,
             batch.header,
-            for: place,
-            in: group,
-            as: part,
-            once: entry.settings.durability,
+            for: produced.place,
+            in: produced.group,
+            as: produced.part,
+            once: produced.durability,
             &joining
         )
     }
 
-    /// The batch with the time at which it came; its producer's array is not ours to change.
-    private func stamped(_ batch: RecordBatch, at time: Int64) -> ByteSlice {
-        var bytes = batch.bytes.array
-        RecordBatch.setAppendTime(time, in: &bytes, from: 0)
-        return ByteSlice(bytes)
+    /// Whether records arrive faster than they are validated or flushed, so that reading should pause.
+    var shouldPauseProducers: Bool { shard.isRecordMemoryShort || validations.isBacklogged }
+
+    /// Hands waiting batches to workers, unless memory is full: decompression may enlarge them.
+    func startValidations() {
+        while let loop = validations.loop, !shard.isRecordMemoryFull,
+            let job = validations.nextJob()
+        {
+            let bound = NIOLoopBound(self, eventLoop: loop)
+            let ticket = codecWorkers.submit(.continuation) {
+                let outcomes = job.run()
+                loop.execute { bound.value.completeValidation(job, outcomes) }
+            }
+            guard ticket == nil else { continue }
+            validations.finish(job, count: job.batches.count)
+            for produced in job.batches {
+                completeProduce(produced.part, .failure(.code(.kafkaStorageError)))
+            }
+        }
+    }
+
+    private func completeValidation(_ job: ValidationJob, _ outcomes: [ValidationJob.Outcome]) {
+        // The partitions of one request join their transaction in one call to the coordinator.
+        var joinings: [JoiningPartitions] = []
+        var numbers: [CallKey: Int] = [:]
+        for (produced, outcome) in zip(job.batches, outcomes) {
+            let number = numbers[produced.part.call] ?? joinings.count
+            if number == joinings.count {
+                numbers[produced.part.call] = number
+                joinings.append(JoiningPartitions(produced.transactionalID, produced.version))
+            }
+            do throws(ProduceFault) {
+                guard shard.status(produced.group)?.isLeader == true else {
+                    throw .notLeader(produced.group)
+                }
+                try propose(produced, outcome, &joinings[number])
+            } catch {
+                completeProduce(produced.part, .failure(error))
+            }
+        }
+        validations.finish(job, count: outcomes.count)
+        for joining in joinings { ask(for: joining) }
+        startValidations()
+        requestTurn()
+        flushAll()
     }
 
     /// One partition has its outcome, or was refused before its batch was proposed.
@@ -148,14 +203,14 @@ extension KafkaFront {
         let id = pending.response.topics[place.topic].topicID
         var answer = pending.response.topics[place.topic].partitions[place.partition]
         let entry = entry(name, id, call.version, since: 13)
+        if let group = entry?.group(of: answer.index)?.group {
+            answer.logStartOffset = shard.partition(group)?.logStartOffset.number ?? -1
+        }
         switch result {
         case .success(.streams(.partition(.success(.appended(let appended))))):
             answer.baseOffset = appended.baseOffset.number
             if entry?.settings.stampsAppendTime ?? false {
                 answer.logAppendTimeMs = appended.maxTimestamp
-            }
-            if let group = entry?.group(of: answer.index)?.group {
-                answer.logStartOffset = shard.partition(group)?.logStartOffset.number ?? -1
             }
         case .success(.streams(.partition(.failure(let refusal)))):
             answer.errorCode = refusal.code
@@ -185,10 +240,9 @@ extension KafkaFront {
         case .batch(let error):
             answer.errorCode = error.code
             answer.errorMessage = error.sentence
-            if case .recordInvalid(let index, let fault) = error {
-                answer.recordErrors = [
-                    ProduceResponse.RecordError(batchIndex: index, errorMessage: fault.sentence)
-                ]
+            guard case .recordsInvalid(let records) = error else { return }
+            answer.recordErrors = records.map {
+                ProduceResponse.RecordError(batchIndex: $0.index, errorMessage: $0.fault.sentence)
             }
         case .notLeader(let group):
             answer.errorCode = .notLeaderOrFollower
@@ -218,7 +272,9 @@ extension TopicIndex.Entry {
             timestampBeforeMillisecondsMax: settings.timestampBeforeMax,
             timestampType: settings.stampsAppendTime ? .logAppendTime : .createTime,
             isCompacted: settings.isCompacted,
-            allowsZstd: call.version >= 7
+            allowsZstd: call.version >= 7,
+            codec: settings.codec,
+            compressionLevel: settings.codec.flatMap { settings.compressionLevels[$0] }
         )
     }
 }

@@ -51,6 +51,11 @@ public final class KafkaFront {
     let settings: KafkaFrontSettings
     let workers: any Workers
 
+    /// Threads that validate compressed batches.
+    ///
+    /// Producers wait for them, so they run no other jobs.
+    let codecWorkers: any Workers
+
     /// Asks the driver for a turn of the shard; set before the first connection.
     public var requestTurn: () -> Void = {}
 
@@ -72,8 +77,7 @@ public final class KafkaFront {
     /// Each is of a connection's requests under way.
     var earlyQuestions: [EarlyQuestion] = []
 
-    /// When it is next looked at what topics let go.
-    var nextRetention = Instant.zero
+    var retention = RetentionSchedule()
 
     private(set) var now = Instant.zero
     private(set) var isStopped = false
@@ -106,8 +110,8 @@ public final class KafkaFront {
     /// Batches whose transaction does not know of their partition yet.
     var gate = TransactionGate()
 
-    /// Batches whose records are being looked at.
-    var inspections = InspectionQueue()
+    /// Batches that wait for decompression and validation.
+    var validations = ValidationQueue()
 
     /// Who waits for partitions to be led by others.
     var elections: [PendingElections] = []
@@ -134,7 +138,8 @@ public final class KafkaFront {
         random: any RandomSource,
         wallClock: any WallClock,
         settings: KafkaFrontSettings,
-        workers: any Workers
+        workers: any Workers,
+        codecWorkers: (any Workers)? = nil
     ) {
         self.shard = shard
         node = shard.node
@@ -144,6 +149,7 @@ public final class KafkaFront {
         questions = OpenQuestions(boots: shard.boots)
         self.settings = settings
         self.workers = workers
+        self.codecWorkers = codecWorkers ?? workers
     }
 
     public var connectionCount: Int { connections.count - freeNumbers.count }
@@ -168,6 +174,7 @@ public final class KafkaFront {
         passTimeForDecisions()
         passTimeForConsultations()
         passTimeForRetention()
+        startValidations()
         passTimeForElections()
         passTimeForLogins()
         for case let connection? in connections { connection.passTime() }

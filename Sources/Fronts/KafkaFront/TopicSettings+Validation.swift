@@ -1,5 +1,8 @@
 internal import Controller
+internal import Groups
 internal import KafkaWire
+internal import Model
+internal import Streams
 
 extension KafkaFront {
     /// A setting that a topic may have.
@@ -24,20 +27,41 @@ extension KafkaFront {
         return .success(TopicSetting(name: name, value: value))
     }
 
-    /// What a topic with so many replicas cannot keep of its settings.
+    /// Checks what depends on more than one value; `kept` are the topic's settings that are not removed.
     func objection(
         to settings: [TopicSetting],
         on replicas: Int,
         keeping kept: [TopicSetting] = []
     ) -> TopicRefusal? {
-        let majority = replicas / 2 + 1
-        guard let setting = settings.last(where: { $0.name == "min.insync.replicas" }),
-            Int(setting.value) ?? 0 > majority
+        let rules = TopicSettings(kept + settings).compaction
+        // A conflict that is already stored must not block unrelated changes.
+        if rules.lagMillisecondsMin > rules.lagMillisecondsMax,
+            settings.contains(where: { $0.name.hasSuffix(".compaction.lag.ms") })
+        {
+            return TopicRefusal(
+                .invalidConfig,
+                "min.compaction.lag.ms (\(rules.lagMillisecondsMin)) must not be greater than "
+                    + "max.compaction.lag.ms (\(rules.lagMillisecondsMax))"
+            )
+        }
+        guard let level = shard.metadata?.level, level < .lifecycle,
+            let setting = settings.first(where: { $0.isIgnoredByOlderNodes(replicas: replicas) })
         else { return nil }
         return TopicRefusal(
             .invalidConfig,
-            "\(setting.name)=\(setting.value): records are acknowledged by a majority, \(majority) of "
-                + "\(replicas) replicas; ask for no more, or for more replicas"
+            "\(setting.name)=\(setting.value) is not supported by every node: upgrade all nodes first"
         )
+    }
+}
+
+extension TopicSetting {
+    /// Whether a leader below feature level 6 would store this setting without enforcing it.
+    fileprivate func isIgnoredByOlderNodes(replicas: Int) -> Bool {
+        switch name {
+        case "compression.type": value != "producer"
+        case "min.insync.replicas": Int(value) ?? 1 > replicas / 2 + 1
+        case TopicSettings.timestampDifference: Int64(value) != .max
+        default: false
+        }
     }
 }

@@ -1,7 +1,8 @@
-// Settings that ordinary clients send and that decide nothing here: Kafka Streams sets `segment.bytes` of
-// each topic that it makes, Kafka's tool for moves the lists of throttled replicas. They are kept and shown.
+// Kafka settings that change nothing here. They are validated, stored and described, so that topic
+// definitions can be copied from Kafka.
 extension TopicSettingDefinition {
-    static let withoutEffect = ofFiles + ofDurability + ofThrottles
+    static let withoutEffect =
+        ofFiles + ofTieredStorage + ofMessageFormats + ofDurability + ofThrottles
 
     private init(
         withoutEffect name: String,
@@ -39,14 +40,6 @@ extension TopicSettingDefinition {
                 number(0...int32Max)
             ),
             .init(withoutEffect: "preallocate", .boolean, "false", reason, oneOf("false", "true")),
-            // Kafka's smallest was 14 before version 4, and is a mebibyte since.
-            .init(
-                withoutEffect: "segment.bytes",
-                .int,
-                "1073741824",
-                reason,
-                number(14...int32Max)
-            ),
             .init(
                 withoutEffect: "segment.index.bytes",
                 .int,
@@ -55,16 +48,56 @@ extension TopicSettingDefinition {
                 number(4...int32Max)
             ),
             .init(withoutEffect: "segment.jitter.ms", .long, "0", reason, number(0...Int64.max)),
-            .init(withoutEffect: "segment.ms", .long, "604800000", reason, number(1...Int64.max)),
+        ]
+    }()
+
+    /// Kafka also ignores these while `remote.storage.enable` is false.
+    private static let ofTieredStorage: [TopicSettingDefinition] = {
+        let reason = "tiered storage is not supported."
+        let flag = oneOf("false", "true")
+        let retention = number(-2...Int64.max)
+        let lag = number(-1...Int64.max)
+        return [
+            .init(withoutEffect: "local.retention.bytes", .long, "-2", reason, retention),
+            .init(withoutEffect: "local.retention.ms", .long, "-2", reason, retention),
+            .init(withoutEffect: "remote.copy.lag.bytes", .long, "-1", reason, lag),
+            .init(withoutEffect: "remote.copy.lag.ms", .long, "0", reason, lag),
+            .init(withoutEffect: "remote.log.copy.disable", .boolean, "false", reason, flag),
+            .init(withoutEffect: "remote.log.delete.on.disable", .boolean, "false", reason, flag),
             .init(
                 withoutEffect: "remote.storage.enable",
                 .boolean,
                 "false",
-                "all records are on the nodes that hold their partition.",
-                only("false", "records are kept on the nodes alone: leave it away, or false")
+                reason,
+                unsupported("tiered storage")
             ),
         ]
     }()
+
+    /// Kafka has ignored the format version since 3.0, and dropped down-conversion in 4.0 (KIP-724).
+    private static let ofMessageFormats: [TopicSettingDefinition] = {
+        let reason = "records are always stored and served in message format v2."
+        return [
+            .init(
+                withoutEffect: "message.downconversion.enable",
+                .boolean,
+                "true",
+                reason,
+                oneOf("false", "true")
+            ),
+            .init(withoutEffect: "message.format.version", .string, "3.0-IV1", reason) { text in
+                isVersion(text) ? nil : "expected a Kafka version such as 2.8 or 3.0-IV1"
+            },
+        ]
+    }()
+
+    private static func isVersion(_ text: String) -> Bool {
+        let numbers = text.prefix { $0 != "-" }.split(
+            separator: ".",
+            omittingEmptySubsequences: false
+        )
+        return numbers.count >= 2 && numbers.allSatisfy { UInt8($0) != nil }
+    }
 
     private static let ofDurability: [TopicSettingDefinition] = {
         let reason = "'durability' says when records are on disk."
@@ -77,7 +110,7 @@ extension TopicSettingDefinition {
                 .boolean,
                 "false",
                 "who leads has every record that was acknowledged.",
-                only("false", "who lacks acknowledged records never leads: leave it away, or false")
+                unsupported("unclean leader election")
             ),
         ]
     }()
@@ -101,10 +134,10 @@ extension TopicSettingDefinition {
         return numbers.count == 2 && numbers.allSatisfy { UInt32($0) != nil }
     }
 
-    private static func only(
-        _ value: String,
-        _ objection: String
-    ) -> @Sendable (String) -> String? {
-        { $0 == value ? nil : objection }
+    private static func unsupported(_ feature: String) -> @Sendable (String) -> String? {
+        {
+            $0 == "false"
+                ? nil : "\(feature) is not supported: remove this setting or set it to false"
+        }
     }
 }

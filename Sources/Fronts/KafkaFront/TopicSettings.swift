@@ -32,10 +32,44 @@ struct TopicSettings: Equatable {
     /// When producers are answered.
     var durability = Durability.synced
 
+    /// `min.insync.replicas`, at least 1.
+    ///
+    /// It may exceed the replication factor, as in Kafka.
+    var minInSyncReplicas = 1
+
+    /// The codec in which batches are stored; nil keeps the producer's.
+    var codec: CompressionCodec?
+
+    /// The levels that were set explicitly, on Kafka's scales.
+    var compressionLevels: [CompressionCodec: Int32] = [:]
+
+    /// `segment.bytes` and `segment.ms`.
+    var segment = RollPolicy()
+
+    /// The effective segment limits: `max.compaction.lag.ms` also rolls a compacted topic (KIP-354).
+    var rollPolicy: RollPolicy {
+        let lag = isCompacted ? compaction.lagMillisecondsMax : .max
+        return RollPolicy(bytes: segment.bytes, milliseconds: min(segment.milliseconds, lag))
+    }
+
+    /// False for a compact-only topic, where DeleteRecords would drop the current values of keys.
+    var allowsDeleteRecords: Bool { isTrimmed || !isCompacted }
+
+    /// The Kafka 3.x setting that `message.timestamp.{before,after}.max.ms` replaced (KIP-937).
+    static let timestampDifference = "message.timestamp.difference.max.ms"
+
     init() {}
 
-    init(_ topic: TopicRecord) {
-        for setting in topic.settings {
+    init(_ topic: TopicRecord) { self.init(topic.settings) }
+
+    init(_ settings: [TopicSetting]) {
+        // Applied first, so that the two newer settings override it.
+        let difference = settings.last { $0.name == Self.timestampDifference }
+        if let limit = difference.flatMap({ Int64($0.value) }) {
+            timestampBeforeMax = limit
+            timestampAfterMax = limit
+        }
+        for setting in settings {
             guard let definition = TopicSettingDefinition.named(setting.name) else { continue }
             definition.apply(setting.value, &self)
         }
@@ -68,7 +102,7 @@ struct TopicSettingDefinition: Sendable {
     static func named(_ name: String) -> TopicSettingDefinition? { all.first { $0.name == name } }
 
     /// Sorted by name.
-    static let all = (effective + withoutEffect).sorted { $0.name < $1.name }
+    static let all = (effective + ofCompression + withoutEffect).sorted { $0.name < $1.name }
 
     /// A value as it is kept: Kafka takes blanks around it, and around what a list holds.
     func canonical(_ value: String) -> String {
@@ -91,22 +125,14 @@ struct TopicSettingDefinition: Sendable {
                 + "the last one of each key, 'compact,delete' does both.",
             objection: { text in
                 let policies = text.split(separator: ",", omittingEmptySubsequences: false)
-                return policies.allSatisfy { ["compact", "delete"].contains($0) }
-                    ? nil : "compact, delete, or both are wanted"
+                return text.isEmpty || policies.allSatisfy { ["compact", "delete"].contains($0) }
+                    ? nil : "expected compact, delete, both, or an empty list"
             },
             apply: { policies, settings in
                 let policies = policies.split(separator: ",")
                 settings.isCompacted = policies.contains("compact")
                 settings.isTrimmed = policies.contains("delete")
             }
-        ),
-        TopicSettingDefinition(
-            name: "compression.type",
-            kind: .string,
-            initial: "producer",
-            documentation: "Batches keep the compression that their producer chose.",
-            objection: oneOf("producer"),
-            apply: { _, _ in }
         ),
         TopicSettingDefinition(
             name: "delete.retention.ms",
@@ -138,8 +164,8 @@ struct TopicSettingDefinition: Sendable {
             name: "max.message.bytes",
             kind: .int,
             initial: "1048588",
-            documentation: "The largest batch that is taken, compressed as it comes.",
-            objection: number(1...Int64(Streams.Limits.batchBytesMax)),
+            documentation: "The largest batch, both as sent and after any recompression.",
+            objection: number(0...Int64(Streams.Limits.batchBytesMax)),
             apply: { $1.batchBytesMax = Int($0) ?? $1.batchBytesMax }
         ),
         TopicSettingDefinition(
@@ -159,6 +185,16 @@ struct TopicSettingDefinition: Sendable {
             apply: { $1.timestampBeforeMax = Int64($0) ?? $1.timestampBeforeMax }
         ),
         TopicSettingDefinition(
+            name: TopicSettings.timestampDifference,
+            kind: .long,
+            initial: "9223372036854775807",
+            documentation:
+                "Deprecated. If set, the default for message.timestamp.before.max.ms and "
+                + "message.timestamp.after.max.ms.",
+            objection: number(0...Int64.max),
+            apply: { _, _ in }
+        ),
+        TopicSettingDefinition(
             name: "message.timestamp.type",
             kind: .string,
             initial: "CreateTime",
@@ -173,7 +209,7 @@ struct TopicSettingDefinition: Sendable {
             documentation: "How much of a log must be new before it is compacted.",
             objection: { text in
                 Double(text).map { (0...1).contains($0) } ?? false
-                    ? nil : "a number from 0 to 1 is wanted"
+                    ? nil : "expected a number from 0 to 1"
             },
             apply: { $1.compaction.dirtyPerMille = Int((Double($0) ?? 0.5) * 1_000) }
         ),
@@ -190,17 +226,17 @@ struct TopicSettingDefinition: Sendable {
             kind: .int,
             initial: "1",
             documentation:
-                "At most a majority, which has every record that is acknowledged, as durably as "
-                + "'durability' says.",
-            objection: number(1...Int64(Limits.replicasMax)),
-            apply: { _, _ in }
+                "How many replicas must have a record before an acks=all write succeeds. A majority is "
+                + "always required, even if this is lower.",
+            objection: number(1...Int64(Int32.max)),
+            apply: { $1.minInSyncReplicas = Int($0) ?? 1 }
         ),
         TopicSettingDefinition(
             name: "retention.bytes",
             kind: .long,
             initial: "-1",
             documentation: "A partition that holds more lets the oldest go; -1: never.",
-            objection: number(-1...Int64.max),
+            objection: number(Int64.min...Int64.max),
             apply: { $1.retentionBytes = Int64($0).flatMap { $0 < 0 ? nil : $0 } }
         ),
         TopicSettingDefinition(
@@ -211,16 +247,68 @@ struct TopicSettingDefinition: Sendable {
             objection: number(-1...Int64.max),
             apply: { $1.retentionMilliseconds = Int64($0).flatMap { $0 < 0 ? nil : $0 } }
         ),
+        TopicSettingDefinition(
+            name: "segment.bytes",
+            kind: .int,
+            initial: "1073741824",
+            documentation: "Retention deletes records in units of at most this size.",
+            // The minimum of Kafka 3.x; Kafka 4 requires 1 MiB.
+            objection: number(14...Int64(Int32.max)),
+            apply: { $1.segment.bytes = Int($0) ?? $1.segment.bytes }
+        ),
+        TopicSettingDefinition(
+            name: "segment.ms",
+            kind: .long,
+            initial: "604800000",
+            documentation: "Retention deletes records in units that span at most this time.",
+            objection: number(1...Int64.max),
+            apply: { $1.segment.milliseconds = Int64($0) ?? $1.segment.milliseconds }
+        ),
     ]
 
+    private static let codecs: [String: CompressionCodec] = [
+        "uncompressed": .none, "gzip": .gzip, "snappy": .snappy, "lz4": .lz4, "zstd": .zstd,
+    ]
+
+    private static let ofCompression: [TopicSettingDefinition] = [
+        TopicSettingDefinition(
+            name: "compression.type",
+            kind: .string,
+            initial: "producer",
+            documentation:
+                "The codec in which batches are stored; 'producer' keeps the producer's.",
+            objection: oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"),
+            apply: { $1.codec = codecs[$0] }
+        ),
+        level(of: .gzip, 1...9, initial: "-1"),
+        level(of: .lz4, 1...17, initial: "9"),
+        level(of: .zstd, -131_072...22, initial: "3"),
+    ]
+
+    private static func level(
+        of codec: CompressionCodec,
+        _ range: ClosedRange<Int64>,
+        initial: String
+    ) -> TopicSettingDefinition {
+        TopicSettingDefinition(
+            name: "compression.\(codec).level",
+            kind: .int,
+            initial: initial,
+            documentation:
+                "The level at which batches are recompressed if compression.type is \(codec).",
+            objection: { $0 == initial ? nil : number(range)($0) },
+            apply: { $1.compressionLevels[codec] = Int32($0) }
+        )
+    }
+
     static func oneOf(_ values: String...) -> @Sendable (String) -> String? {
-        { values.contains($0) ? nil : "only \(values.joined(separator: ", ")) can be served" }
+        { values.contains($0) ? nil : "expected one of \(values.joined(separator: ", "))" }
     }
 
     static func number(_ range: ClosedRange<Int64>) -> @Sendable (String) -> String? {
         { text in
             guard let number = Int64(text), range.contains(number) else {
-                return "a number from \(range.lowerBound) to \(range.upperBound) is wanted"
+                return "expected a number from \(range.lowerBound) to \(range.upperBound)"
             }
             return nil
         }

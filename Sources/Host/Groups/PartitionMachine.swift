@@ -19,6 +19,8 @@ public struct PartitionReplica: Sendable {
     /// Whether records that are too few for a segment may stay in its snapshot, and so in memory.
     var keepsRest = true
 
+    var rollPolicy = RollPolicy()
+
     /// Whether all of its records go to segments.
     var isWrittenWhole: Bool { isBeingCompacted || !keepsRest }
 
@@ -56,9 +58,12 @@ final class PartitionMachine {
     /// Whether something was applied since those who wait for records were last told.
     var hasNews = false
 
+    var retention: PartitionRetention
+
     init(_ replica: PartitionReplica) {
         partition = replica.partition
         segments = replica.segments
+        retention = PartitionRetention(replica.partition)
         partition.forgetCompacted(before: segments.compaction.end)
     }
 
@@ -67,6 +72,7 @@ final class PartitionMachine {
         replica.isBeingCompacted = isBeingCompacted
         replica.isWorthCaching = isWorthCaching
         replica.keepsRest = keepsRest
+        replica.rollPolicy = retention.rollPolicy
         return replica
     }
 
@@ -90,6 +96,7 @@ final class PartitionMachine {
         at time: GroupTime
     ) -> Result<PartitionResponse, PartitionRefusal>? {
         guard let result = partition.apply(kind, body, in: term, at: time) else { return nil }
+        if case .success(.appended(let appended)) = result { retention.note(appended) }
         hasNews = true
         return result
     }
@@ -107,6 +114,7 @@ final class PartitionMachine {
         defer { plant(mutant, ofCompaction) }
         #endif
         partition = replica.partition
+        retention = PartitionRetention(partition, rollPolicy: retention.rollPolicy)
         accept(replica.segments)
         hasNews = true
     }

@@ -43,6 +43,7 @@ final class PartitionStorage<Storage: Disk> {
         for (group, replica) in replicas {
             let segments = open(group, replica.segments)
             segments.isWorthCaching = replica.isWorthCaching
+            segments.rollPolicy = replica.rollPolicy
             try segments.write(replica.partition, whole: replica.isWrittenWhole)
         }
     }

@@ -19,6 +19,10 @@ public enum RecordQuery: Sendable, Equatable {
 
     /// The first batch with a record at or behind the offset that no other is later than.
     case latest(from: Offset)
+
+    /// A retention scan of the segment that holds the offset. The shard keeps the result and does not
+    /// notify the waiter.
+    case extents(from: Offset, RollPolicy)
 }
 
 /// What there is of it.
@@ -26,6 +30,7 @@ public enum RecordsFound: Sendable, Equatable {
     /// Stamped batches, one behind the other.
     case batches(FileBytes, offsets: Range<Offset>)
     case batch(StoredBatch)
+    case extents(SegmentScan)
     case none
 }
 
@@ -52,9 +57,18 @@ public final class RecordReader<Storage: Disk> {
     private let disk: Storage
     private let directory: String
     private let cache: SegmentIndexCache?
+    private let modificationTime: (String) -> Int64?
 
     /// `directory` is that of the groups' snapshots.
-    public init(on disk: Storage, in directory: String, cache: SegmentIndexCache? = nil) {
+    ///
+    /// `modificationTime` maps a path on `disk` to milliseconds since 1970, or to nil if that is unknown.
+    public init(
+        on disk: Storage,
+        in directory: String,
+        cache: SegmentIndexCache? = nil,
+        modificationTime: @escaping (String) -> Int64? = { _ in nil }
+    ) {
+        self.modificationTime = modificationTime
         self.disk = disk
         self.directory = directory
         self.cache = cache
@@ -71,14 +85,14 @@ public final class RecordReader<Storage: Disk> {
         do throws(StorageError) {
             return RecordReadOutcome(
                 read: read,
-                found: .success(try Self.find(read.query, by: reader))
+                found: .success(try find(read.query, by: reader))
             )
         } catch {
             return RecordReadOutcome(read: read, found: .failure(error))
         }
     }
 
-    private static func find(
+    private func find(
         _ query: RecordQuery,
         by reader: SegmentReader<Storage>
     ) throws(StorageError) -> RecordsFound {
@@ -97,6 +111,13 @@ public final class RecordReader<Storage: Disk> {
         case .notBefore(let timestamp, let offset):
             let batch = try reader.firstBatch(notBefore: timestamp, from: offset)
             return batch.map { .batch($0) } ?? .none
+        case .extents(let offset, let policy):
+            let scan = try reader.scanExtents(
+                from: offset,
+                policy: policy,
+                modificationTime: modificationTime
+            )
+            return scan.map { .extents($0) } ?? .none
         case .latest(let offset):
             return try reader.latestBatch(from: offset).map { .batch($0) } ?? .none
         }
@@ -121,6 +142,7 @@ extension Shard {
     /// The driver has carried out a read.
     public func completed(_ outcome: RecordReadOutcome) {
         let read = outcome.read
+        if case .extents = read.query { return finishScan(read, try? outcome.found.get()) }
         switch outcome.found {
         case .success(let found):
             // What was aborted is known of the segments as they are now, not as they were.
@@ -144,7 +166,19 @@ extension Shard {
     }
 
     /// As many reads wait as may, so that this one was not begun.
-    public func refused(_ read: RecordRead) { refuse(read.waiter, .tooManyRequests) }
+    public func refused(_ read: RecordRead) {
+        if case .extents = read.query { return finishScan(read, nil) }
+        refuse(read.waiter, .tooManyRequests)
+    }
+
+    private func finishScan(_ read: RecordRead, _ found: RecordsFound?) {
+        // A replica that was replaced in the meantime has other files.
+        guard let machine = partitionMachine(read.group), machine.retention.isScanning else {
+            return
+        }
+        guard case .extents(let scan)? = found else { return machine.retention.finishScan(nil) }
+        machine.retention.finishScan(scan)
+    }
 
     private func failed(_ read: RecordRead, _ error: StorageError) {
         guard let place = place(of: read.group),

@@ -30,24 +30,50 @@ extension Shard {
         return machine.partition
     }
 
-    /// How far a partition's log may start, by age and size; nil if it need not move.
-    ///
-    /// Whole segments go, and of what is in no segment whole chunks: those all of whose records are
-    /// older than `oldest`, milliseconds since 1970, and those without which `bytesMax` are left.
-    public func retentionOffset(of group: GroupID, oldest: Int64?, bytesMax: Int?) -> Offset? {
+    func partitionMachine(_ group: GroupID) -> PartitionMachine? {
         guard let place = place(of: group), case .partition(let machine) = groups[place].machine
         else { return nil }
-        let partition = machine.partition
-        let end = machine.segments.endOffset ?? .zero
-        let inSegments = machine.segments.retentionOffset(
-            oldest: oldest,
-            bytesMax: bytesMax,
-            bytesBehind: partition.byteCount(from: end),
-            before: partition.lastStableOffset
-        )
-        guard machine.segments.isEmpty || inSegments == end else { return inSegments }
-        return partition.retentionOffset(oldest: oldest, bytesMax: bytesMax, from: end)
-            ?? inSegments
+        return machine
+    }
+
+    /// Gives this node's replica of a partition its topic's `segment.bytes` and `segment.ms`.
+    public func setRollPolicy(_ policy: RollPolicy, of group: GroupID) {
+        partitionMachine(group)?.retention.rollPolicy = policy
+    }
+
+    /// Does every replica's share of a retention check; `now` is in milliseconds since 1970.
+    ///
+    /// Notes the arrival time of undated batches, and requests the snapshot that deletes segment files
+    /// before the log start, which an idle partition would otherwise never take.
+    public func maintainRecords(of group: GroupID, now: Int64) {
+        guard let place = place(of: group), case .partition(let machine) = groups[place].machine
+        else { return }
+        let start = machine.partition.logStartOffset
+        machine.retention.checkpoint(at: now, logStart: start)
+        guard let oldest = machine.segments.segments.first, oldest.endOffset <= start,
+            !groups[place].snapshots.isSaving, !groups[place].raft.isDamaged
+        else { return }
+        groups[place].snapshots.isWanted = true
+        touch(place)
+    }
+
+    /// Decides which records of a partition have expired.
+    public func retention(of group: GroupID, _ rules: RetentionRules) -> RetentionDecision {
+        guard let machine = partitionMachine(group) else { return RetentionDecision() }
+        return machine.retention.decide(rules, for: machine.partition, machine.segments)
+    }
+
+    /// Has a worker scan a partition's oldest segment, for later calls of `retention(of:_:)`.
+    public func scanForRetention(_ group: GroupID) {
+        guard let machine = partitionMachine(group) else { return }
+        machine.retention.beginScan()
+        let start = machine.partition.logStartOffset
+        let query = RecordQuery.extents(from: start, machine.retention.rollPolicy)
+        read(query, of: group, for: .ofStreams(0, request: 0))
+    }
+
+    public func isScanningForRetention(_ group: GroupID) -> Bool {
+        partitionMachine(group)?.retention.isScanning ?? false
     }
 
     /// How far a partition of a compacted topic is worth compacting, `now` in milliseconds since 1970;
@@ -56,12 +82,12 @@ extension Shard {
         guard let place = place(of: group), case .partition(let machine) = groups[place].machine,
             !machine.isToBeCompacted
         else { return nil }
-        let end = machine.segments.endOffset ?? .zero
-        let extents =
-            machine.segments.segments.map {
-                LogExtent(end: $0.endOffset, byteCount: $0.byteCount, maxTimestamp: $0.maxTimestamp)
-            } + machine.partition.extents.filter { $0.end > end }
-        return rules.end(of: machine.partition, extents, now: now)
+        return machine.retention.compactionEnd(
+            rules,
+            for: machine.partition,
+            machine.segments,
+            now: now
+        )
     }
 
     /// Of a partition's records here, in memory or on disk.

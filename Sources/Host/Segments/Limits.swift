@@ -4,6 +4,19 @@ public enum Limits {
     /// reads through if it was the last.
     public static let segmentBytes = 64 << 20
 
+    /// A topic's roll policy seals a file only once it has this size or spans this time, because each
+    /// file costs several syncs on a thread that all partitions share.
+    ///
+    /// Retention still follows the policy.
+    static let rolledBytesMin = 1 << 20
+    static let rolledMillisecondsMin: Int64 = 3_600_000
+
+    /// Files of one partition above which its topic's roll policy seals no more, well below `segmentsMax`.
+    static let rolledSegmentsMax = 10_000
+
+    /// Extents after which a retention scan stops at the next block; the result stays in memory.
+    static let extentsPerScanMax = 256
+
     /// Segments of a partition; 6 TiB at the usual size.
     static let segmentsMax = 100_000
 

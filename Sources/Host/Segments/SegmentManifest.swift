@@ -118,32 +118,20 @@ public struct SegmentManifest: Sendable, Equatable {
         }
         activeIndex = index
     }
-
-    /// How far the log may start, by age and size; nil if it need not move.
-    ///
-    /// Whole segments go: those all of whose records are older than `oldest`, milliseconds since
-    /// 1970, and those without which `bytesMax` are left, `bytesBehind` being those of the log that
-    /// are not in segments. Nothing at or behind `end`, the last stable offset, goes.
-    public func retentionOffset(
-        oldest: Int64?,
-        bytesMax: Int?,
-        bytesBehind: Int,
-        before end: Offset
-    ) -> Offset? {
-        var rest = byteCount + bytesBehind
-        var offset: Offset?
-        for state in segments {
-            let isOld = oldest.map { state.maxTimestamp < $0 } ?? false
-            let isTooMuch = bytesMax.map { rest - state.byteCount >= $0 } ?? false
-            guard isOld || isTooMuch, state.endOffset <= end else { break }
-            rest -= state.byteCount
-            offset = state.endOffset
-        }
-        return offset
-    }
 }
 
 extension SegmentState {
+    /// The segment as the manifest describes it.
+    public var extent: LogExtent {
+        LogExtent(
+            end: endOffset,
+            byteCount: byteCount,
+            maxTimestamp: maxTimestamp,
+            firstTimestamp: firstTimestamp,
+            hasUndatedBatches: maxTimestamp < 0
+        )
+    }
+
     fileprivate init(_ reader: inout ByteReader) throws(DecodeError) {
         baseOffset = Offset(try reader.integer())
         edition = try reader.integer()

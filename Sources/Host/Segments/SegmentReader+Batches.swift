@@ -136,46 +136,6 @@ extension SegmentReader {
         Self.batches(in: try bytes(in: range))
     }
 
-    /// The first batch with a record at or behind `offset` whose latest is not earlier than
-    /// `timestamp`; nil if none in the segments is so.
-    public func firstBatch(
-        notBefore timestamp: Int64,
-        from offset: Offset
-    ) throws(StorageError) -> StoredBatch? {
-        for state in manifest.segments
-        where state.endOffset > offset && state.maxTimestamp >= timestamp {
-            let index = try self.index(of: state)
-            for block in index.blocks where block.maxTimestamp >= timestamp {
-                let batch = try batches(of: block, in: state).first {
-                    $0.maxTimestamp >= timestamp && $0.lastOffset >= offset
-                }
-                if let batch { return batch }
-            }
-        }
-        return nil
-    }
-
-    /// The first of the batches with a record at or behind `offset` that none of them is later than;
-    /// nil if there is none.
-    ///
-    /// Times mostly rise, so that the last segment has it.
-    public func latestBatch(from offset: Offset) throws(StorageError) -> StoredBatch? {
-        var latest: StoredBatch?
-        for state in manifest.segments.reversed() where state.endOffset > offset {
-            guard state.maxTimestamp >= latest?.maxTimestamp ?? .min else { continue }
-            for block in try index(of: state).blocks.reversed()
-            where block.maxTimestamp >= latest?.maxTimestamp ?? .min {
-                for batch in try batches(of: block, in: state).reversed()
-                where batch.lastOffset >= offset
-                    && batch.maxTimestamp >= latest?.maxTimestamp ?? .min
-                {
-                    latest = batch
-                }
-            }
-        }
-        return latest
-    }
-
     /// Behind the last of the blocks from `first` on that are wanted whole; nil if `first` is not.
     private static func wholeBlocks(
         from first: Int,

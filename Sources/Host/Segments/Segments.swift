@@ -53,6 +53,9 @@ public final class Segments<Storage: Disk> {
     /// Whether what is written is likely to be read; if not, it leaves the system's cache once durable.
     public var isWorthCaching = true
 
+    /// The topic's limits, which may seal a segment earlier than `settings` do.
+    public var rollPolicy = RollPolicy()
+
     /// Goes on with segments that this process has written or checked itself.
     ///
     /// They lie below `directory`, in a folder of the group's. The disk is not asked for anything.
@@ -148,11 +151,18 @@ public final class Segments<Storage: Disk> {
 
     /// By what every replica sees alike, so that whoever lags needs only the segments that it lacks.
     func isFull(_ state: SegmentState, for batch: StoredBatch) -> Bool {
-        let (end, isNever) = state.firstTimestamp.addingReportingOverflow(
-            settings.segmentMilliseconds
+        let byteCount = state.byteCount + batch.byteCount
+        var limit = RollPolicy(
+            bytes: settings.segmentBytes,
+            milliseconds: settings.segmentMilliseconds
         )
-        return state.byteCount + batch.byteCount > settings.segmentBytes
-            || (!isNever && batch.maxTimestamp >= end)
+        if sealed.count + (rewrite?.new.count ?? 0) < Limits.rolledSegmentsMax {
+            let spanMin = byteCount > Limits.rolledBytesMin ? 0 : Limits.rolledMillisecondsMin
+            limit.bytes = min(limit.bytes, max(rollPolicy.bytes, Limits.rolledBytesMin))
+            limit.milliseconds = min(limit.milliseconds, max(rollPolicy.milliseconds, spanMin))
+        }
+        return byteCount > limit.bytes
+            || limit.isExceeded(from: state.firstTimestamp, to: batch.maxTimestamp)
     }
 
     /// As many as the segment takes, at least one.

@@ -3,18 +3,17 @@ public import Streams
 
 // Compression: what Kafka's clients compress records with, for whoever must look into a batch.
 //
-// Most batches are never looked into: they go from the socket to the journal and to readers as they
-// came. Records of a compacted topic are, as each must have a key; so is a batch in which a record is
-// looked for by its time, and one of which a compaction keeps a part.
+// Every produced batch is decompressed once for validation, and recompressed if its topic names another
+// codec. Time lookup and log compaction decompress stored batches.
 //
-//   Gzip     zlib; one member                   Snappy   plain, and in the frames of Java's clients
-//   LZ4      frames of independent blocks       Zstd     one frame
+//   Gzip     zlib; any member count             Snappy   plain, and in the frames of Java's clients
+//   LZ4      frames of independent blocks       Zstd     any frame count
 //
 // The libraries are the system's, linked statically. What they are given is whatever a client sent:
 // each says at most `limit` bytes, and memory grows with what really comes out, not with what a head
 // promises.
 //
-// What is not here: dictionaries, and levels, as nobody chooses any for what a node compresses.
+// What is not here: dictionaries.
 
 /// Why a payload cannot be decompressed.
 public enum CompressionError: Error, Equatable, Sendable {
@@ -41,13 +40,15 @@ extension CompressionCodec {
     }
 
     /// As clients of every language read it; nil if the library finds no memory.
-    public func compressed(_ bytes: ByteSlice) -> ByteSlice? {
+    ///
+    /// `level` is on the scale of Kafka's `compression.<codec>.level`; nil selects Kafka's default.
+    public func compressed(_ bytes: ByteSlice, level: Int32? = nil) -> ByteSlice? {
         switch self {
         case .none: bytes
-        case .gzip: Gzip.compressed(bytes)
+        case .gzip: Gzip.compressed(bytes, level: level)
         case .snappy: Snappy.compressed(bytes)
-        case .lz4: LZ4.compressed(bytes)
-        case .zstd: Zstd.compressed(bytes)
+        case .lz4: LZ4.compressed(bytes, level: level)
+        case .zstd: Zstd.compressed(bytes, level: level)
         }
     }
 }
@@ -60,20 +61,6 @@ extension RecordBatch {
         // A codec that there is not was refused when the batch was produced.
         let codec = header.attributes.codec ?? CompressionCodec.none
         return try codec.decompressed(payload, limit: limit)
-    }
-
-    /// Checks records that are compressed, as `produced` has checked those that are not.
-    public func checkCompressed(under rules: ProduceRules) throws(BatchError) {
-        guard header.attributes.codec != CompressionCodec.none else { return }
-        let payload: ByteSlice
-        do throws(CompressionError) {
-            payload = try decompressedPayload()
-        } catch .tooLarge(let limit) {
-            throw .recordsTooLarge(limit: limit)
-        } catch {
-            throw .recordInvalid(index: 0, .malformed)
-        }
-        try check(payload, under: rules)
     }
 }
 

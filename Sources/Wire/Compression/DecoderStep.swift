@@ -18,7 +18,8 @@ extension CompressionCodec {
         limit: Int,
         _ step: (UnsafeRawBufferPointer, UnsafeMutableRawBufferPointer) -> DecoderStep
     ) throws(CompressionError) -> ByteSlice {
-        var output = [UInt8](repeating: 0, count: min(limit, Limits.payloadBytesFirst) + 1)
+        let estimate = max(Limits.payloadBytesFirst, bytes.count * Limits.typicalCompressionRatio)
+        var output = [UInt8](repeating: 0, count: min(limit, estimate) + 1)
         var read = 0
         var written = 0
         while true {

@@ -25,6 +25,10 @@ enum Gzip {
             let code = inflate(stream, Z_NO_FLUSH)
             let read = input.count - Int(stream.pointee.avail_in)
             let written = output.count - Int(stream.pointee.avail_out)
+            if code == Z_STREAM_END, read < input.count {
+                // Another member follows (RFC 1952, section 2.2).
+                return inflateReset(stream) == Z_OK ? .went(read: read, written: written) : .failed
+            }
             return switch code {
             case Z_OK, Z_BUF_ERROR: .went(read: read, written: written)
             case Z_STREAM_END: .ended(read: read, written: written)
@@ -33,12 +37,12 @@ enum Gzip {
         }
     }
 
-    static func compressed(_ bytes: ByteSlice) -> ByteSlice? {
+    static func compressed(_ bytes: ByteSlice, level: Int32?) -> ByteSlice? {
         let stream = makeStream()
         defer { stream.deallocate() }
         let code = deflateInit2_(
             stream,
-            Z_DEFAULT_COMPRESSION,
+            level ?? Z_DEFAULT_COMPRESSION,
             Z_DEFLATED,
             windowBits,
             memoryLevel,
@@ -56,6 +60,12 @@ enum Gzip {
                 return output.count - Int(stream.pointee.avail_out)
             }
         }
+    }
+
+    /// Whether the last member of a valid stream holds all `byteCount` bytes, going by its ISIZE field.
+    static func isSingleMember(_ bytes: ByteSlice, holding byteCount: Int) -> Bool {
+        var trailer = ByteReader(bytes[max(0, bytes.count - 4)..<bytes.count])
+        return (try? trailer.integer(UInt32.self)) == UInt32(truncatingIfNeeded: byteCount)
     }
 
     private static let streamByteCount = Int32(MemoryLayout<z_stream>.size)

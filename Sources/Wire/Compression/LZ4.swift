@@ -29,10 +29,18 @@ enum LZ4 {
         }
     }
 
-    static func compressed(_ bytes: ByteSlice) -> ByteSlice? {
+    /// Whether a valid frame has the block independence flag, bit 5 of the byte after the magic number.
+    static func hasIndependentBlocks(_ bytes: ByteSlice) -> Bool {
+        bytes.count > 4 && bytes[4] & 0x20 != 0
+    }
+
+    static func compressed(_ bytes: ByteSlice, level: Int32?) -> ByteSlice? {
         var preferences = LZ4F_preferences_t()
         // Java's clients read no others.
         preferences.frameInfo.blockMode = LZ4F_blockIndependent
+        // Kafka uses the fast compressor at its default level, 9, and LZ4 HC at every other level.
+        // In liblz4, HC starts at level 3.
+        if let level, level != 9 { preferences.compressionLevel = max(level, 3) }
         let capacity = LZ4F_compressFrameBound(bytes.count, &preferences)
         return ByteSlice(capacity: capacity) { output in
             let written = bytes.withUnsafeBytes { input in

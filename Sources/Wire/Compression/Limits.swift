@@ -8,4 +8,7 @@ public enum Limits {
 
     /// Room that records get at first where nothing says how long they are; it doubles.
     static let payloadBytesFirst = 16 << 10
+
+    /// Sizes the first output buffer of a larger batch, so that it seldom has to grow.
+    static let typicalCompressionRatio = 4
 }

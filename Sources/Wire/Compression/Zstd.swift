@@ -11,11 +11,8 @@ enum Zstd {
         limit: Int
     ) throws(CompressionError) -> ByteSlice {
         // The length that the head says, or what the frame's blocks can hold, 128 KiB each.
-        let length = bytes.withUnsafeBytes { input in
-            ZSTD_findFrameCompressedSize(input.baseAddress, input.count) == input.count
-                ? ZSTD_decompressBound(input.baseAddress, input.count) : nil
-        }
-        guard let length, length != ZSTD_CONTENTSIZE_ERROR else { throw .malformed(.zstd) }
+        let length = bytes.withUnsafeBytes { ZSTD_decompressBound($0.baseAddress, $0.count) }
+        guard !bytes.isEmpty, length != ZSTD_CONTENTSIZE_ERROR else { throw .malformed(.zstd) }
         let output = ByteSlice(capacity: Int(min(length, UInt64(limit)))) { output in
             let written = bytes.withUnsafeBytes { input in
                 ZSTD_decompress(output.baseAddress, output.count, input.baseAddress, input.count)
@@ -28,7 +25,11 @@ enum Zstd {
         return output
     }
 
-    static func compressed(_ bytes: ByteSlice) -> ByteSlice? {
+    static func isSingleFrame(_ bytes: ByteSlice) -> Bool {
+        bytes.withUnsafeBytes { ZSTD_findFrameCompressedSize($0.baseAddress, $0.count) == $0.count }
+    }
+
+    static func compressed(_ bytes: ByteSlice, level: Int32?) -> ByteSlice? {
         ByteSlice(capacity: ZSTD_compressBound(bytes.count)) { output in
             let written = bytes.withUnsafeBytes { input in
                 ZSTD_compress(
@@ -37,7 +38,7 @@ enum Zstd {
                     input.baseAddress,
                     input.count,
                     // Clients' own level, which is zstd's default, too.
-                    3
+                    level ?? 3
                 )
             }
             return ZSTD_isError(written) == 0 ? written : nil

@@ -55,8 +55,8 @@ def of_settings():
               until("it is", lambda: changed().get(name) == "2000000"))
     check("the topic is among what has settings", PLACE.topic in admin.list_config_resources(["topic"])["topic"])
     equal("a name that differs in . and _ alone is refused", refusal(NewTopic("ops_log", 1, 1)), InvalidTopicError)
-    equal("and so are more replicas in sync than a majority",
-          refusal(NewTopic("all", 1, NODES, topic_configs={"min.insync.replicas": "3"})), InvalidConfigurationError)
+    equal("and so is a min.insync.replicas below 1",
+          refusal(NewTopic("all", 1, NODES, topic_configs={"min.insync.replicas": "0"})), InvalidConfigurationError)
 
 
 def of_offsets():

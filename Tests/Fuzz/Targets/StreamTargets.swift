@@ -87,17 +87,21 @@ extension FuzzTarget {
 
     /// As it came, and as if its checksum were right.
     private static func recordBatch(_ input: ByteSlice, _ run: FuzzRun) {
-        _ = try? RecordBatch.produced(input, under: ProduceRules(), now: 5_000)
-        let head = RecordBatchHeader.byteCount
-        guard input.count >= head else { return }
-        var bytes = input.array
-        // Sets the checksum right, and the time with it.
-        RecordBatch.setAppendTime(5_000, in: &bytes, from: 0)
+        _ = try? RecordBatch.produced(input, under: ProduceRules())
         let rules = ProduceRules(timestampType: .logAppendTime)
-        let sealed = ByteSlice(bytes)
-        let produced = run.decoding { try? RecordBatch.produced(sealed, under: rules, now: 5_000) }
+        // Replacing the payload recomputes the checksum.
+        guard let parsed = try? RecordBatch(input),
+            let resealed = try? parsed.withPayload(parsed.payload, codec: .none)
+        else { return }
+        let produced = run.decoding {
+            try? RecordBatch.produced(resealed.bytes, under: rules).normalized(
+                under: rules,
+                now: 5_000
+            )
+        }
         guard let batch = produced else { return }
-        run.expect(batch.bytes == sealed && batch.hasSoundChecksum, "another batch")
+        let sealed = batch.bytes
+        run.expect(batch.hasSoundChecksum, "a normalized batch has a wrong checksum")
         var partition = Partition()
         let appended = partition.append(sealed, epoch: LeaderEpoch(1), at: .zero)
         guard case .success(let place) = appended else {

@@ -47,8 +47,7 @@ struct ClientsBatch: CustomTestStringConvertible {
         let payload = try payload ?? #require(codec.compressed(builder.records))
         return try RecordBatch.produced(
             builder.batch(holding: payload),
-            under: compacted,
-            now: 1_000
+            under: compacted
         )
     }
 
@@ -59,9 +58,9 @@ struct ClientsBatch: CustomTestStringConvertible {
 
     @Test(arguments: ClientsBatch.all)
     func aClientsRecordsAreRead(_ sent: ClientsBatch) throws {
-        let batch = try RecordBatch.produced(sent.bytes, under: Self.compacted, now: .max / 2)
+        let batch = try RecordBatch.produced(sent.bytes, under: Self.compacted)
         #expect(batch.header.attributes.codec.map { "\($0)" } == sent.codec)
-        try batch.checkCompressed(under: Self.compacted)
+        #expect(try batch.normalized(under: Self.compacted, now: .max / 2).payload == batch.payload)
         var records = batch.records(in: try batch.decompressedPayload())
         for number in 0..<60 {
             let record = try #require(try records.next())
@@ -74,24 +73,54 @@ struct ClientsBatch: CustomTestStringConvertible {
 
     @Test(arguments: CompressionCodec.allCases)
     func aCompactedTopicNeedsKeysInWhateverIsCompressed(_ codec: CompressionCodec) throws {
-        guard codec != .none else { return }
-        try Self.batch(codec, secondKey: "b").checkCompressed(under: Self.compacted)
+        _ = try Self.batch(codec, secondKey: "b").normalized(under: Self.compacted, now: 0)
         let keyless = try Self.batch(codec)
-        try keyless.checkCompressed(under: ProduceRules())
-        #expect(throws: BatchError.recordInvalid(index: 1, .keyMissing)) {
-            try keyless.checkCompressed(under: Self.compacted)
+        #expect(
+            try keyless.normalized(under: ProduceRules(), now: 0).bytes.isIdentical(
+                to: keyless.bytes
+            )
+        )
+        #expect(throws: BatchError.recordsInvalid([InvalidRecord(index: 1, .keyMissing)])) {
+            try keyless.normalized(under: Self.compacted, now: 0)
+        }
+    }
+
+    @Test(arguments: CompressionCodec.allCases, CompressionCodec.allCases)
+    func aBatchIsNormalized(from source: CompressionCodec, to target: CompressionCodec) throws {
+        let expected = try Self.batch(target)
+        var records = try expected.decompressedPayload().array
+        // The first record's offset delta.
+        records[3] = 14
+        let misnumbered = try Self.batch(source, payload: source.compressed(ByteSlice(records)))
+        for batch in [try Self.batch(source), misnumbered] {
+            for wrong in [-1, 1_000, .max] as [Int64] {
+                let sent = try batch.withMaxTimestamp(wrong, type: .createTime)
+                #expect(try sent.normalized(under: ProduceRules(codec: target), now: 0) == expected)
+            }
+        }
+    }
+
+    @Test func theSizeLimitAppliesAfterRecompression() throws {
+        let batch = try Self.batch(.none)
+        let rules = ProduceRules(batchBytesMax: batch.bytes.count, codec: .gzip)
+        let byteCount = try Self.batch(.gzip).bytes.count
+        #expect(throws: BatchError.tooLarge(byteCount: byteCount, limit: batch.bytes.count)) {
+            try batch.normalized(under: rules, now: 0)
         }
     }
 
     @Test func recordsThatCannotBeDecompressedAreTheClientsFault() throws {
-        #expect(throws: BatchError.recordInvalid(index: 0, .malformed)) {
-            try Self.batch(.zstd, payload: "no such thing").checkCompressed(under: Self.compacted)
+        #expect(throws: BatchError.decompressionFailed(.zstd)) {
+            try Self.batch(.zstd, payload: "no such thing").normalized(
+                under: Self.compacted,
+                now: 0
+            )
         }
         let zeros = ByteSlice([UInt8](repeating: 0, count: Compression.Limits.payloadBytesMax + 1))
         let bomb = try #require(CompressionCodec.zstd.compressed(zeros))
         let error = BatchError.recordsTooLarge(limit: Compression.Limits.payloadBytesMax)
         #expect(throws: error) {
-            try Self.batch(.zstd, payload: bomb).checkCompressed(under: Self.compacted)
+            try Self.batch(.zstd, payload: bomb).normalized(under: Self.compacted, now: 0)
         }
     }
 }

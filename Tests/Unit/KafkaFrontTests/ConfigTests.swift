@@ -63,10 +63,10 @@ import Testing
         return response.resources.first?.errorCode
     }
 
-    @Test func noMoreReplicasArePromisedThanAcknowledge() throws {
-        #expect(try created("a", ["min.insync.replicas": "2"]) == .invalidConfig)
-        #expect(try created("a", ["min.insync.replicas": "1"]) == KafkaErrorCode.none)
-        #expect(try alter(.topic, "a", [("min.insync.replicas", 0, "2")]) == .invalidConfig)
+    @Test func minInSyncReplicasIsAnyPositiveNumber() throws {
+        #expect(try created("a", ["min.insync.replicas": "0"]) == .invalidConfig)
+        #expect(try created("a", ["min.insync.replicas": "2"]) == KafkaErrorCode.none)
+        #expect(try described("a")["min.insync.replicas"]?.value == "2")
     }
 
     @Test func periodsAndUnderscoresCollide() throws {

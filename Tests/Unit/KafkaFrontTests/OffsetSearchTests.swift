@@ -26,7 +26,7 @@ import Testing
                 builder.add(key: nil, value: value, timestamp: start + 10 * batch + record)
             }
             let records = try #require(CompressionCodec.lz4.compressed(builder.records))
-            let answer: ProduceResponse = try client.ask(
+            let answer: ProduceResponse = try client.askWorkers(
                 ProduceRequest(builder.batch(holding: records), to: "orders"),
                 version: 9
             )
@@ -113,7 +113,11 @@ import Testing
         let broker = Broker()
         try broker.create("orders")
         let response: ListOffsetsResponse = try Client(broker).ask(Self.request(-1, -1), version: 7)
-        #expect(response.topics.first?.partitions.map(\.errorCode) == [.none, .invalidRequest])
+        #expect(
+            response.topics.first?.partitions.map(\.errorCode) == [
+                .invalidRequest, .invalidRequest,
+            ]
+        )
     }
 }
 

@@ -82,6 +82,15 @@ struct SegmentsTests {
         #expect(segments.manifest.segments.map(\.baseOffset.number) == [0, 2, 4, 7])
     }
 
+    @Test mutating func aRollPolicyMakesNoTinyFiles() throws {
+        let segments = try opened(on: disk, SegmentSettings())
+        segments.rollPolicy = RollPolicy(bytes: 14, milliseconds: 1)
+        for time in [0, 5, 3_600_000] as [Int64] { _ = try source.next(timestamp: time) }
+        for _ in 0..<2 { _ = try source.next(size: 600_000, timestamp: 3_600_000) }
+        try segments.append(source.batches)
+        #expect(segments.manifest.segments.map(\.baseOffset.number) == [0, 2, 4])
+    }
+
     @Test mutating func aLargeBatchHasASegmentOfItsOwn() throws {
         let segments = try opened(on: disk)
         try segments.append(
@@ -117,23 +126,6 @@ struct SegmentsTests {
         }
         let before = try segments.sync()
         let states = before.segments
-        func offset(_ oldest: Int64?, _ bytesMax: Int?, end: Int64 = 100) -> Offset? {
-            segments.manifest.retentionOffset(
-                oldest: oldest,
-                bytesMax: bytesMax,
-                bytesBehind: 0,
-                before: Offset(end)
-            )
-        }
-        #expect(offset(nil, nil) == nil)
-        #expect(offset(states[0].maxTimestamp, nil) == nil)
-        #expect(offset(states[0].maxTimestamp + 1, nil) == states[0].endOffset)
-        #expect(offset(1_000, nil) == states[states.count - 1].endOffset)
-        #expect(offset(1_000, nil, end: states[1].endOffset.number) == states[1].endOffset)
-        let whole = segments.manifest.byteCount
-        #expect(offset(nil, whole - states[0].byteCount) == states[0].endOffset)
-        #expect(offset(nil, whole - states[0].byteCount + 1) == nil)
-
         let names = try disk.list("groups/2000/segments").count
         try segments.forget(before: states[1].endOffset)
         #expect(segments.manifest.segments.first == states[2])

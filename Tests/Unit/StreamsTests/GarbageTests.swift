@@ -34,21 +34,21 @@ struct GarbageTests {
         #expect(count <= batch.bytes.count)
     }
 
+    private static func validate(_ bytes: ByteSlice, under rules: ProduceRules, now: Int64) {
+        guard let batch = try? RecordBatch.produced(bytes, under: rules) else { return }
+        _ = try? batch.validateRecords(in: batch.payload, under: rules, now: now)
+    }
+
     /// What is wrong with a batch's records, by one who reads them all.
     private static func fault(of batch: RecordBatch) -> BatchError? {
         guard var records = batch.records else { return nil }
         var index: Int32 = 0
         while true {
-            let record: Record
             do {
-                guard let next = try records.next() else { return nil }
-                record = next
+                guard try records.next() != nil else { return nil }
             } catch {
-                return .recordInvalid(index: index, .malformed)
-            }
-            if record.offset.number != Int64(index) { return .recordInvalid(index: index, .offset) }
-            if record.timestamp > batch.header.maxTimestamp {
-                return .recordInvalid(index: index, .timestamp)
+                guard index < batch.header.recordCount else { return .invalid(.recordCount) }
+                return .recordsInvalid([InvalidRecord(index: index, .malformed)])
             }
             index += 1
         }
@@ -81,7 +81,7 @@ struct GarbageTests {
             if expected != nil { refusedCount += 1 }
             let found: BatchError?
             do throws(BatchError) {
-                try batch.check(batch.payload, under: ProduceRules())
+                _ = try batch.validateRecords(in: batch.payload, under: ProduceRules(), now: 0)
                 found = nil
             } catch {
                 found = error
@@ -112,14 +112,14 @@ struct GarbageTests {
             let bytes =
                 Bool.random(using: &random) ? Self.garbage(&random) : Self.mangled(sound, &random)
             if let batch = try? RecordBatch(bytes) { Self.read(batch) }
-            _ = try? RecordBatch.produced(bytes, under: ProduceRules(), now: 5_000)
+            Self.validate(bytes, under: ProduceRules(), now: 5_000)
             _ = try? StoredBatch(stamped: bytes)
             _ = RecordBatch.byteCount(atStartOf: bytes)
             // With the checksum right again, what is behind it is reached.
             if bytes.count > 61, bytes.count == sound.count {
                 let resealed = changed(bytes, at: 30, to: bytes[30], resealed: true)
-                _ = try? RecordBatch.produced(resealed, under: ProduceRules(), now: .max)
-                _ = try? RecordBatch.produced(
+                Self.validate(resealed, under: ProduceRules(), now: .max)
+                Self.validate(
                     resealed,
                     under: ProduceRules(isCompacted: true),
                     now: 0

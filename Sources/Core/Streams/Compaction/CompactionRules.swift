@@ -1,21 +1,5 @@
 public import Model
 
-/// A piece of a log, as coarse as it is known: a segment, or a chunk in memory.
-public struct LogExtent: Sendable, Equatable {
-    /// Behind its last record.
-    public var end: Offset
-    public var byteCount: Int
-
-    /// Milliseconds since 1970, of its latest record.
-    public var maxTimestamp: Int64
-
-    public init(end: Offset, byteCount: Int, maxTimestamp: Int64) {
-        self.end = end
-        self.byteCount = byteCount
-        self.maxTimestamp = maxTimestamp
-    }
-}
-
 /// When a topic's partitions are compacted, and what stays for how long.
 public struct CompactionRules: Sendable, Equatable {
     /// `min.compaction.lag.ms`: younger records stay as they are.
@@ -48,28 +32,18 @@ public struct CompactionRules: Sendable, Equatable {
     /// `extents` are those of the whole log, in order.
     public func end(of partition: Partition, _ extents: [LogExtent], now: Int64) -> Offset? {
         // The clients' times may be any: nothing is subtracted from them.
-        let old = extents.prefix { $0.maxTimestamp <= now - lagMillisecondsMin }
+        let old = extents.prefix {
+            lagMillisecondsMin == 0 || $0.maxTimestamp <= now - lagMillisecondsMin
+        }
         let done = partition.compaction.end
         let dirty = old.filter { $0.end > done }
         guard let last = old.last, !dirty.isEmpty else { return nil }
         let end = min(last.end, partition.compactableEnd)
         guard end > done else { return nil }
-        let isOverdue = dirty.contains { $0.maxTimestamp < now - lagMillisecondsMax }
+        // Measured from the first batch, so that steady writes cannot postpone compaction (KIP-354).
+        let isOverdue = dirty.contains { $0.firstTimestamp < now - lagMillisecondsMax }
         let dirtyBytes = dirty.reduce(0) { $0 + $1.byteCount }
         let bytes = old.reduce(0) { $0 + $1.byteCount }
         return isOverdue || dirtyBytes * 1_000 >= bytes * dirtyPerMille ? end : nil
-    }
-}
-
-extension Partition {
-    /// What of the log is in memory.
-    public var extents: [LogExtent] {
-        log.chunks[log.firstChunk...].map {
-            LogExtent(
-                end: $0.lastOffset.next,
-                byteCount: $0.byteCount,
-                maxTimestamp: $0.maxTimestamp
-            )
-        }
     }
 }

@@ -199,7 +199,8 @@ extension StoredBatch {
     ) throws(BatchError) -> StoredBatch {
         guard var header else { throw .corrupt }
         header.recordCount = records.count
-        if header.attributes.timestampType == .createTime {
+        // If only records without timestamps are left, retention goes by the batch's original age.
+        if header.attributes.timestampType == .createTime, records.maxTimestamp >= 0 {
             header.maxTimestamp = records.maxTimestamp
         }
         return try StoredBatch(stamped: header.batch(holding: payload))

@@ -98,6 +98,7 @@ struct BatchChunk: Sendable {
     private(set) var byteCount: Int
     private(set) var maxTimestamp: Int64
     private(set) var lastOffset: Offset
+    private(set) var hasUndatedBatches = false
 
     /// Whether it takes no more, however small it is.
     var isEnded = false
@@ -131,7 +132,8 @@ struct BatchChunk: Sendable {
     mutating func append(_ batch: StoredBatch) {
         batches.append(batch)
         byteCount += batch.byteCount
-        maxTimestamp = max(maxTimestamp, batch.maxTimestamp)
+        maxTimestamp = max(maxTimestamp, batch.knownTimestamp)
+        if batch.isUndated { hasUndatedBatches = true }
         lastOffset = batch.lastOffset
     }
 

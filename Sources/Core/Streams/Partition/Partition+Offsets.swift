@@ -98,7 +98,11 @@ extension Partition {
             let search = TimestampSearch(timestamp: timestamp, offsets: offsets)
             var from = offsets.lowerBound
             while from < offsets.upperBound,
-                let batch = firstBatch(notBefore: timestamp, in: from..<offsets.upperBound)
+                let batch = firstBatch(
+                    notBefore: timestamp,
+                    in: from..<offsets.upperBound,
+                    orUnset: true
+                )
             {
                 let answer = answer(search, batch)
                 guard case .none = answer else { return answer }
@@ -135,7 +139,7 @@ extension Partition {
         let rest = min(first.lastOffset.next, offsets.upperBound)..<offsets.upperBound
         let inFirst = answer(search, first)
         guard let latest = latestBatch(in: rest) else { return inFirst }
-        guard case .found(let found) = inFirst, found.timestamp >= latest.maxTimestamp else {
+        guard case .found(let found) = inFirst, found.timestamp >= latest.knownTimestamp else {
             return answer(search, latest)
         }
         return inFirst
@@ -168,13 +172,20 @@ extension Partition {
     }
 
     /// The first batch with offsets in the range whose latest record is not earlier.
-    private func firstBatch(notBefore timestamp: Int64, in offsets: Range<Offset>) -> StoredBatch? {
+    ///
+    /// With `orUnset`, a batch whose `maxTimestamp` was left unset also matches.
+    private func firstBatch(
+        notBefore timestamp: Int64,
+        in offsets: Range<Offset>,
+        orUnset: Bool = false
+    ) -> StoredBatch? {
         var place = log.place(of: offsets.lowerBound)
         while place.chunk < log.chunks.count {
             let chunk = log.chunks[place.chunk]
             if chunk.firstOffset >= offsets.upperBound { return nil }
-            if chunk.maxTimestamp >= timestamp {
-                for batch in chunk.batches[place.index...] where batch.maxTimestamp >= timestamp {
+            if chunk.maxTimestamp >= timestamp || (orUnset && chunk.hasUndatedBatches) {
+                for batch in chunk.batches[place.index...]
+                where batch.knownTimestamp >= timestamp || (orUnset && batch.hasUnsetMaxTimestamp) {
                     return batch.baseOffset < offsets.upperBound ? batch : nil
                 }
             }
@@ -188,13 +199,13 @@ extension Partition {
         var latest: StoredBatch?
         var from = offsets.lowerBound
         while from < offsets.upperBound {
-            let timestamp = latest.map { $0.maxTimestamp &+ 1 } ?? .min
+            let timestamp = latest.map { $0.knownTimestamp &+ 1 } ?? .min
             guard let later = firstBatch(notBefore: timestamp, in: from..<offsets.upperBound) else {
                 break
             }
             latest = later
             from = later.lastOffset.next
-            if later.maxTimestamp == .max { break }
+            if later.knownTimestamp == .max { break }
         }
         return latest
     }

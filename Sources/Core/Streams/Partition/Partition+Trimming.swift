@@ -38,26 +38,4 @@ extension Partition {
     public mutating func release(before offset: Offset, keeping byteCount: Int = 0) {
         log.forget(before: offset, keeping: byteCount)
     }
-
-    /// How far the log start may move, by age and size of what is in memory; nil if it need not.
-    ///
-    /// Whole chunks go: those all of whose records are older than `oldest`, milliseconds since
-    /// 1970, and those without which `bytesMax` are left. Nothing undecided goes. What ends before
-    /// `start` lies elsewhere, too, and is not looked at.
-    public func retentionOffset(
-        oldest: Int64?,
-        bytesMax: Int?,
-        from start: Offset = .zero
-    ) -> Offset? {
-        var rest = log.byteCount(from: start)
-        var offset: Offset?
-        for chunk in log.chunks[log.place(of: start).chunk...] {
-            let isOld = oldest.map { chunk.maxTimestamp < $0 } ?? false
-            let isTooMuch = bytesMax.map { rest - chunk.byteCount >= $0 } ?? false
-            guard isOld || isTooMuch, chunk.lastOffset < lastStableOffset else { break }
-            rest -= chunk.byteCount
-            offset = chunk.lastOffset.next
-        }
-        return offset
-    }
 }

@@ -10,7 +10,7 @@ public struct StoredBatch: Sendable, Equatable {
     let lastOffsetDelta: Int32
 
     /// Milliseconds since 1970, of its latest record.
-    public let maxTimestamp: Int64
+    public private(set) var maxTimestamp: Int64
 
     /// As received: offset and epoch in them are the client's.
     public let received: ByteSlice
@@ -75,5 +75,32 @@ public struct StoredBatch: Sendable, Equatable {
         header.baseOffset = baseOffset
         header.leaderEpoch = leaderEpoch
         return header
+    }
+}
+
+// Nodes below feature level 6 stored compressed batches without filling in `maxTimestamp`, which Sarama
+// before 1.45.1 leaves at −1.
+extension StoredBatch {
+    /// Whether the header gives no age: `maxTimestamp` was left unset, or no record has a timestamp.
+    public var isUndated: Bool { maxTimestamp < 0 }
+
+    /// Whether the records have timestamps although `maxTimestamp` says otherwise.
+    public var hasUnsetMaxTimestamp: Bool { isUndated && knownTimestamp >= 0 }
+
+    /// The largest record timestamp that is known without decompressing; negative if there is none.
+    public var knownTimestamp: Int64 {
+        isUndated ? max(maxTimestamp, header?.baseTimestamp ?? -1) : maxTimestamp
+    }
+
+    /// Returns a copy whose `maxTimestamp` covers the records in `payload`; the bytes stay unchanged.
+    public func resolvingMaxTimestamp(from payload: ByteSlice) -> StoredBatch {
+        guard let header else { return self }
+        var resolved = self
+        resolved.maxTimestamp = knownTimestamp
+        var records = RecordReader(payload, of: header)
+        while let record = try? records.next() {
+            resolved.maxTimestamp = max(resolved.maxTimestamp, record.timestamp)
+        }
+        return resolved
     }
 }

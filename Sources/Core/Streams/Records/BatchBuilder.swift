@@ -79,11 +79,13 @@ public struct BatchBuilder: Sendable {
 extension RecordBatchHeader {
     /// A batch with this header, but for its length and its checksum, which are the payload's.
     func batch(holding payload: ByteSlice) -> ByteSlice {
-        var checksummed = ByteWriter(capacity: Self.byteCount + payload.count)
+        var checksummed = ByteWriter(capacity: Self.byteCount)
         encodeChecksummed(into: &checksummed)
-        checksummed.slice(payload)
+        var checksum = CRC32C()
+        checksum.add(checksummed.slice)
+        checksum.add(payload)
         var header = self
-        header.checksum = CRC32C.of(checksummed.bytes)
+        header.checksum = checksum.value
         header.batchLength = Int32(Self.byteCount - Self.unmeasuredByteCount + payload.count)
         var writer = ByteWriter(capacity: Self.byteCount + payload.count)
         header.encode(into: &writer)

@@ -1,6 +1,6 @@
 /// Why a batch is not taken; each case names Kafka's code.
 ///
-/// None but `corrupt` is worth a second try with the same bytes.
+/// None but `corrupt` and `compressionFailed` is worth a second try with the same bytes.
 public enum BatchError: Error, Equatable, Sendable {
     /// Shorter than it says, or its checksum does not hold: CORRUPT_MESSAGE (2).
     case corrupt
@@ -8,11 +8,11 @@ public enum BatchError: Error, Equatable, Sendable {
     /// More bytes than the topic allows: MESSAGE_TOO_LARGE (10).
     case tooLarge(byteCount: Int, limit: Int)
 
-    /// More than `limit` bytes when decompressed, which is looked at only where records must be:
+    /// More than `limit` bytes when decompressed:
     /// MESSAGE_TOO_LARGE (10), upon which clients send them in smaller batches.
     case recordsTooLarge(limit: Int)
 
-    /// Of a format that is no longer served: UNSUPPORTED_FOR_MESSAGE_FORMAT (43).
+    /// Of a format that is no longer served: INVALID_RECORD (87).
     case magicUnsupported(Int8)
 
     /// None, or more than one, where there must be one batch: INVALID_RECORD (87).
@@ -21,14 +21,18 @@ public enum BatchError: Error, Equatable, Sendable {
     /// Its parts contradict each other, or it is not a client's to write: INVALID_RECORD (87).
     case invalid(BatchFault)
 
-    /// A record contradicts its batch or its topic: INVALID_RECORD (87), with the record's place.
-    case recordInvalid(index: Int32, RecordFault)
+    /// Records that fail validation, in batch order and never empty: INVALID_TIMESTAMP (32) if any has
+    /// a timestamp fault, otherwise INVALID_RECORD (87).
+    case recordsInvalid([InvalidRecord])
+
+    /// The compressed payload is truncated or corrupt: INVALID_RECORD (87).
+    case decompressionFailed(CompressionCodec)
+
+    /// The codec library ran out of memory while recompressing: KAFKA_STORAGE_ERROR (56).
+    case compressionFailed(CompressionCodec)
 
     /// A codec that there is not, or not for this client: UNSUPPORTED_COMPRESSION_TYPE (76).
     case codecUnsupported(number: Int16)
-
-    /// Too far from now, or a timestamp that is not a client's to set: INVALID_TIMESTAMP (32).
-    case timestampInvalid(Int64)
 }
 
 /// What is wrong with a batch as a whole.
@@ -57,12 +61,24 @@ public enum RecordFault: Error, Equatable, Sendable {
     /// It does not end where it says, or its parts do not fit.
     case malformed
 
-    /// Offsets within a batch count from 0 without gaps.
-    case offset
+    /// The timestamp is outside the range that the topic allows around the leader's clock.
+    case timestampOutOfRange(Int64, allowed: ClosedRange<Int64>)
 
-    /// Later than the batch's latest.
-    case timestamp
+    /// The producer marked the batch as `LogAppendTime`, which only a broker may do.
+    case timestampType
 
     /// A compacted topic keeps the last value of each key.
     case keyMissing
+}
+
+/// A record that caused its batch to be rejected (KIP-467).
+public struct InvalidRecord: Equatable, Sendable {
+    /// The record's position in its batch, from 0 and less than the batch's record count.
+    public let index: Int32
+    public let fault: RecordFault
+
+    public init(index: Int32, _ fault: RecordFault) {
+        self.index = index
+        self.fault = fault
+    }
 }

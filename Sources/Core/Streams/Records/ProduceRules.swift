@@ -18,6 +18,12 @@ public struct ProduceRules: Sendable, Equatable {
     /// zstd came with version 7 of Produce (KIP-110).
     public var allowsZstd: Bool
 
+    /// The codec in which batches are stored (`compression.type`); nil keeps the producer's.
+    public var codec: CompressionCodec?
+
+    /// The level for recompressing to `codec`, on Kafka's scale; nil is the codec's default.
+    public var compressionLevel: Int32?
+
     /// Kafka's defaults.
     public init(
         batchBytesMax: Int = 1_048_588,
@@ -25,7 +31,9 @@ public struct ProduceRules: Sendable, Equatable {
         timestampBeforeMillisecondsMax: Int64 = .max,
         timestampType: TimestampType = .createTime,
         isCompacted: Bool = false,
-        allowsZstd: Bool = true
+        allowsZstd: Bool = true,
+        codec: CompressionCodec? = nil,
+        compressionLevel: Int32? = nil
     ) {
         self.batchBytesMax = batchBytesMax
         self.timestampAfterMillisecondsMax = timestampAfterMillisecondsMax
@@ -33,5 +41,16 @@ public struct ProduceRules: Sendable, Equatable {
         self.timestampType = timestampType
         self.isCompacted = isCompacted
         self.allowsZstd = allowsZstd
+        self.codec = codec
+        self.compressionLevel = compressionLevel
+    }
+
+    /// The record timestamps that the topic accepts at `now`, in milliseconds since 1970.
+    func allowedTimestamps(at now: Int64) -> ClosedRange<Int64> {
+        guard timestampType == .createTime else { return Int64.min...Int64.max }
+        let earliest = now.subtractingReportingOverflow(timestampBeforeMillisecondsMax)
+        let latest = now.addingReportingOverflow(timestampAfterMillisecondsMax)
+        let lower = earliest.overflow ? Int64.min : earliest.partialValue
+        return lower...(latest.overflow ? Int64.max : latest.partialValue)
     }
 }

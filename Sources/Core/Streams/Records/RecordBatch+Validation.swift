@@ -1,78 +1,83 @@
 public import Bytes
 internal import Model
 
+/// What validation learned about a batch's records.
+public struct RecordSummary: Sendable, Equatable {
+    /// The largest record timestamp, or −1 if no record has one.
+    public fileprivate(set) var maxTimestamp: Int64 = -1
+
+    /// Whether the offset deltas count up from 0 without gaps.
+    public fileprivate(set) var hasSequentialOffsets = true
+}
+
+// The checks of Kafka's `UnifiedLog.analyzeAndValidateRecords` and `LogValidator`.
 extension RecordBatch {
-    /// A batch that a client sent, if the topic may take it; `now` in milliseconds since 1970.
+    /// Parses a producer's batch and validates its size, checksum and header.
     ///
-    /// Whatever can be told without decompressing is checked, the records of a batch that is not
-    /// compressed too. Checks come in the order of their cost.
+    /// The records are not read: `normalized(under:now:)` in module `Compression` does the rest.
     public static func produced(
         _ bytes: ByteSlice,
-        under rules: ProduceRules,
-        now: Int64
+        under rules: ProduceRules
     ) throws(BatchError) -> RecordBatch {
         let batch = try RecordBatch(bytes)
         guard bytes.count <= rules.batchBytesMax else {
             throw .tooLarge(byteCount: bytes.count, limit: rules.batchBytesMax)
         }
-        if let fault = batch.header.fault { throw .invalid(fault) }
-        try batch.checkCodec(rules)
-        try batch.checkTimestamps(rules, now)
+        // Before the header's fields: damage in transit must give the error that clients retry.
         guard batch.hasSoundChecksum else { throw .corrupt }
-        guard batch.header.attributes.codec == CompressionCodec.none else { return batch }
-        try batch.check(batch.payload, under: rules)
+        if let fault = batch.header.fault { throw .invalid(fault) }
+        let codec = batch.header.attributes.codec
+        guard codec != nil, codec != .zstd || rules.allowsZstd else {
+            throw .codecUnsupported(number: batch.header.attributes.codecNumber)
+        }
         return batch
     }
 
-    private func checkCodec(_ rules: ProduceRules) throws(BatchError) {
-        let codec = header.attributes.codec
-        guard codec != nil, codec != .zstd || rules.allowsZstd else {
-            throw .codecUnsupported(number: header.attributes.codecNumber)
-        }
-    }
-
-    /// Of the header's; a record's own cannot be later than the batch's latest, which `check` sees to.
-    private func checkTimestamps(_ rules: ProduceRules, _ now: Int64) throws(BatchError) {
-        guard rules.timestampType == .createTime else { return }
-        let latest = header.maxTimestamp
-        let (bound, isBoundless) = now.addingReportingOverflow(rules.timestampAfterMillisecondsMax)
-        guard header.attributes.timestampType == .createTime, isBoundless || latest <= bound else {
-            throw .timestampInvalid(latest)
-        }
-        // −1 is a record without a timestamp.
-        let earliest = header.baseTimestamp
-        guard earliest < 0 || now - earliest <= rules.timestampBeforeMillisecondsMax else {
-            throw .timestampInvalid(earliest)
-        }
-    }
-
-    /// The records of this batch, in what its payload is when decompressed by whoever can.
-    public func check(_ payload: ByteSlice, under rules: ProduceRules) throws(BatchError) {
-        var records = RecordScanner(of: header)
+    /// Validates every record in the decompressed `payload`; `now` is in milliseconds since 1970.
+    public func validateRecords(
+        in payload: ByteSlice,
+        under rules: ProduceRules,
+        now: Int64
+    ) throws(BatchError) -> RecordSummary {
+        let allowed = rules.allowedTimestamps(at: now)
+        var scanner = RecordScanner(of: header)
+        var summary = RecordSummary()
+        var invalid: [InvalidRecord] = []
         var index: Int32 = 0
         do throws(RecordFault) {
             try payload.withSpan { (bytes) throws(RecordFault) in
                 while index < header.recordCount {
-                    try check(try records.next(in: bytes), at: index, under: rules)
+                    let record = try scanner.next(in: bytes)
+                    if let fault = fault(of: record, under: rules, allowed) {
+                        guard invalid.count + 1 < Limits.invalidRecordsReportedMax else {
+                            throw fault
+                        }
+                        invalid.append(InvalidRecord(index: index, fault))
+                    }
+                    if record.offsetDelta != Int64(index) { summary.hasSequentialOffsets = false }
+                    summary.maxTimestamp = max(summary.maxTimestamp, record.timestamp)
                     index += 1
                 }
             }
-            guard records.position == payload.count else { throw .malformed }
         } catch {
-            throw .recordInvalid(index: index, error)
+            invalid.append(InvalidRecord(index: index, error))
         }
+        guard invalid.isEmpty else { throw .recordsInvalid(invalid) }
+        guard scanner.position == payload.count else { throw .invalid(.recordCount) }
+        return summary
     }
 
-    private func check(
-        _ record: RecordScanner.Finding,
-        at index: Int32,
-        under rules: ProduceRules
-    ) throws(RecordFault) {
-        guard record.offsetDelta == Int64(index) else { throw .offset }
-        guard rules.timestampType != .createTime || record.timestamp <= header.maxTimestamp else {
-            throw .timestamp
+    private func fault(
+        of record: RecordScanner.Finding,
+        under rules: ProduceRules,
+        _ allowed: ClosedRange<Int64>
+    ) -> RecordFault? {
+        if rules.isCompacted, !record.hasKey { return .keyMissing }
+        guard rules.timestampType == .createTime, record.timestamp != -1 else {
+            return header.attributes.timestampType == .logAppendTime ? .timestampType : nil
         }
-        guard !rules.isCompacted || record.hasKey else { throw .keyMissing }
+        return allowed.contains(record.timestamp)
+            ? nil : .timestampOutOfRange(record.timestamp, allowed: allowed)
     }
 }
 

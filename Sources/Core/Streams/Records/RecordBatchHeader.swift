@@ -44,7 +44,6 @@ public struct RecordBatchHeader: Sendable, Equatable {
 
     /// Where the checksummed bytes begin.
     static let attributesPosition = 21
-    static let maxTimestampPosition = 35
 
     /// Reads the fields and judges none.
     init(_ reader: inout ByteReader) throws(DecodeError) {

@@ -1,6 +1,7 @@
 /// Goes through a batch's records without making any, for whoever only has to know that they are sound.
 ///
-/// Takes exactly what `RecordReader` takes, in a fraction of the time.
+/// Accepts what `RecordReader` accepts, in a fraction of the time, except for 32-bit varints longer than
+/// five bytes, which Java consumers cannot read.
 struct RecordScanner {
     private let header: RecordBatchHeader
 
@@ -23,7 +24,7 @@ struct RecordScanner {
         let end = position + Int(length)
         // Attributes, of which a record has none yet.
         position += 1
-        let timestampDelta = try zigzag(in: bytes, before: end)
+        let timestampDelta = try zigzag(in: bytes, before: end, bitsMax: 70)
         let offsetDelta = try zigzag(in: bytes, before: end)
         let (own, overflow) = header.baseTimestamp.addingReportingOverflow(timestampDelta)
         guard !overflow, (0...Int64(Int32.max)).contains(offsetDelta) else { throw .malformed }
@@ -31,12 +32,7 @@ struct RecordScanner {
         _ = try skipBytes(in: bytes, before: end)
         try skipHeaders(in: bytes, before: end)
         guard position == end else { throw .malformed }
-        let isOwn = header.attributes.timestampType == .createTime
-        return Finding(
-            offsetDelta: offsetDelta,
-            timestamp: isOwn ? own : header.maxTimestamp,
-            hasKey: hasKey
-        )
+        return Finding(offsetDelta: offsetDelta, timestamp: own, hasKey: hasKey)
     }
 
     private mutating func skipHeaders(in bytes: Span<UInt8>, before end: Int) throws(RecordFault) {
@@ -66,11 +62,12 @@ struct RecordScanner {
 
     private mutating func zigzag(
         in bytes: Span<UInt8>,
-        before end: Int
+        before end: Int,
+        bitsMax: UInt64 = 35
     ) throws(RecordFault) -> Int64 {
         var bits: UInt64 = 0
         var shift: UInt64 = 0
-        while position < end, shift < 70 {
+        while position < end, shift < bitsMax {
             let byte = bytes[position]
             position += 1
             bits |= UInt64(byte & 0x7f) << shift

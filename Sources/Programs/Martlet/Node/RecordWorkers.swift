@@ -1,4 +1,5 @@
 import Environment
+import Glibc
 import Groups
 import Segments
 import SystemEnvironment
@@ -20,9 +21,17 @@ struct RecordWorkers: Sendable {
         let (root, cache) = (root, cache)
         let ticket = workers.submit(.fresh) {
             let disk = SystemDisk(root: root)
-            let reader = RecordReader(on: disk, in: RecoveredStorage.groupsFolder, cache: cache)
+            let reader = RecordReader(on: disk, in: RecoveredStorage.groupsFolder, cache: cache) {
+                Self.modificationTime(of: "\(root)/\($0)")
+            }
             mailbox.post(.records(reader.run(read)))
         }
         return ticket != nil
+    }
+
+    /// Milliseconds since 1970, rounded up to a second.
+    private static func modificationTime(of path: String) -> Int64? {
+        var status = stat()
+        return stat(path, &status) == 0 ? (Int64(status.st_mtim.tv_sec) + 1) * 1_000 : nil
     }
 }

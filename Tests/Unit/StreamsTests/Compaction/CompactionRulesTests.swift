@@ -45,6 +45,15 @@ import Testing
         #expect(rules.end(of: partition, extents, now: 12_001) == Offset(100))
     }
 
+    @Test func laterRecordsDoNotPostponeCompaction() throws {
+        var extents = extents
+        extents[9].maxTimestamp = 99_000
+        let rules = CompactionRules(lagMillisecondsMax: 2_000)
+        let partition = try partition(compactedBefore: 90)
+        #expect(rules.end(of: partition, extents, now: 12_000) == nil)
+        #expect(rules.end(of: partition, extents, now: 12_001) == Offset(100))
+    }
+
     @Test func nothingIsDoneTwice() throws {
         let partition = try partition(compactedBefore: 100)
         #expect(CompactionRules(dirtyPerMille: 0).end(of: partition, extents, now: .max) == nil)
@@ -62,7 +71,7 @@ import Testing
     @Test func memoryIsPiecesOfTheLog() throws {
         var partition = Partition()
         for _ in 0..<300 { try partition.take(batch()) }
-        let extents = partition.extents
+        let extents = partition.extents()
         #expect(extents.map(\.end) == [Offset(256), Offset(300)])
         #expect(extents.reduce(0) { $0 + $1.byteCount } == partition.byteCount)
         #expect(extents.allSatisfy { $0.maxTimestamp == 1_000 })

@@ -125,7 +125,8 @@ struct OffsetTests {
 
     @Test mutating func withAppendTimeTheFirstRecordHasTheTimeOfTheBatch() throws {
         var bytes = batch([1, 2, 3]).array
-        RecordBatch.setAppendTime(900, in: &bytes, from: 0)
+        bytes = try RecordBatch(ByteSlice(bytes)).withMaxTimestamp(900, type: .logAppendTime).bytes
+            .array
         try partition.take(ByteSlice(bytes))
         #expect(found(.timestamp(800)) == [0, 900])
         #expect(found(.maxTimestamp) == [0, 900])

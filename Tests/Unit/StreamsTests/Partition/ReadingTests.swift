@@ -91,20 +91,6 @@ struct ReadingTests {
         #expect(try partition.offsets(from: 600) == [600])
     }
 
-    @Test mutating func retentionTakesWholeChunks() throws {
-        for number in 0..<1_024 as Range<Int64> { try partition.take(batch(timestamp: number)) }
-        #expect(partition.retentionOffset(oldest: nil, bytesMax: nil) == nil)
-        #expect(partition.retentionOffset(oldest: 255, bytesMax: nil) == nil)
-        #expect(partition.retentionOffset(oldest: 256, bytesMax: nil) == Offset(256))
-        #expect(partition.retentionOffset(oldest: 5_000, bytesMax: nil) == Offset(1_024))
-        let half = partition.byteCount / 2
-        #expect(partition.retentionOffset(oldest: nil, bytesMax: half) == Offset(512))
-        #expect(partition.retentionOffset(oldest: nil, bytesMax: half + 1) == Offset(256))
-        // What is undecided stays.
-        try partition.take(sequenced(0, isTransactional: true))
-        #expect(partition.retentionOffset(oldest: 5_000, bytesMax: 0) == Offset(1_024))
-    }
-
     @Test mutating func epochsEndWhereTheNextBegins() throws {
         for epoch in [2, 2, 5, 5, 7] as [Int32] { try partition.take(batch(10), epoch: epoch) }
         func end(_ epoch: Int32, current: Int32 = 7) -> [Int64]? {

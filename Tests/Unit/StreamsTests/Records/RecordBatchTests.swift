@@ -13,7 +13,8 @@ struct RecordBatchTests {
         now: Int64 = 5_000
     ) -> BatchError? {
         do throws(BatchError) {
-            _ = try RecordBatch.produced(bytes, under: rules, now: now)
+            let batch = try RecordBatch.produced(bytes, under: rules)
+            _ = try batch.validateRecords(in: batch.payload, under: rules, now: now)
             return nil
         } catch {
             return error
@@ -36,7 +37,7 @@ struct RecordBatchTests {
         let built = builder.batch
         #expect(built.count == bytes.count)
         #expect(built[21..<built.count] == bytes[21..<bytes.count])
-        let batch = try RecordBatch.produced(built, under: rules, now: 5_000)
+        let batch = try RecordBatch.produced(built, under: rules)
         #expect(batch.header.recordCount == 1)
         #expect(batch.header.producerID == .none)
         #expect(batch.header.maxTimestamp == 1_000)
@@ -51,7 +52,7 @@ struct RecordBatchTests {
         builder.add(key: "a", value: "1", timestamp: 100, headers: [("h", "x"), ("i", nil)])
         builder.add(key: nil, value: nil, timestamp: 90)
         builder.add(key: "", value: "", timestamp: 300)
-        let batch = try RecordBatch.produced(builder.batch, under: rules, now: 0)
+        let batch = try RecordBatch.produced(builder.batch, under: rules)
         #expect(batch.header.baseTimestamp == 100)
         #expect(batch.header.maxTimestamp == 300)
         #expect(batch.header.lastSequence == 11)
@@ -90,7 +91,7 @@ struct RecordBatchTests {
         let bytes = batch(3)
         for position in 17..<bytes.count {
             let broken = changed(bytes, at: position, to: bytes[position] ^ 0x40, resealed: false)
-            #expect(refusal(of: broken) != nil, "byte \(position)")
+            #expect(refusal(of: broken) == .corrupt, "byte \(position)")
         }
     }
 
@@ -121,7 +122,7 @@ struct RecordBatchTests {
             to: 2,
             resealed: true
         )
-        #expect(refusal(of: fewer) == .recordInvalid(index: 2, .malformed))
+        #expect(refusal(of: fewer) == .invalid(.recordCount))
     }
 
     @Test func whatIsNotAClientsIsRefused() {
@@ -159,29 +160,42 @@ struct RecordBatchTests {
         )
     }
 
-    @Test func theFutureIsRefused() {
-        let soon = batch(timestamp: 5_000 + 3_600_000)
-        let late = batch(timestamp: 5_001 + 3_600_000)
-        #expect(refusal(of: soon) == nil)
-        #expect(refusal(of: late) == .timestampInvalid(3_605_001))
-        #expect(refusal(of: batch(timestamp: .max / 2)) == .timestampInvalid(.max / 2))
-        #expect(refusal(of: late, under: ProduceRules(timestampType: .logAppendTime)) == nil)
-        #expect(
-            refusal(of: changed(batch(), at: 22, to: 8, resealed: true)) == .timestampInvalid(1_000)
+    @Test func everyTimestampIsChecked() {
+        var builder = BatchBuilder()
+        for timestamp in [5_000, 4_979, 4_980, -1, 5_030, 5_031, -2] as [Int64] {
+            builder.add(key: nil, value: "v", timestamp: timestamp)
+        }
+        var rules = ProduceRules(
+            timestampAfterMillisecondsMax: 30,
+            timestampBeforeMillisecondsMax: 20
         )
+        let invalid = ([(1, 4_979), (5, 5_031), (6, -2)] as [(Int32, Int64)]).map {
+            InvalidRecord(index: $0, .timestampOutOfRange($1, allowed: 4_980...5_030))
+        }
+        #expect(refusal(of: builder.batch, under: rules) == .recordsInvalid(invalid))
+        rules.timestampType = .logAppendTime
+        #expect(refusal(of: builder.batch, under: rules) == nil)
         #expect(
-            refusal(
-                of: batch(timestamp: 10),
-                under: ProduceRules(timestampBeforeMillisecondsMax: 20)
-            )
-                == .timestampInvalid(10)
+            refusal(of: changed(batch(), at: 22, to: 8, resealed: true), under: rules)
+                == .recordsInvalid([InvalidRecord(index: 0, .timestampType)])
         )
+    }
+
+    @Test func reportedRecordsAreLimited() {
+        let invalid = (0..<1_000).map { InvalidRecord(index: $0, .keyMissing) }
         #expect(
-            refusal(
-                of: batch(timestamp: -1),
-                under: ProduceRules(timestampBeforeMillisecondsMax: 20)
-            )
-                == nil
+            refusal(of: batch(1_500), under: ProduceRules(isCompacted: true))
+                == .recordsInvalid(invalid)
+        )
+    }
+
+    @Test func overlongVarintsAreRejected() {
+        var builder = BatchBuilder()
+        builder.add(key: nil, value: nil, timestamp: 0)
+        let padded = ByteSlice([0x8c, 0x80, 0x80, 0x80, 0x80, 0, 0, 0, 0, 1, 1, 0])
+        #expect(
+            refusal(of: builder.batch(holding: padded))
+                == .recordsInvalid([InvalidRecord(index: 0, .malformed)])
         )
     }
 
@@ -192,16 +206,13 @@ struct RecordBatchTests {
         builder.add(key: nil, value: "v", timestamp: 0)
         #expect(
             refusal(of: builder.batch, under: ProduceRules(isCompacted: true))
-                == .recordInvalid(index: 1, .keyMissing)
+                == .recordsInvalid([InvalidRecord(index: 1, .keyMissing)])
         )
     }
 
     @Test func appendTimeIsThatOfTheNode() throws {
         let bytes = batch(2, timestamp: 50)
-        var copy = [9, 9, 9] + bytes.array
-        RecordBatch.setAppendTime(777, in: &copy, from: 3)
-        #expect(Array(copy[..<3]) == [9, 9, 9])
-        let stamped = try RecordBatch(ByteSlice(Array(copy[3...])))
+        let stamped = try RecordBatch(bytes).withMaxTimestamp(777, type: .logAppendTime)
         #expect(stamped.hasSoundChecksum)
         #expect(stamped.header.maxTimestamp == 777)
         #expect(stamped.header.attributes.timestampType == .logAppendTime)

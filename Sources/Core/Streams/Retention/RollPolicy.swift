@@ -1,0 +1,47 @@
+internal import Model
+
+/// The largest size and time span of a segment, the unit in which records expire.
+public struct RollPolicy: Sendable, Equatable {
+    /// `segment.bytes`.
+    ///
+    /// A larger batch forms a segment of its own.
+    public var bytes: Int
+
+    /// `segment.ms`, measured between batch timestamps.
+    public var milliseconds: Int64
+
+    /// The defaults are Kafka's.
+    public init(bytes: Int = 1 << 30, milliseconds: Int64 = 604_800_000) {
+        self.bytes = bytes
+        self.milliseconds = milliseconds
+    }
+
+    /// Whether batches with these timestamps are too far apart for one segment.
+    public func isExceeded(from first: Int64, to last: Int64) -> Bool {
+        let (end, overflow) = first.addingReportingOverflow(milliseconds)
+        return !overflow && last >= end
+    }
+
+    func isExceeded(by extent: LogExtent) -> Bool {
+        extent.byteCount > bytes || isExceeded(from: extent.firstTimestamp, to: extent.maxTimestamp)
+    }
+
+    /// Adds `batch` to the last of `extents`, or starts a new extent where Kafka would roll a segment.
+    public func append(_ batch: StoredBatch, to extents: inout [LogExtent]) {
+        if var last = extents.last {
+            last.end = batch.lastOffset.next
+            last.byteCount += batch.byteCount
+            last.maxTimestamp = max(last.maxTimestamp, batch.knownTimestamp)
+            if batch.isUndated { last.hasUndatedBatches = true }
+            guard isExceeded(by: last) else { return extents[extents.count - 1] = last }
+        }
+        extents.append(
+            LogExtent(
+                end: batch.lastOffset.next,
+                byteCount: batch.byteCount,
+                maxTimestamp: batch.knownTimestamp,
+                hasUndatedBatches: batch.isUndated
+            )
+        )
+    }
+}

@@ -1,0 +1,78 @@
+internal import Model
+internal import Segments
+internal import Streams
+
+/// A replica's local knowledge of the age of its records, from which a leader decides what to delete.
+struct PartitionRetention {
+    var rollPolicy: RollPolicy
+    private var arrivals: ArrivalTimes
+
+    /// The last scan of the oldest segment.
+    private var scan: SegmentScan?
+    private(set) var isScanning = false
+
+    init(_ partition: Partition, rollPolicy: RollPolicy = RollPolicy()) {
+        self.rollPolicy = rollPolicy
+        arrivals = ArrivalTimes(unknownBefore: partition.highWatermark)
+    }
+
+    mutating func note(_ appended: Appended) {
+        if appended.maxTimestamp < 0 {
+            arrivals.noteUndatedBatch(endingAt: appended.lastOffset.next)
+        }
+    }
+
+    mutating func checkpoint(at now: Int64, logStart: Offset) {
+        arrivals.checkpoint(at: now, logStart: logStart)
+        if let end = scan?.extents.last?.end, end <= logStart { scan = nil }
+    }
+
+    mutating func beginScan() { isScanning = true }
+
+    /// `scan` is nil if the read failed; the next retention check then asks again.
+    mutating func finishScan(_ scan: SegmentScan?) {
+        isScanning = false
+        self.scan = scan
+    }
+
+    func decide(
+        _ rules: RetentionRules,
+        for partition: Partition,
+        _ manifest: SegmentManifest
+    ) -> RetentionDecision {
+        let start = partition.logStartOffset
+        var extents: [LogExtent] = []
+        for segment in manifest.segments where segment.endOffset > start {
+            var rest = segment.extent
+            rest.isUnscanned = true
+            // The manifest does not show undated batches that share a segment with dated ones.
+            rest.hasUndatedBatches = max(start, segment.baseOffset) < arrivals.undatedEnd
+            if let scan, scan.start <= start, scan.policy == rollPolicy,
+                scan.segment.baseOffset == segment.baseOffset,
+                scan.segment.edition == segment.edition
+            {
+                extents += scan.extents.filter { $0.end > start }
+                rest.byteCount -= scan.endPosition
+            }
+            if rest.byteCount > 0 { extents.append(rest) }
+        }
+        extents += partition.extents(from: manifest.endOffset ?? .zero, policy: rollPolicy)
+        return rules.decide(for: partition, extents, policy: rollPolicy, arrivals: arrivals)
+    }
+
+    func compactionEnd(
+        _ rules: CompactionRules,
+        for partition: Partition,
+        _ manifest: SegmentManifest,
+        now: Int64
+    ) -> Offset? {
+        var extents = manifest.segments.map(\.extent)
+        extents += partition.extents(from: manifest.endOffset ?? .zero, policy: rollPolicy)
+        let arrivedEnd = arrivals.end(arrivedBefore: now - rules.lagMillisecondsMin)
+        for number in extents.indices
+        where extents[number].hasUndatedBatches && extents[number].end > arrivedEnd {
+            extents[number].maxTimestamp = max(extents[number].maxTimestamp, now)
+        }
+        return rules.end(of: partition, extents, now: now)
+    }
+}
