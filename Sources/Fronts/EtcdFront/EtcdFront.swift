@@ -248,7 +248,10 @@ extension EtcdFront {
         return lastSerial
     }
 
-    func lookAtClock() { moment = max(moment, clock.now) }
+    func lookAtClock() {
+        moment = max(moment, clock.now)
+        shard.noteTime(moment)
+    }
 
     func nanoseconds(since start: Instant) -> UInt64 { moment.number - start.number }
 

@@ -143,6 +143,9 @@ public enum GroupsMutant: Int, CaseIterable, Sendable {
     /// A follower gives a snapshot up whose next chunk only waits for the leader's throttle.
     case throttledLeaderIsGivenUp
 
+    /// Each commit sets the leader's group time back by the commit latency, so leases end late.
+    case commitsSetLeaseTimeBack
+
     public static let ofStreams: [GroupsMutant] = [
         .newLeaderServesAtOnce, .recordsAreAnsweredBeforeCommit, .decisionsOutliveTheirTerm,
         .batchesHaveTheLatestEpoch, .partitionsHaveTheirOwnTime, .receiptsAreNotAwaited,

@@ -42,6 +42,7 @@ extension Shard {
     private func step(_ group: Group, at place: Int) {
         tellLeadership(group)
         releaseHeldBack(group)
+        if group.leases.expiry == .backlog { expireLeases(in: group) }
         openReadRound(group)
         while group.raft.hasReady {
             let ready = group.raft.takeReady()
@@ -101,11 +102,10 @@ extension Shard {
     private func apply(_ entry: Entry, in group: Group) {
         guard let header = try? CommandHeader(decoding: entry.payload) else { return }
         let body = CommandHeader.body(of: entry.payload)
-        if case .coordinator = group.machine {
-            group.time.observeSteadily(header.time, at: now)
-        } else {
-            group.time.observe(header.time, at: now)
-        }
+        #if MARTLET_MUTANTS
+        if settings.mutant == .commitsSetLeaseTimeBack { group.time.stopLeading() }
+        #endif
+        group.time.observe(header.time, at: now)
         switch group.machine {
         case .control(let machine):
             let delta = machine.apply(header, body)
@@ -126,7 +126,7 @@ extension Shard {
             }
             let result = machine.apply(header, body)
             noteSize(of: machine, after: header.kind, in: group)
-            if header.kind == .expireLeases { group.leases.expired() }
+            if header.kind == .expireLeases { expiryApplied(in: group) }
             guard let waiter = closeOwn(header, in: group) else { return }
             guard let result else { return refuse(waiter, .malformedCommand) }
             complete(waiter, .applied(result))

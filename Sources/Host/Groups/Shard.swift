@@ -274,9 +274,15 @@ public final class Shard {
         touched.append(place)
     }
 
+    /// Updates the clock that timestamps commands, without running a tick.
+    ///
+    /// The driver calls it after it has received requests or frames and before it passes them on. A
+    /// lease would end early if its timestamp were older than its request.
+    public func noteTime(_ now: Instant) { self.now = max(self.now, now) }
+
     /// Tells the shard what time it is; ticks pass as they fall due.
     public func advance(to now: Instant) {
-        self.now = max(self.now, now)
+        noteTime(now)
         // The first tick passes at once: who is alone in its group leads with it.
         if let due = nextTickAt {
             guard now >= due else { return }

@@ -41,6 +41,9 @@ struct Simulator: AsyncParsableCommand {
     @Flag(help: "With users of a keyspace, whose clients must log in.")
     var access = false
 
+    @Flag(help: "Without faults and under load: leases must expire on time.")
+    var leases = false
+
     @Option(help: "Run each so-manieth seed twice, to check that it replays; 0: none.")
     var twice: UInt64 = 1
 
@@ -71,6 +74,7 @@ struct Simulator: AsyncParsableCommand {
         if membership { campaign.options = { SimulationOptions(membershipSeed: $0) } }
         if streams { campaign.options = { SimulationOptions(streamsSeed: $0) } }
         if access { campaign.options = { SimulationOptions(accessSeed: $0) } }
+        if leases { campaign.options = { SimulationOptions(leaseSeed: $0) } }
         #if MARTLET_MUTANTS
         if mutants {
             let table = MutantTable(

@@ -46,6 +46,51 @@ public struct LeaseChecker {
         }
     }
 
+    /// Checks that no lease outlived its last grant or renewal by more than its TTL plus `nanoseconds`.
+    ///
+    /// The bound needs a stable leader and accurate clocks, so it covers only leases first requested
+    /// after `stableSince`. Returns the number of lease ends checked.
+    public func checkLateness(
+        atMost nanoseconds: UInt64,
+        stableSince: UInt64
+    ) throws(Violation) -> Int {
+        var count = 0
+        for end in ends {
+            for lease in end.leases {
+                guard let deadline = latestDeadline(of: lease, requestedAfter: stableSince) else {
+                    continue
+                }
+                count += 1
+                guard end.seenAt > deadline + nanoseconds else { continue }
+                throw Violation(
+                    .leaseLateness,
+                    "lease \(lease) ended \((end.seenAt - deadline) / 1_000_000) ms after its TTL"
+                )
+            }
+        }
+        return count
+    }
+
+    /// Nil if a request for the lease has an unknown outcome or precedes `start`.
+    private func latestDeadline(of lease: Int64, requestedAfter start: UInt64) -> UInt64? {
+        var latest: UInt64?
+        for place in operationsOfLease[lease] ?? [] {
+            let operation = history.operations[place]
+            guard operation.invoked > start, let returned = operation.returned else { return nil }
+            let seconds = Self.promisedSeconds(by: operation)
+            if seconds > 0 { latest = max(latest ?? 0, returned + UInt64(seconds) * 1_000_000_000) }
+        }
+        return latest
+    }
+
+    private static func promisedSeconds(by operation: Operation) -> Int64 {
+        switch operation.response {
+        case .leaseGrant(let response): response.ttl
+        case .leaseKeepAlive(let response): response.ttl
+        case .put, .range, .deleteRange, .txn, .compact, .leaseRevoke, nil: 0
+        }
+    }
+
     /// When something was seen of a lease, and at which revision, if that is known.
     private struct Moment {
         var time: UInt64
@@ -91,12 +136,7 @@ public struct LeaseChecker {
 
     /// The time until which an answered grant or renewal promised the lease to live.
     private func deadline(_ operation: Operation, before moment: Moment) -> UInt64 {
-        let seconds: Int64
-        switch operation.response {
-        case .leaseGrant(let response): seconds = response.ttl
-        case .leaseKeepAlive(let response): seconds = response.ttl
-        case .put, .range, .deleteRange, .txn, .compact, .leaseRevoke, nil: return 0
-        }
+        let seconds = Self.promisedSeconds(by: operation)
         guard seconds > 0, moment.follows(operation) else { return 0 }
         return operation.invoked + UInt64(seconds) * 1_000_000_000_000 / clockFastestPermille
     }

@@ -119,6 +119,7 @@ extension Mutant {
             options.network.isOrdered = false
             options.network.typicalDelay = 10_000_000
             options.network.delayMax = .max
+        case .groups(.commitsSetLeaseTimeBack): options.requirePunctualLeases()
         case .groups(.expiryIsProposedOnce), .keyspace(.expiryIgnoresKeepAlive):
             // Leases end while proposals take long, or are lost.
             options.faults = [.leases, .slowDisk, .sieges, .transfers]

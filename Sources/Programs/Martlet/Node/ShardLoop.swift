@@ -133,6 +133,7 @@ final class ShardLoop {
     /// Whether there were any.
     private func readLetters() -> Bool {
         guard let letters = mailbox?.empty(), !letters.isEmpty else { return false }
+        shard.noteTime(clock.now)
         for letter in letters {
             switch letter {
             case .frame(let frame, let node):

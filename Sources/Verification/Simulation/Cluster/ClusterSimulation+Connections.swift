@@ -71,6 +71,7 @@ extension ClusterSimulation {
         let (frame, isGarbled) = network.carry(bytes)
         if isGarbled { mark(.frameGarbled) }
         let declined = running.shard.counters.appendsDeclined
+        running.shard.noteTime(nodes[target].clock.reading(at: now))
         running.shard.receive(frame, from: nodes[source].id, isSound: !isGarbled)
         if running.shard.counters.appendsDeclined > declined { mark(.followerLackedMemory) }
         // Most frames are greetings.

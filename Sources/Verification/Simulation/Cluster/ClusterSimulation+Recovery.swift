@@ -264,11 +264,23 @@ extension ClusterSimulation {
             let findings = try KeyspaceChecker.check(history)
             probe(findings, in: number)
             try judgeAccess(number)
-            try LeaseChecker(
+            let leases = LeaseChecker(
                 history,
                 ends: findings.leaseEnds,
                 clockFastestPermille: clockFastestPermille
-            ).check()
+            )
+            try leases.check()
+            if let bound = options.leaseLatenessMax {
+                // The last trial kills the leader, after every lease has ended.
+                let lastEnd = findings.leaseEnds.last?.seenAt ?? 0
+                let election = elections.last {
+                    $0.group == keyspaces[number].group && $0.time < lastEnd
+                }
+                mark(
+                    .leaseEndedOnTime,
+                    try leases.checkLateness(atMost: bound, stableSince: election?.time ?? 0)
+                )
+            }
             let checker = WatchChecker(history)
             for watcher in watchers where watcher.keyspace == number {
                 try checker.check(watcher.history)

@@ -148,6 +148,8 @@ extension ClusterSimulation {
 
     private func diskLatency(_ place: Int) -> UInt64 {
         guard phase == .faulty else { return min(options.diskLatency, 200_000) }
+        // A sync from the heavy tail would exceed the bound by itself.
+        guard options.leaseLatenessMax == nil else { return options.diskLatency }
         let stall = nodes[place].diskStall
         nodes[place].diskStall = 0
         let latency =

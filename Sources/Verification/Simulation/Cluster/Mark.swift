@@ -60,7 +60,7 @@ public enum Mark: Int, CaseIterable, Sendable {
 
     // What leases meet.
     case leaseEnded, leaseOutlivedLeader, leaseRenewed, leaseRenewedTooLate, renewalMetExpiry
-    case leaseRevoked, leasesEndedTogether
+    case leaseRevoked, leasesEndedTogether, leaseEndedOnTime
 
     // What watchers meet.
     case watchResumed, watchBegunAtCompaction, watchCompacted, watchStalled, watchToldOfProgress

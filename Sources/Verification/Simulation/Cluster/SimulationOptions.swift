@@ -43,6 +43,9 @@ public struct SimulationOptions: Sendable {
     /// zero: there are none.
     var keyspacePause: UInt64 = 0
 
+    /// How long a lease may outlive its TTL, in nanoseconds; nil if faults may delay expiry.
+    var leaseLatenessMax: UInt64?
+
     /// Kafka's side of the run, if it has one.
     var streams = StreamsOptions.none
     public var shard: ShardSettings
