@@ -20,8 +20,16 @@ public enum ClusterRecord: Sendable, Equatable {
     /// A learner is to vote.
     case memberPromoted(NodeID)
 
-    /// For good: the ID is never used again.
+    /// Removes a member at once, without tracking the handover of its replicas.
+    ///
+    /// Clusters below `FeatureLevel.lifecycle` use it; others use `memberRemoval`.
     case memberRemoved(NodeID)
+
+    /// One step of removing a member. A removed ID is never used again.
+    case memberRemoval(NodeID, RemovalStep)
+
+    /// A record that `dependsOnLiveness`, with the members that its proposer found to be down.
+    indirect case withLiveness(down: [NodeID], ClusterRecord)
 
     case memberUpdated(NodeID, peerURLs: [String])
 
@@ -60,6 +68,16 @@ public enum ClusterRecord: Sendable, Equatable {
 
     /// The user goes; what it has logged in to ends.
     case userDropped(String)
+}
+
+extension ClusterRecord {
+    /// Whether applying the record may choose nodes for replicas.
+    public var dependsOnLiveness: Bool {
+        switch self {
+        case .topicCreated, .partitionsAdded, .coordinatorsFounded, .memberRemoval: true
+        case _: false
+        }
+    }
 }
 
 /// One member as the cluster wants it, whether it has started or not.

@@ -43,8 +43,9 @@ extension Controller {
     /// The last voter stays: nobody could undo that.
     mutating func remove(_ id: NodeID) -> MetadataDelta {
         guard image.member(id) != nil else { return .refused(.memberNotFound(id)) }
-        guard image.votingMembers != [id] else { return .refused(.lastVoter(id)) }
+        guard image.stayingVoters != [id] else { return .refused(.lastVoter(id)) }
         image.remove(id)
+        image.replaceReplicas(of: id)
         return .members
     }
 

@@ -3,7 +3,7 @@ internal import Model
 // Topics that come, grow and go. As with keyspaces, what is asked for is a name; groups and places
 // follow from the image alone.
 extension Controller {
-    mutating func createTopic(_ creation: TopicCreation) -> MetadataDelta {
+    mutating func createTopic(_ creation: TopicCreation, down: [NodeID]) -> MetadataDelta {
         guard TopicName.isSound(creation.name) else {
             return .refused(.topicNameMalformed(creation.name))
         }
@@ -17,7 +17,7 @@ extension Controller {
         if let refusal = objection(toPartitions: creation.partitionCount, besides: 0) {
             return .refused(refusal)
         }
-        let voters = image.votingMembers.count
+        let voters = image.stayingVoters.count
         guard (1...voters).contains(creation.replicationFactor) else {
             return .refused(.tooFewMembers(voters, wanted: creation.replicationFactor))
         }
@@ -34,7 +34,8 @@ extension Controller {
             partitions: takeGroups(
                 creation.partitionCount,
                 on: replicas,
-                at: creation.placement
+                at: creation.placement,
+                down: down
             )
         )
         for setting in creation.settings { topic.settings.put(setting, by: \.name) }
@@ -54,7 +55,8 @@ extension Controller {
     mutating func addPartitions(
         to name: String,
         upTo count: Int,
-        _ placement: [[NodeID]]
+        _ placement: [[NodeID]],
+        down: [NodeID]
     ) -> MetadataDelta {
         guard var topic = image.topic(named: name) else {
             return .refused(.topicNotFound(name))
@@ -64,12 +66,12 @@ extension Controller {
         if let refusal = objection(toPartitions: count, besides: first) {
             return .refused(refusal)
         }
-        let voters = image.votingMembers.count
+        let voters = image.stayingVoters.count
         let replicas = min(topic.partitions.first?.replicas.count ?? 1, voters)
         guard canPlace(count - first, on: replicas, at: placement) else {
             return .refused(.placementUnsound)
         }
-        topic.partitions += takeGroups(count - first, on: replicas, at: placement)
+        topic.partitions += takeGroups(count - first, on: replicas, at: placement, down: down)
         image.put(topic)
         return .topic(topic, addedFrom: first)
     }
@@ -93,11 +95,11 @@ extension Controller {
 
     /// The groups that keep consumers' offsets and transactions; asked for a second time they are
     /// there.
-    mutating func foundCoordinators() -> MetadataDelta {
+    mutating func foundCoordinators(down: [NodeID]) -> MetadataDelta {
         guard image.isFounded else { return .refused(.notFounded) }
         guard image.coordinators.isEmpty else { return .unchanged }
-        let replicas = min(Limits.coordinatorReplicas, image.votingMembers.count)
-        image.coordinators = takeGroups(Limits.coordinators, on: replicas)
+        let replicas = min(Limits.coordinatorReplicas, image.stayingVoters.count)
+        image.coordinators = takeGroups(Limits.coordinators, on: replicas, down: down)
         return .coordinators(image.coordinators)
     }
 
@@ -105,9 +107,10 @@ extension Controller {
     private mutating func takeGroups(
         _ count: Int,
         on replicas: Int,
-        at placement: [[NodeID]] = []
+        at placement: [[NodeID]] = [],
+        down: [NodeID]
     ) -> [ReplicatedGroup] {
-        var planner = ReplicaPlanner(image)
+        var planner = ReplicaPlanner(image, down: down)
         return (0..<count).map { place in
             ReplicatedGroup(
                 group: image.takeGroup(),
@@ -147,61 +150,6 @@ extension MetadataImage {
         }
         for place in coordinators.indices {
             planner.replace(node, in: &coordinators[place].replicas)
-        }
-    }
-}
-
-/// Places the replicas of new groups: leaders where the fewest lead, the others where the fewest are.
-///
-/// From the image alone; of several equal members the one with the lowest ID.
-struct ReplicaPlanner {
-    private var loads: [Load]
-
-    private struct Load {
-        var node: NodeID
-        var leads: Int
-        var holds: Int
-    }
-
-    init(_ image: MetadataImage) {
-        loads = image.votingMembers.map { node in
-            Load(node: node, leads: image.loads[node].leads, holds: image.loads[node].holds)
-        }
-    }
-
-    /// `replicas` members, the first of which is to lead.
-    mutating func place(on replicas: Int) -> [NodeID] {
-        guard
-            let leader = loads.min(by: {
-                ($0.leads, $0.holds, $0.node) < ($1.leads, $1.holds, $1.node)
-            })
-        else { return [] }
-        let others =
-            loads.filter { $0.node != leader.node }
-            .sorted { ($0.holds, $0.node) < ($1.holds, $1.node) }
-            .prefix(replicas - 1)
-        let nodes = [leader.node] + others.map(\.node)
-        count(nodes)
-        return nodes
-    }
-
-    /// Another member in place of one that has gone, if there is one that is not a replica already.
-    mutating func replace(_ node: NodeID, in replicas: inout [NodeID]) {
-        guard let place = replicas.firstIndex(of: node) else { return }
-        replicas.remove(at: place)
-        let present = replicas
-        let free = loads.filter { !present.contains($0.node) }
-        guard let least = free.min(by: { ($0.holds, $0.node) < ($1.holds, $1.node) }) else {
-            return
-        }
-        count([least.node], leads: false)
-        replicas.append(least.node)
-    }
-
-    private mutating func count(_ nodes: [NodeID], leads: Bool = true) {
-        for place in loads.indices where nodes.contains(loads[place].node) {
-            loads[place].holds += 1
-            if leads, nodes.first == loads[place].node { loads[place].leads += 1 }
         }
     }
 }

@@ -22,8 +22,12 @@ public struct Controller: Sendable, Equatable {
     public init(image: MetadataImage = MetadataImage()) { self.image = image }
 
     /// Applies a committed record; says what it changed, which may be nothing.
-    public mutating func apply(_ record: ClusterRecord) -> MetadataDelta {
+    public mutating func apply(_ record: ClusterRecord) -> MetadataDelta { apply(record, down: []) }
+
+    private mutating func apply(_ record: ClusterRecord, down: [NodeID]) -> MetadataDelta {
         switch record {
+        case .withLiveness(let down, let record): return apply(record, down: down)
+        case .memberRemoval(let id, let step): return advanceRemoval(of: id, by: step, down: down)
         case .nodeRegistered(let node):
             guard !image.isFounded || image.member(node.id) != nil else {
                 return .refused(.memberNotFound(node.id))
@@ -40,15 +44,15 @@ public struct Controller: Sendable, Equatable {
         case .memberPromoted(let id): return promote(id)
         case .memberRemoved(let id): return remove(id)
         case .memberUpdated(let id, let peerURLs): return update(id, peerURLs: peerURLs)
-        case .topicCreated(let creation): return createTopic(creation)
+        case .topicCreated(let creation): return createTopic(creation, down: down)
         case .topicDropped(let name): return dropTopic(name)
         case .partitionsAdded(let name, let count, let placement):
-            return addPartitions(to: name, upTo: count, placement)
+            return addPartitions(to: name, upTo: count, placement, down: down)
         case .topicConfigured(let name, let settings, let removed):
             return configureTopic(name, settings, removing: removed)
         case .groupConfigured(let change, let removed):
             return configureGroup(change, removing: removed)
-        case .coordinatorsFounded: return foundCoordinators()
+        case .coordinatorsFounded: return foundCoordinators(down: down)
         case .partitionMoved(let topic, let partition, let replicas):
             return movePartition(partition, of: topic, to: replicas)
         case .moveConcluded(let group, let change): return concludeMove(of: group, change)
@@ -112,6 +116,9 @@ public enum MetadataRefusal: Sendable, Equatable {
     case notLearner(NodeID)
     case tooManyLearners(limit: Int)
     case lastVoter(NodeID)
+
+    /// The member holds replicas of these groups, which have no live majority to hand them over.
+    case removalLosesData([String])
 
     /// No name of a topic: see `TopicName`.
     case topicNameMalformed(String)

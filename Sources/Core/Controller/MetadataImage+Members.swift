@@ -12,6 +12,13 @@ extension MetadataImage {
     /// The members that are to vote.
     public var votingMembers: [NodeID] { members.filter { !$0.isLearner }.map(\.id) }
 
+    /// The voting members that are not being removed; only they receive new replicas.
+    ///
+    /// Never empty in a founded cluster.
+    public var stayingVoters: [NodeID] { votingMembers.filter { !isLeaving($0) } }
+
+    public func isLeaving(_ id: NodeID) -> Bool { leavingMembers.contains { $0.id == id } }
+
     public var learningMembers: [NodeID] { members.filter(\.isLearner).map(\.id) }
 
     /// A member has started once its node has told of itself.
@@ -25,7 +32,7 @@ extension MetadataImage {
         removed.append(FormerMember(id: id, level: node(id)?.level ?? level ?? .first))
         forget(id)
         throttles.removeAll { $0.node == id }
-        replaceReplicas(of: id)
+        leavingMembers.removeAll { $0.id == id }
         if removed.count > Limits.removedMembersMax {
             removed.removeFirst(removed.count - Limits.removedMembersMax)
         }

@@ -19,6 +19,17 @@ extension MetadataImage {
         return coordinators.first { $0.group == id }
     }
 
+    /// All partitions and coordinators: the groups that are placed on a subset of the members.
+    public var placedGroups: [ReplicatedGroup] { topics.flatMap(\.partitions) + coordinators }
+
+    mutating func updatePlacedGroups(_ update: (inout ReplicatedGroup) -> Void) {
+        for var topic in topics {
+            for place in topic.partitions.indices { update(&topic.partitions[place]) }
+            put(topic)
+        }
+        for place in coordinators.indices { update(&coordinators[place]) }
+    }
+
     mutating func put(_ topic: TopicRecord) {
         loads.add(topic.partitions)
         let place = topics.place(of: topic.name, by: \.name)

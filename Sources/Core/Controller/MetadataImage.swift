@@ -11,6 +11,9 @@ public struct MetadataImage: Sendable, Equatable {
     /// Sorted by ID; none until the first leader has said who founded the cluster.
     public internal(set) var members: [MemberRecord]
 
+    /// Members that are handing over their replicas before removal, sorted by ID.
+    public internal(set) var leavingMembers: [LeavingMember] = []
+
     /// Former members, the last removed last.
     public internal(set) var removed: [FormerMember]
 
@@ -81,9 +84,16 @@ public struct MetadataImage: Sendable, Equatable {
         return image
     }
 
-    /// Partitions that have moved, or do, with how.
+    /// Returns a copy with these removals in progress.
+    public func with(leaving: [LeavingMember]) -> MetadataImage {
+        var image = self
+        image.leavingMembers = leaving
+        return image
+    }
+
+    /// Partitions and coordinators that are moving or have moved.
     public var movedGroups: [(group: GroupID, moves: ReplicaMoves)] {
-        topics.flatMap(\.partitions).filter { $0.moves != ReplicaMoves() }
+        placedGroups.filter { $0.moves != ReplicaMoves() }
             .map { ($0.group, $0.moves) }
     }
 
@@ -91,12 +101,7 @@ public struct MetadataImage: Sendable, Equatable {
     public func with(_ moves: [GroupID: ReplicaMoves]) -> MetadataImage {
         guard !moves.isEmpty else { return self }
         var image = self
-        for topic in image.topics.indices {
-            for partition in image.topics[topic].partitions.indices {
-                let group = image.topics[topic].partitions[partition].group
-                image.topics[topic].partitions[partition].moves = moves[group] ?? ReplicaMoves()
-            }
-        }
+        image.updatePlacedGroups { $0.moves = moves[$0.group] ?? ReplicaMoves() }
         return image
     }
 

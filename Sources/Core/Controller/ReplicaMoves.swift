@@ -49,7 +49,7 @@ extension MetadataImage {
 
     /// Whether a group can be on these, the first of which is to lead.
     func canPlace(on nodes: [NodeID]) -> Bool {
-        !nodes.isEmpty && nodes.allSatisfy(votingMembers.contains)
+        !nodes.isEmpty && nodes.allSatisfy(stayingVoters.contains)
             && Set(nodes).count == nodes.count
     }
 }
@@ -68,6 +68,9 @@ extension Controller {
 extension ReplicatedGroup {
     /// Everybody who may hold something of it, first those who are to.
     public var holders: [NodeID] { replicas + moves.leaving }
+
+    /// The replicas that are known to have the data: during a move, those from before it.
+    public var establishedReplicas: [NodeID] { moves.areUnderWay ? moves.origin : replicas }
 
     /// Who is to hold it and did not before the move.
     public var arriving: [NodeID] {
@@ -127,6 +130,10 @@ extension Controller {
             image.put(topic)
             return .replicas(topic, partition: partition)
         }
-        return .unchanged
+        guard let place = image.coordinators.firstIndex(where: { $0.group == group }),
+            image.coordinators[place].moves.current == change
+        else { return .unchanged }
+        image.coordinators[place].concludeMove()
+        return .coordinators([image.coordinators[place]])
     }
 }

@@ -104,6 +104,7 @@ enum ErrorMapping {
         case .notLearner: failed("can only promote a learner member")
         case .tooManyLearners: failed("too many learner members in cluster")
         case .lastVoter: notEnoughStarted
+        case .removalLosesData(let groups): removalLoses(groups)
         case .notFounded: unhealthy
         case .tooManyNodes(let limit):
             GRPCStatus(.resourceExhausted, "etcdserver: more than \(limit) members")

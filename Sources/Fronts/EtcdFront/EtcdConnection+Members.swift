@@ -22,9 +22,25 @@ extension EtcdConnection {
 
     func serveMemberRemove(_ key: CallKey, _ message: UnsafeRawBufferPointer) {
         guard let request: MemberRemoveRequest = decode(key, message) else { return }
-        let id = NodeID(request.id)
+        remove(NodeID(request.id), force: false, key)
+    }
+
+    func serveRemoveNode(_ key: CallKey, _ message: UnsafeRawBufferPointer) {
+        guard let request: RemoveNodeRequest = decode(key, message) else { return }
+        remove(NodeID(request.id), force: request.force, key)
+    }
+
+    func serveCancelRemoval(_ key: CallKey, _ message: UnsafeRawBufferPointer) {
+        guard let request: CancelRemovalRequest = decode(key, message) else { return }
+        change(key, of: NodeID(request.id), .memberRemoval(NodeID(request.id), .cancel))
+    }
+
+    private func remove(_ id: NodeID, force: Bool, _ key: CallKey) {
         if let refusal = front.objection(toRemoving: id) { return fail(key, refusal) }
-        change(key, of: id, .memberRemoved(id))
+        switch front.record(removing: id, force: force) {
+        case .success(let record): change(key, of: id, record)
+        case .failure(let status): fail(key, status)
+        }
     }
 
     func serveMemberUpdate(_ key: CallKey, _ message: UnsafeRawBufferPointer) {
@@ -69,6 +85,8 @@ extension EtcdConnection {
             front.refreshCluster()
             switch calls[key]?.method {
             case .memberPromote: awaitVotes(of: member, key)
+            case .memberRemove where front.shard.metadata?.member(member) != nil:
+                awaitVotes(of: member, key)
             // Whoever stops another node next must not count on a vote that is still asked for.
             case .memberRemove where front.shard.groupsWith(voteOf: member) > 0:
                 awaitVotes(of: member, key)
@@ -88,14 +106,35 @@ extension EtcdConnection {
         )
     }
 
-    /// The promoted member votes everywhere, and the removed one nowhere, or that takes too long.
-    func conclude(_ promotion: Promotion, groupsLeft: Int) {
-        guard case .changingMembers(promotion.member)? = calls[promotion.call]?.work else { return }
-        // A removal is certain: the groups that are late follow by themselves.
-        guard groupsLeft > 0, calls[promotion.call]?.method == .memberPromote else {
-            return answerChange(of: promotion.member, promotion.call)
+    /// Answers a waiting promotion or removal if it is complete or overdue; false while it must wait.
+    ///
+    /// A removal waits for the member's handover for as long as the client does.
+    func conclude(_ wait: inout Promotion) -> Bool {
+        let (member, key) = (wait.member, wait.call)
+        guard case .changingMembers(member)? = calls[key]?.work, let image = front.shard.metadata
+        else { return true }
+        if calls[key]?.method == .memberPromote {
+            let missing = front.shard.groupsWithout(voteOf: member)
+            guard missing == 0 || front.now >= wait.until else { return false }
+            if missing == 0 {
+                answerChange(of: member, key)
+            } else {
+                fail(key, ErrorMapping.votesMissing(in: missing))
+            }
+        } else if image.isLeaving(member) {
+            wait.until = front.now + Limits.promotionNanosecondsMax
+            return false
+        } else if image.member(member) != nil {
+            fail(key, ErrorMapping.removalCancelled)
+        } else {
+            // The removal is committed: groups that are late drop the vote by themselves.
+            guard front.shard.groupsWith(voteOf: member) == 0 || front.now >= wait.until else {
+                return false
+            }
+            front.refreshCluster()
+            answerChange(of: member, key)
         }
-        fail(promotion.call, ErrorMapping.votesMissing(in: groupsLeft))
+        return true
     }
 
     private func answerChange(of member: NodeID, _ key: CallKey) {
@@ -108,6 +147,8 @@ extension EtcdConnection {
         case .memberRemove: answer(key, MemberRemoveResponse(header: header, members: members))
         case .memberUpdate: answer(key, MemberUpdateResponse(header: header, members: members))
         case .memberPromote: answer(key, MemberPromoteResponse(header: header, members: members))
+        case .removeNode: answer(key, RemoveNodeResponse())
+        case .cancelRemoval: answer(key, CancelRemovalResponse())
         case _: return
         }
     }

@@ -2,6 +2,7 @@ internal import Bytes
 internal import EtcdWire
 internal import Groups
 public import HTTP2Wire
+internal import KeyspaceModel
 internal import Model
 
 /// From headers to a whole message.
@@ -176,6 +177,7 @@ extension EtcdConnection: HTTP2EventSink {
         case .leaseTimeToLive: serveTimeToLive(key, message)
         case .leaseLeases: serveLeases(key)
         case .memberList: serveMemberList(key, message)
+        case .listNodes: answer(key, ListNodesResponse(nodes: NodeSummary.all(on: front.shard)))
         case .alarm: serveAlarm(key, message)
         case .status: serveStatus(key)
         case .hash, .hashKV, .defragment, .moveLeader, .snapshot:
@@ -194,7 +196,8 @@ extension EtcdConnection: HTTP2EventSink {
             .userDelete, .userChangePassword, .userGrantRole, .userRevokeRole, .roleAdd, .roleGet,
             .roleList, .roleDelete, .roleGrantPermission, .roleRevokePermission:
             serveAuth(key, method, message)
-        case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade,
+        case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .removeNode,
+            .cancelRemoval,
             .createKeyspace, .listKeyspaces, .dropKeyspace, .setUser, .listUsers, .deleteUser:
             serveManagement(key, message)
         case .watch, .leaseKeepAlive, .serverReflectionInfo, .serverReflectionInfoAlpha:

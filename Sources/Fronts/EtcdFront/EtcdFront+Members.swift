@@ -50,6 +50,28 @@ extension EtcdFront {
         return active - 1 >= 1 + (voting.count - 1) / 2 ? nil : ErrorMapping.unhealthy
     }
 
+    /// The record that starts a member's removal.
+    ///
+    /// A cluster with older nodes cannot track a handover. It removes a member that holds replicas only
+    /// if the member is down and they all survive, or by force.
+    func record(removing id: NodeID, force: Bool) -> Result<ClusterRecord, GRPCStatus> {
+        let image = image
+        // A closed connection reveals a killed node seconds before its missing heartbeats do.
+        let down = image.members.map(\.id).filter {
+            $0 != node && (shard.isDown($0) || !isConnected($0))
+        }
+        if shard.supportsHandover {
+            return .success(.withLiveness(down: down, .memberRemoval(id, force ? .force : .begin)))
+        }
+        guard !force, !image.placedGroups(on: id).isEmpty else {
+            return .success(.memberRemoved(id))
+        }
+        guard down.contains(id) else { return .failure(ErrorMapping.handoverNeedsUpgrade) }
+        let lost = image.groupsWithoutMajority(on: id, down: down)
+        return lost.isEmpty
+            ? .success(.memberRemoved(id)) : .failure(ErrorMapping.removalLoses(lost))
+    }
+
     /// Enough members have started for a quorum with the new voter among them, and each keyspace can take
     /// it in.
     ///

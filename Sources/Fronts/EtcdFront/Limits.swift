@@ -97,6 +97,9 @@ public enum Limits {
     /// five seconds.
     public static let promotionNanosecondsMax: UInt64 = 4_000_000_000
 
+    /// Partitions named in a rejected removal; gRPC clients limit the error's trailer to 8 KiB.
+    static let lostGroupsNamedMax = 25
+
     /// How long the lease lives that a lock or a campaign without one gets; etcd's for sessions.
     public static let sessionSeconds: Int64 = 60
 

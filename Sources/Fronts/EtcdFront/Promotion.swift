@@ -11,7 +11,7 @@ struct Promotion {
     let member: NodeID
     let connection: UInt32
     let call: CallKey
-    let until: Instant
+    var until: Instant
 }
 
 extension EtcdFront {
@@ -25,18 +25,9 @@ extension EtcdFront {
         guard !promotions.isEmpty else { return }
         let waiting = promotions
         promotions = []
-        for promotion in waiting {
-            let isMember = shard.metadata?.member(promotion.member) != nil
-            let left =
-                isMember
-                ? shard.groupsWithout(voteOf: promotion.member)
-                : shard.groupsWith(voteOf: promotion.member)
-            guard left == 0 || now >= promotion.until else {
-                promotions.append(promotion)
-                continue
-            }
+        for var promotion in waiting {
             guard case .etcd(let connection) = connection(promotion.connection) else { continue }
-            connection.conclude(promotion, groupsLeft: left)
+            if !connection.conclude(&promotion) { promotions.append(promotion) }
         }
     }
 }

@@ -89,7 +89,7 @@ extension KafkaFront {
         _ request: MetadataRequest
     ) -> MetadataResponse {
         var response = MetadataResponse(
-            brokers: brokers.brokers.map {
+            brokers: liveBrokers.map {
                 MetadataResponse.Broker(
                     nodeID: $0.id.number,
                     host: $0.host,
@@ -136,8 +136,8 @@ extension KafkaFront {
             leaderID: leader,
             leaderEpoch: Int32(clamping: term.number),
             replicaNodes: replicas,
-            // Whoever belongs to the group counts: what is acknowledged is on a majority of them.
-            isrNodes: numbers(of: partition.holders.filter { !partition.arriving.contains($0) })
+            isrNodes: numbers(of: shard.inSyncReplicas(of: partition)),
+            offlineReplicas: numbers(of: partition.holders.filter(shard.isDown))
         )
     }
 
@@ -153,15 +153,17 @@ extension KafkaFront {
                 to: call
             )
         }
+        let listed = request.includeFencedBrokers ? brokers.brokers : liveBrokers
         var response = DescribeClusterResponse(
             clusterID: clusterName,
             controllerID: controllerNumber,
-            brokers: brokers.brokers.map {
+            brokers: listed.map {
                 DescribeClusterResponse.Broker(
                     brokerID: $0.id.number,
                     host: $0.host,
                     port: $0.port,
-                    rack: $0.rack
+                    rack: $0.rack,
+                    isFenced: request.includeFencedBrokers && shard.isDown($0.node)
                 )
             }
         )
@@ -171,12 +173,20 @@ extension KafkaFront {
         reply(response, to: call)
     }
 
+    /// The brokers to list for clients.
+    ///
+    /// A node without a majority lists all of them. It may be the one that is cut off, and clients
+    /// forget the brokers that an answer omits.
+    private var liveBrokers: [BrokerIndex.Broker] {
+        shard.reachesMajority ? brokers.brokers.filter { !shard.isDown($0.node) } : brokers.brokers
+    }
+
     /// As etcd's clients see it, in hexadecimal.
     private var clusterName: String { String(cluster.number, radix: 16) }
 
     /// Who is to be asked for changes; every node can, so this one if nobody leads.
     private var controllerNumber: Int32 {
-        let leader = brokers.number(of: shard.status(.control)?.leader)
+        let leader = brokers.number(of: shard.leader(of: .control)?.node)
         return leader < 0 ? brokers.number(of: node) : leader
     }
 

@@ -188,7 +188,7 @@ extension KafkaFront {
         at placement: [[NodeID]] = [],
         _ settings: [TopicSetting] = []
     ) -> TopicCreation {
-        let members = shard.metadata?.votingMembers.count ?? 1
+        let members = shard.metadata?.stayingVoters.count ?? 1
         return TopicCreation(
             name: name.text,
             id: TopicID(high: random.next(), low: random.next()),

@@ -43,6 +43,10 @@ public enum CommandKind: UInt8, Sendable, CaseIterable {
     case promoteMember = 42
     case removeMember = 43
     case updateMember = 44
+    case advanceRemoval = 45
+
+    /// Control group only: another control command, with the members that are down.
+    case withLiveness = 46
 
     // Topics and their partitions: control group only.
     case createTopic = 48

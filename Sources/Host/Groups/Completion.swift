@@ -101,6 +101,9 @@ public enum StreamOutcome: Sendable {
     /// What was found on disk of what was asked for.
     case records(RecordsFound)
     case coordinated
+
+    /// As many replicas as `Shard.awaitReplication` asked for have synced the log.
+    case replicated
 }
 
 /// Why a request was not carried out.

@@ -36,6 +36,43 @@ extension ControlRecordCodec {
         return MemberRecord(id: id, peerURLs: try urls(from: &reader), isLearner: isLearner)
     }
 
+    static func encode(_ leaving: [LeavingMember], into writer: inout ByteWriter) {
+        writer.varint(UInt64(leaving.count))
+        for member in leaving {
+            writer.integer(member.id.number)
+            writer.byte(member.isForced ? 1 : 0)
+        }
+    }
+
+    static func leavingMembers(from reader: inout ByteReader) throws(DecodeError) -> [LeavingMember]
+    {
+        var leaving: [LeavingMember] = []
+        for _ in 0..<(try count(from: &reader, limit: Controller.nodesMax)) {
+            leaving.append(
+                LeavingMember(id: NodeID(try reader.integer()), isForced: try reader.byte() == 1)
+            )
+        }
+        return leaving
+    }
+
+    static func removal(from reader: inout ByteReader) throws(DecodeError) -> ClusterRecord {
+        let id = NodeID(try reader.integer())
+        guard let step = RemovalStep(rawValue: try reader.byte()) else {
+            throw .malformed("an unknown removal step")
+        }
+        return .memberRemoval(id, step)
+    }
+
+    static func recordWithLiveness(
+        from reader: inout ByteReader
+    ) throws(DecodeError) -> ClusterRecord {
+        let down = try founders(from: &reader)
+        guard let kind = CommandKind(rawValue: try reader.byte()), kind != .withLiveness else {
+            throw .malformed("an invalid nested command")
+        }
+        return .withLiveness(down: down, try decode(kind, try reader.lengthPrefixed()))
+    }
+
     static func urls(from reader: inout ByteReader) throws(DecodeError) -> [String] {
         var urls: [String] = []
         for _ in 0..<(try count(from: &reader, limit: Limits.urlsPerNodeMax)) {

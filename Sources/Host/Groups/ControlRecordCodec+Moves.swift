@@ -20,7 +20,8 @@ extension ControlRecordCodec {
         from reader: inout ByteReader
     ) throws(DecodeError) -> [GroupID: ReplicaMoves] {
         var found: [GroupID: ReplicaMoves] = [:]
-        for _ in 0..<(try count(from: &reader, limit: Controller.partitionsMax)) {
+        let limit = Controller.partitionsMax + Controller.coordinatorsMax
+        for _ in 0..<(try count(from: &reader, limit: limit)) {
             let group = GroupID(try reader.integer())
             var moves = ReplicaMoves()
             moves.changes = try reader.varint()

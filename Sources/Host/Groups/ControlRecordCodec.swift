@@ -13,6 +13,8 @@ enum ControlRecordCodec {
         case .memberAdded: .addMember
         case .memberPromoted: .promoteMember
         case .memberRemoved: .removeMember
+        case .memberRemoval: .advanceRemoval
+        case .withLiveness: .withLiveness
         case .memberUpdated: .updateMember
         case .topicCreated(let creation):
             creation.placement.isEmpty ? .createTopic : .createPlacedTopic
@@ -46,6 +48,13 @@ enum ControlRecordCodec {
         case .membersFounded(let members): encode(members, into: &writer)
         case .memberAdded(let member): encode(member, into: &writer)
         case .memberPromoted(let id), .memberRemoved(let id): writer.integer(id.number)
+        case .memberRemoval(let id, let step):
+            writer.integer(id.number)
+            writer.byte(step.rawValue)
+        case .withLiveness(let down, let record):
+            encode(founders: down, into: &writer)
+            writer.byte(kind(of: record).rawValue)
+            writer.lengthPrefixed(encode(record))
         case .memberUpdated(let id, let peerURLs):
             writer.integer(id.number)
             encode(peerURLs, into: &writer)
@@ -97,6 +106,8 @@ enum ControlRecordCodec {
         case .addMember: return .memberAdded(try member(from: &reader))
         case .promoteMember: return .memberPromoted(NodeID(try reader.integer()))
         case .removeMember: return .memberRemoved(NodeID(try reader.integer()))
+        case .advanceRemoval: return try removal(from: &reader)
+        case .withLiveness: return try recordWithLiveness(from: &reader)
         case .updateMember:
             return .memberUpdated(
                 NodeID(try reader.integer()),
@@ -162,6 +173,7 @@ enum ControlRecordCodec {
         writer.varint(UInt64(image.throttles.count))
         for throttle in image.throttles { encode(throttle, into: &writer) }
         GroupConfigCodec.encode(image.groupConfigs, into: &writer)
+        encode(image.leavingMembers, into: &writer)
         return writer.slice
     }
 
@@ -224,9 +236,10 @@ enum ControlRecordCodec {
         for _ in 0..<(try count(from: &reader, limit: Controller.nodesMax + 1)) {
             throttles.append(try throttle(from: &reader))
         }
-        // Snapshots below feature level 6 have no group settings.
+        // Snapshots below feature level 6 have no group settings or leaving members.
         if !reader.isAtEnd {
             image = image.with(groupConfigs: try GroupConfigCodec.configs(from: &reader))
+            image = image.with(leaving: try leavingMembers(from: &reader))
         }
         return image.with(removed: removed, throttles: throttles)
     }

@@ -38,6 +38,10 @@ final class Group {
     var membership = GroupMembership()
 
     var placement = GroupPlacement()
+    var followerLag = FollowerLag()
+
+    /// Acknowledgements that wait for more replicas than a majority, oldest first.
+    var replicationWaits: [ReplicationWait] = []
 
     /// What it must have on its disk before this node offers it the lead.
     var successorsIndex = LogIndex.zero
@@ -148,6 +152,9 @@ struct GroupPlacement {
 
     /// The change that brings it to them, for as long as the cluster has not heard that it is there.
     var move: UInt64?
+
+    /// The nodes that give up their replicas when that move is concluded.
+    var leaving: [NodeID] = []
 
     /// Who is to lead it, if that is possible; nil if nobody is planned.
     var plannedLeader: NodeID?

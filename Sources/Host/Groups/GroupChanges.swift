@@ -20,9 +20,6 @@ struct WantedGroup {
     /// How often its replicas have changed by request.
     let changes: UInt64
 
-    /// Who else may hold something of it until it has moved.
-    private let leaving: [NodeID]
-
     /// Who was to hold it before the move that is under way.
     private let origin: [NodeID]
 
@@ -35,7 +32,6 @@ struct WantedGroup {
         founders = keyspace.founders
         placement = GroupPlacement(plannedLeader: leader)
         changes = 0
-        leaving = []
         origin = []
         name = "keyspace \(keyspace.name)"
     }
@@ -55,16 +51,16 @@ struct WantedGroup {
         placement = GroupPlacement(
             replicas: group.replicas,
             move: group.moves.current,
+            leaving: group.moves.leaving,
             plannedLeader: group.replicas.first
         )
         changes = group.moves.changes
-        leaving = group.moves.leaving
         origin = group.moves.origin
         self.name = name
     }
 
     func isHeld(by node: NodeID) -> Bool {
-        placement.replicas.map { $0.contains(node) || leaving.contains(node) } ?? true
+        placement.replicas.map { $0.contains(node) || placement.leaving.contains(node) } ?? true
     }
 
     func isArriving(at node: NodeID) -> Bool { placement.move != nil && !origin.contains(node) }

@@ -145,7 +145,8 @@ public final class KeyspaceMachine {
         case .advanceTime: .advanceTime
         case .alarm: .alarm(try AlarmRequest(decoding: body))
         case .changeAccess: .changeAccess(try AccessChange(decoding: body))
-        case .registerNode, .createKeyspace, .dropKeyspace, .foundMembers, .addMember,
+        case .advanceRemoval, .withLiveness, .registerNode, .createKeyspace, .dropKeyspace,
+            .foundMembers, .addMember,
             .promoteMember, .removeMember, .updateMember, .createTopic, .dropTopic,
             .createPlacedTopic, .addPartitions, .addPlacedPartitions, .throttleCopies,
             .configureTopic, .configureGroup, .foundCoordinators, .movePartition, .concludeMove,

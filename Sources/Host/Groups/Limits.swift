@@ -58,6 +58,18 @@ public enum Limits {
     /// Ticks between two looks at whether a group's members are those that the cluster wants.
     static let ticksBetweenMemberChecks = 4
 
+    /// Election timeouts without a heartbeat after which a node is reported as down: 3 seconds.
+    static let electionTimeoutsUntilDown = 6
+
+    /// Ticks between two checks and reports of in-sync replicas: 1 second.
+    static let ticksBetweenLagChecks = 20
+
+    /// Ticks that a live follower may lack a committed entry and still be in sync: 10 seconds.
+    static let replicaLagTicksMax = 200
+
+    /// Reports from a leader that may be lost in a row before its last one is no longer believed.
+    static let reportsMissedMax = 3
+
     /// Ticks between two looks at whether others should lead what is led here.
     static let ticksBetweenReturns: UInt64 = 40
 

@@ -146,6 +146,9 @@ public enum GroupsMutant: Int, CaseIterable, Sendable {
     /// Each commit sets the leader's group time back by the commit latency, so leases end late.
     case commitsSetLeaseTimeBack
 
+    /// A member is removed before its replicas have moved.
+    case removalSkipsHandover
+
     public static let ofStreams: [GroupsMutant] = [
         .newLeaderServesAtOnce, .recordsAreAnsweredBeforeCommit, .decisionsOutliveTheirTerm,
         .batchesHaveTheLatestEpoch, .partitionsHaveTheirOwnTime, .receiptsAreNotAwaited,

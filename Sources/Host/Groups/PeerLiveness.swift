@@ -86,6 +86,11 @@ struct PeerLiveness {
         return !peer.isSilent && now >= peer.steadySince + ticks
     }
 
+    /// Whether the node has sent no heartbeat for `ticks`, or is not a peer.
+    func isSilent(_ node: NodeID, at now: Tick, for ticks: Int) -> Bool {
+        peers.first { $0.node == node }.map { now >= $0.heardAt + ticks } ?? true
+    }
+
     /// True also of a node that is none of the peers.
     func isSilent(_ node: NodeID) -> Bool {
         peers.first { $0.node == node }?.isSilent ?? true

@@ -11,6 +11,7 @@ struct DistantLeaders {
     struct Leader {
         var node: NodeID
         var term: Term
+        var heardAt: Tick
     }
 
     private var leaders: [GroupID: Leader] = [:]
@@ -18,9 +19,9 @@ struct DistantLeaders {
     subscript(group: GroupID) -> Leader? { leaders[group] }
 
     /// News of an earlier term were on the way for long.
-    mutating func note(_ node: NodeID, leads group: GroupID, in term: Term) {
+    mutating func note(_ node: NodeID, leads group: GroupID, in term: Term, at now: Tick) {
         guard leaders[group].map({ $0.term <= term }) ?? true else { return }
-        leaders[group] = Leader(node: node, term: term)
+        leaders[group] = Leader(node: node, term: term, heardAt: now)
     }
 
     mutating func forget(_ group: GroupID) { leaders[group] = nil }
@@ -32,16 +33,23 @@ extension Shard {
     /// The node that leads a group, whoever holds it, and its term; nil if nobody is known to.
     public func leader(of group: GroupID) -> (node: NodeID, term: Term)? {
         if let status = status(group), !leaving.contains(group) {
-            return status.leader.map { ($0, status.term) }
+            return status.leader.flatMap { isDown($0) ? nil : ($0, status.term) }
         }
-        return distantLeaders[group].map { ($0.node, $0.term) }
+        // A leader that has lost its majority steps down without telling anyone.
+        let interval = settings.raft.heartbeatTicks * Limits.heartbeatsBetweenTellings
+        guard let leader = distantLeaders[group], !isDown(leader.node),
+            tick <= leader.heardAt + interval * Limits.reportsMissedMax
+        else { return nil }
+        return (leader.node, leader.term)
     }
 
-    /// The term of the group's last entry here; zero if there is none.
+    /// The term of the group's last entry here, or of its last known leader elsewhere; else zero.
     ///
     /// That term had a leader, which a replica's own term may never get.
     public func lastTerm(of group: GroupID) -> Term {
-        guard let raft = place(of: group).map({ groups[$0].raft }) else { return .zero }
+        guard let raft = place(of: group).map({ groups[$0].raft }) else {
+            return distantLeaders[group]?.term ?? .zero
+        }
         return raft.term(at: raft.lastIndex) ?? .zero
     }
 
@@ -49,7 +57,7 @@ extension Shard {
         // What is not known yet is told again; what was made up would be kept for ever.
         guard place(of: group) == nil || leaving.contains(group), metadata?.hasGiven(group) ?? false
         else { return }
-        distantLeaders.note(node, leads: group, in: term)
+        distantLeaders.note(node, leads: group, in: term, at: tick)
     }
 
     func tellDistantPeers() {

@@ -67,6 +67,7 @@ extension CommandKind {
     /// The first level at which it is known.
     var level: FeatureLevel {
         switch self {
+        case .advanceRemoval, .withLiveness: .lifecycle
         case .changeAccess: .access
         case .expireHistory: .history
         case .createPlacedTopic, .addPlacedPartitions, .throttleCopies: .placement

@@ -182,6 +182,7 @@ extension Shard {
         group.proposals.expire(at: Tick(.max)) { waiter, _ in refuse(waiter, refusal) }
         group.reads.expire(at: Tick(.max)) { refuse($0, refusal) }
         endTransfer(of: group, .refused(refusal))
+        for wait in group.replicationWaits { refuse(wait.waiter, refusal) }
         forgetRecords(of: group)
         journal.forget(group.id, at: place)
         marked.removeAll { $0 === group }
@@ -189,6 +190,8 @@ extension Shard {
         awake.removeAll { $0 == place }
         places.remove(group.id)
         groups[place] = vacancy
+        // The group may have been the last to include a former member.
+        if metadata?.removed.isEmpty == false { notePeers() }
     }
 
     /// Not while an append is under way: its batch may hold the group, and be tried again.

@@ -13,6 +13,7 @@ internal import RaftCore
 extension Shard {
     /// Proposes a change of the cluster's metadata; `.metadataChanged` says what came of it.
     public func propose(_ record: ClusterRecord, for waiter: Waiter) {
+        let record = addingLiveness(to: record)
         propose(
             ControlRecordCodec.kind(of: record),
             body: ControlRecordCodec.encode(record),
@@ -63,8 +64,13 @@ extension Shard {
     ///
     /// And it waits for a voter that may have been away since the group began: afterwards that one could not
     /// tell that it never had a replica, and would have no voice when it is needed.
+    /// A member's removal does not wait for a voter that is down, which may never return.
     private func concludeMove(_ move: UInt64, of group: Group, at place: Int) {
-        let voters = group.raft.configuration.voters
+        let staying = metadata?.stayingVoters ?? []
+        let isHandover = !group.placement.leaving.allSatisfy(staying.contains)
+        let voters = group.raft.configuration.voters.filter {
+            !isHandover || !isDown(NodeID($0.number))
+        }
         guard voters.allSatisfy({ group.raft.heldIndex(of: $0) ?? .zero > .zero }) else { return }
         let last = group.membership.concludedAt
         guard last.map({ tick >= $0 + settings.requestTimeoutTicks }) ?? true else { return }
@@ -150,7 +156,14 @@ extension Group {
         let latest = raft.configuration
         let committed = raft.committedConfiguration
         return latest.replicas.contains(replica) || committed.replicas.contains(replica)
-            || latest.voters.isEmpty || !hasKnownLeader
+            || hasUnknownMembers
+    }
+
+    /// Whether the group may depend on a former member that this node cannot name.
+    ///
+    /// A moving group does not: its holders stay members for as long as it needs them.
+    fileprivate var hasUnknownMembers: Bool {
+        !isVacant && placement.move == nil && (raft.configuration.voters.isEmpty || !hasKnownLeader)
     }
 }
 
@@ -274,7 +287,7 @@ extension Shard {
     /// members that the groups have had, while that member may be the leader that tells it all this.
     /// So may whoever leads next where no leader is known.
     private var knowsWhoBelongs: Bool {
-        groups.allSatisfy { $0.hasKnownLeader && !$0.raft.configuration.voters.isEmpty }
+        !groups.contains(where: \.hasUnknownMembers)
     }
 }
 
@@ -339,9 +352,10 @@ extension Shard {
     /// How many groups of this node the member is to vote in and does not yet, as far as is committed.
     public func groupsWithout(voteOf member: NodeID) -> Int {
         groups.count { group in
-            guard !group.isVacant, group.placement.replicas?.contains(member) ?? true else {
-                return false
-            }
+            // A move is not part of a promotion, and may take hours.
+            guard !group.isVacant, group.placement.move == nil,
+                group.placement.replicas?.contains(member) ?? true
+            else { return false }
             let configuration = group.raft.committedConfiguration
             return configuration.isJoint
                 || !configuration.voters.contains(ReplicaID(member.number))
@@ -355,7 +369,7 @@ extension Shard {
         let replica = ReplicaID(member.number)
         return groups.count { group in
             let configuration = group.raft.committedConfiguration
-            return !group.isVacant
+            return !group.isVacant && group.placement.move == nil
                 && (configuration.voters.contains(replica)
                     || configuration.outgoingVoters.contains(replica))
         }

@@ -47,6 +47,8 @@ extension Shard {
         case .snapshotChunk(let id, let chunk): with(id) { accept(chunk, from: node, in: $0) }
         case .snapshotProgress(let id, let progress):
             with(id) { accept(progress, from: node, in: $0) }
+        case .note(let note) where !note.isEmpty && note[0] == InSyncReport.noteKind:
+            acceptInSyncReport(note, from: node)
         case .note(let note):
             guard !peerDisks.receive(note, from: node, at: tick) else { return }
             if voice.isProven { effects.notes.append(PeerNote(node: node, bytes: note)) }

@@ -77,14 +77,7 @@ extension Shard {
     }
 
     /// Proposes a change of the cluster's metadata, for whoever reads the image later.
-    public func propose(_ record: ClusterRecord) {
-        propose(
-            ControlRecordCodec.kind(of: record),
-            body: ControlRecordCodec.encode(record),
-            to: .control,
-            for: .none
-        )
-    }
+    public func propose(_ record: ClusterRecord) { propose(record, for: .none) }
 
     /// To Raft if this node leads, to the leader's node if another does, else held back.
     ///

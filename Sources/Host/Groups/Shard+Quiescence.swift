@@ -131,7 +131,7 @@ extension Group {
     ///
     /// A leader with leases needs it: they end by its clock.
     var isAtRest: Bool {
-        guard !waitsForLeader, transfer == nil, snapshots.isAtRest
+        guard !waitsForLeader, transfer == nil, snapshots.isAtRest, replicationWaits.isEmpty
         else { return false }
         guard case .keyspace(let machine) = machine else { return true }
         return !machine.keyspace.isCompacting && !machine.hasNews && !machine.watches.hasBacklog

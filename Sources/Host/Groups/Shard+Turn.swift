@@ -54,6 +54,7 @@ extension Shard {
         }
         if group.raft.commitIndex > group.raft.durableIndex { diskLag.noteOvertaken(at: now) }
         answerReplicated(group)
+        answerReplicationWaits(group)
         tellLeadership(group)
         tellRepair(group)
         tellTransfer(group)
@@ -173,6 +174,7 @@ extension Shard {
         group.membership = GroupMembership(observed: group.membership.observed)
         if last.isLeader, !current.isLeader || current.term != last.term {
             group.time.stopLeading()
+            group.followerLag = FollowerLag()
             group.snapshots.outgoing = []
             if case .partition(let machine) = group.machine { machine.forecast = nil }
             effects.facts.append(.lostLeadership(group.id, last.term))

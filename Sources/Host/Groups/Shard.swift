@@ -61,6 +61,8 @@ public final class Shard {
     /// Who leads the groups that others hold.
     var distantLeaders = DistantLeaders()
 
+    var inSyncReports = InSyncReports()
+
     var refusedBeginnings = RefusedBeginnings()
 
     /// The node's starts, this one included.
@@ -300,6 +302,8 @@ public final class Shard {
         passTickForScrub()
         passTickForReturns()
         passTickForLeavingReplicas()
+        passTickForRemovals()
+        passTickForInSyncReplicas()
         passTickForRecords()
         passTickForDiskSpace()
         passTickForPutOffSnapshots()

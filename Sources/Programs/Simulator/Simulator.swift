@@ -44,6 +44,9 @@ struct Simulator: AsyncParsableCommand {
     @Flag(help: "Without faults and under load: leases must expire on time.")
     var leases = false
 
+    @Flag(help: "With topics, while nodes are replaced in overlapping steps over slow transfers.")
+    var replacements = false
+
     @Option(help: "Run each so-manieth seed twice, to check that it replays; 0: none.")
     var twice: UInt64 = 1
 
@@ -75,6 +78,7 @@ struct Simulator: AsyncParsableCommand {
         if streams { campaign.options = { SimulationOptions(streamsSeed: $0) } }
         if access { campaign.options = { SimulationOptions(accessSeed: $0) } }
         if leases { campaign.options = { SimulationOptions(leaseSeed: $0) } }
+        if replacements { campaign.options = { SimulationOptions(replacementSeed: $0) } }
         #if MARTLET_MUTANTS
         if mutants {
             let table = MutantTable(

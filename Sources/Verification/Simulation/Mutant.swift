@@ -70,6 +70,8 @@ extension Mutant {
         var options =
             if isOfMembership {
                 SimulationOptions(membershipSeed: seed)
+            } else if groups == .removalSkipsHandover {
+                SimulationOptions(replacementSeed: seed)
             } else if isOfExchangedDisks {
                 SimulationOptions(exchangeSeed: seed)
             } else if isOfStreams {

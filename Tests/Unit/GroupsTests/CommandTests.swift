@@ -105,6 +105,8 @@ import Testing
                 placement: [[NodeID(2)], [NodeID(1)]]
             )
         ),
+        .memberRemoval(NodeID(3), .force),
+        .withLiveness(down: [NodeID(2)], .memberRemoval(NodeID(3), .finish)),
         .topicDropped("orders"),
         .partitionsAdded(topic: "orders", count: 24),
         .partitionsAdded(topic: "orders", count: 25, placement: [[NodeID(1), NodeID(2)]]),
@@ -192,12 +194,14 @@ import Testing
         _ = controller.apply(.userChanged(user))
         let elsewhere = [NodeID(3), NodeID(2)]
         _ = controller.apply(.partitionMoved(topic: "orders", partition: 0, to: elsewhere))
+        _ = controller.apply(.memberRemoval(NodeID(1), .force))
         return controller.image
     }
 
     @Test func anImageWithTopicsReadsBackAsWritten() throws {
         let image = image()
         #expect(image.topics.count == 1)
+        #expect(image.leavingMembers == [LeavingMember(id: NodeID(1), isForced: true)])
         #expect(image.removed == [FormerMember(id: NodeID(4), level: .streams)])
         #expect(try ControlRecordCodec.decodeImage(ControlRecordCodec.encode(image)) == image)
     }

@@ -27,6 +27,8 @@ extension EtcdConnection {
         switch method {
         case .memberAdd: serveMemberAdd(key, message)
         case .memberRemove: serveMemberRemove(key, message)
+        case .removeNode: serveRemoveNode(key, message)
+        case .cancelRemoval: serveCancelRemoval(key, message)
         case .memberUpdate: serveMemberUpdate(key, message)
         case .memberPromote: serveMemberPromote(key, message)
         case .downgrade: serveDowngrade(key, message)

@@ -27,14 +27,15 @@ extension EtcdMethod {
         case .watch: .none
         case .range, .rangeStream, .put, .deleteRange, .txn, .leaseGrant, .leaseRevoke,
             .leaseKeepAlive, .leaseTimeToLive, .leaseLeases, .alarm, .status, .userGet, .roleGet,
-            .lock, .unlock, .campaign, .proclaim, .leader, .observe, .resign:
+            .listNodes, .lock, .unlock, .campaign, .proclaim, .leader, .observe, .resign:
             .login
         case .compact, .defragment, .hash, .hashKV, .snapshot, .moveLeader, .authEnable,
             .authDisable, .authStatus, .userAdd, .userList, .userDelete, .userChangePassword,
             .userGrantRole, .userRevokeRole, .roleAdd, .roleList, .roleDelete,
             .roleGrantPermission, .roleRevokePermission:
             .root
-        case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade,
+        case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .removeNode,
+            .cancelRemoval,
             .createKeyspace, .listKeyspaces, .dropKeyspace, .setUser, .listUsers, .deleteUser:
             .rootOfCluster
         }

@@ -20,23 +20,36 @@ struct Cluster: AsyncParsableCommand {
 
         func run() async throws {
             var members: [Member] = []
+            var nodes: [NodeSummary] = []
             try await endpoints.withClient { client in
                 let response: MemberListResponse = try await client.call(
                     .memberList,
                     MemberListRequest()
                 )
                 members = response.members
+                // Older servers and learners do not serve this call.
+                nodes = (try? await client.listNodes()) ?? []
             }
             var rows = [
-                ["NODE", "ID", "ENDPOINT", "ROLE", "TERM", "APPLIED", "REVISION", "VERSION"]
+                [
+                    "NODE", "ID", "ENDPOINT", "ROLE", "TERM", "APPLIED", "REVISION", "VERSION",
+                    "STATE", "IN-SYNC",
+                ]
             ]
             var isHealthy = true
             for member in members {
                 let row = await row(of: member)
-                isHealthy = isHealthy && row != nil
-                rows.append(row ?? unreachable(member))
+                let node = nodes.first { $0.id == member.id }
+                isHealthy = isHealthy && row != nil && node?.isDown != true
+                rows.append((row ?? unreachable(member)) + replication(of: node))
             }
             Table.show(rows)
+            for node in nodes where node.isRemoved && node.replicas > 0 {
+                Output.writeError(
+                    "removed member \(String(node.id, radix: 16)): \(node.replicas - node.offline) replicas "
+                        + "are being rebuilt, \(node.offline) are offline\n"
+                )
+            }
             if !isHealthy { throw ExitCode(2) }
         }
 
@@ -59,6 +72,12 @@ struct Cluster: AsyncParsableCommand {
                 "\(status.raftTerm)", "\(status.raftAppliedIndex)",
                 "\(status.header?.revision ?? 0)", status.version,
             ]
+        }
+
+        private func replication(of node: NodeSummary?) -> [String] {
+            guard let node else { return ["-", "-"] }
+            let state = (node.isDown ? "down" : "up") + (node.isLeaving ? ",leaving" : "")
+            return [state, "\(node.inSync)/\(node.replicas)"]
         }
 
         private func unreachable(_ member: Member) -> [String] {

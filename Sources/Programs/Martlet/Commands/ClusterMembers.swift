@@ -52,25 +52,6 @@ extension Cluster {
         }
     }
 
-    struct Remove: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(
-            abstract: "Remove a member for good; its node stops."
-        )
-
-        @Argument(help: "The member's name, or its number as 'cluster status' shows it.")
-        var member: String
-
-        @OptionGroup var endpoints: Endpoints
-
-        func run() async throws {
-            try await endpoints.withClient { client in
-                let found = try await client.member(member)
-                try await client.removeMember(found)
-                print("removed \(found.label)")
-            }
-        }
-    }
-
     struct TransferLeader: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "transfer-leader",
@@ -209,12 +190,5 @@ extension EtcdClient {
                 isPromoted = true
             }
         }
-    }
-
-    func removeMember(_ member: Member) async throws(ClientError) {
-        let _: MemberRemoveResponse = try await call(
-            .memberRemove,
-            MemberRemoveRequest(id: member.id)
-        )
     }
 }

@@ -14,8 +14,8 @@ extension Cluster {
             abstract: "Put a new node in a member's place, and wait until that is done.",
             discussion: """
                 Adds a learner at PEER, waits until it has started and caught up, promotes it, waits \
-                until its vote counts in every group, and removes MEMBER, which may be up or down. To be \
-                given again if it was interrupted.
+                until its vote counts in every group, moves MEMBER's replicas, and removes MEMBER, \
+                which may be up or down. Run it again if it was interrupted.
                 """
         )
 
@@ -25,10 +25,18 @@ extension Cluster {
         @Argument(help: "Where the other nodes will reach the new one: HOST:PORT, or a URL.")
         var peer: String
 
-        @Option(help: "Seconds to wait for the new node to catch up and vote.")
-        var wait = 600
+        @Option(
+            help:
+                "Seconds to wait for the new node to vote (default: 600), and then for the replicas to move (default: no limit)."
+        )
+        var wait: Int?
+
+        @Flag(help: "Remove MEMBER even if partitions without a live majority are lost.")
+        var force = false
 
         @OptionGroup var endpoints: Endpoints
+
+        private var catchUpSeconds: Int { wait ?? 600 }
 
         func run() async throws {
             let url = try Output.usage { () throws(Complaint) in try MemberName.url(of: peer) }
@@ -41,8 +49,12 @@ extension Cluster {
                 guard let old = replacement.old else {
                     return print("nobody else is called '\(member)': it was removed before")
                 }
-                try await client.removeMember(old)
-                print("removed \(old.label)")
+                try await NodeRemoval(
+                    member: old,
+                    force: force,
+                    waitSeconds: wait,
+                    endpoints: endpoints
+                ).run(client)
             }
         }
 
@@ -77,7 +89,7 @@ extension Cluster {
         /// Again until the learner is in sync, or time is up.
         private func promote(_ member: Member, _ client: EtcdClient) async throws {
             let clock = ContinuousClock()
-            let deadline = clock.now + .seconds(wait)
+            let deadline = clock.now + .seconds(catchUpSeconds)
             while try await !isPromoted(member, client, until: deadline) {
                 guard clock.now < deadline else {
                     Output.complain(late(member))
@@ -90,7 +102,8 @@ extension Cluster {
 
         private func late(_ new: Member) -> Complaint {
             Complaint(
-                failure: "the new node has not caught up within \(wait) s; nobody was removed",
+                failure:
+                    "the new node has not caught up within \(catchUpSeconds) s; nobody was removed",
                 cause: "it has not started, it needs longer, or a keyspace has no leader (martlet "
                     + "keyspace list)",
                 fix:

@@ -241,7 +241,7 @@ extension ClusterSimulation {
             running.statuses[number] = status
             // That a move is concluded is proposed within a turn, and goes to the journal with the next.
             let mayHaveProposed =
-                group == .control && options.streams.movePause > 0 && running.shard.hasWork
+                group == .control && options.movesReplicas && running.shard.hasWork
             try observe(status, of: group, on: node, wroteAll: wroteAll && !mayHaveProposed)
         }
         for group in observedPassing {
@@ -306,6 +306,7 @@ extension ClusterSimulation {
             return
         }
         let node = nodes[place]
+        guard !node.isDecommissioned else { return }
         node.boots += 1
         node.starts += 1
         considerUpgrade(place)

@@ -78,6 +78,7 @@ extension ClusterSimulation {
     }
 
     func poll() throws(Violation) {
+        decommissionRemovedNodes()
         switch phase {
         case .faulty, .finished: return
         case .healing(let end):

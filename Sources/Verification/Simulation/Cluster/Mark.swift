@@ -74,6 +74,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     case lateCommitRefused, compactedRecordsSkipped, topicGrown, partitionRevoked
     case recordsPromised, promisedRecordsLost, followerLackedMemory, entriesCarriedForward
     case partitionMoved, replicaLeft, replicaCameBack
+    case removalsOverlapped, nodeDecommissioned, allFoundersReplaced
 
     public var isFault: Bool { rawValue < Mark.transferAsked.rawValue }
 }

@@ -76,6 +76,9 @@ final class SimulatedNode {
     /// Whether it is not healed in the end.
     var isLeftBroken = false
 
+    /// Whether it was removed from the cluster and switched off permanently.
+    var isDecommissioned = false
+
     /// Whether its disk was made to fail since it was last started, so that it may stop.
     var mayStop = false
 

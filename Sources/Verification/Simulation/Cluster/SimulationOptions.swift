@@ -39,6 +39,9 @@ public struct SimulationOptions: Sendable {
     /// How long between two changes of the members, in nanoseconds; zero: there are none.
     var memberPause: UInt64 = 0
 
+    /// Whether those changes are replacements, after which the old node never runs again.
+    var replacesNodes = false
+
     /// How long between two things that are done with keyspaces that come and go, in nanoseconds;
     /// zero: there are none.
     var keyspacePause: UInt64 = 0

@@ -27,10 +27,8 @@ extension ClusterSimulation {
 
     /// Where each partition is to be, by the latest that anybody has applied.
     func observeMoves(_ running: RunningNode) {
-        guard options.streams.movePause > 0,
-            let topic = running.shard.metadata?.topic(named: SimulatedTopic.name)
-        else { return }
-        for seen in topic.partitions {
+        guard options.movesReplicas, let image = running.shard.metadata else { return }
+        for seen in image.placedGroups where seen.moves.changes > 0 {
             guard let place = streams.groups.firstIndex(where: { $0.group == seen.group }),
                 seen.moves.changes > streams.groups[place].moves.changes
             else { continue }

@@ -12,6 +12,7 @@ extension ClusterSimulation {
     func changeMembers() {
         guard phase == .faulty else { return }
         queue.schedule(.changeMembers, at: now + faultRandom.heavyTailed(options.memberPause))
+        decommissionRemovedNodes()
         let awake = nodes.indices.filter {
             nodes[$0].running != nil && nodes[$0].pausedUntil <= now
         }
@@ -44,6 +45,7 @@ extension ClusterSimulation {
     /// Any of the changes that make sense after this image; nil if there is none of the chosen kind.
     private func change(of image: MetadataImage) -> ClusterRecord? {
         guard image.isFounded else { return .membersFounded(founders) }
+        if options.replacesNodes { return replacementStep(image) }
         if let lost = exchangedMember(of: image), faultRandom.happens(permille: 500) {
             return .memberRemoved(lost)
         }
@@ -70,7 +72,7 @@ extension ClusterSimulation {
         nodes.prefix(options.founders).map { Self.member($0.id, isLearner: false) }
     }
 
-    private static func member(_ id: NodeID, isLearner: Bool) -> MemberRecord {
+    static func member(_ id: NodeID, isLearner: Bool) -> MemberRecord {
         MemberRecord(id: id, peerURLs: ["http://node-\(id):1"], isLearner: isLearner)
     }
 
@@ -139,6 +141,9 @@ extension ClusterSimulation {
     /// A group that is not what the cluster wants; nil if all are.
     func memberDifference(_ group: GroupID) -> Violation? {
         guard options.memberPause > 0, let image, image.isFounded else { return nil }
+        if let leaving = image.leavingMembers.first {
+            return Violation(.convergence, "the removal of node \(leaving.id) does not finish")
+        }
         guard let place = leader(of: group),
             let members = nodes[place].running?.shard.members(group)
         else { return Violation(.availability, "group \(group) has no leader") }

@@ -61,6 +61,9 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
     case setUser
     case listUsers
     case deleteUser
+    case listNodes
+    case removeNode
+    case cancelRemoval
 
     /// The services whose methods these are.
     public static let services = [
@@ -77,6 +80,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         "grpc.reflection.v1alpha.ServerReflection",
         "martlet.v1.Keyspaces",
         "martlet.v1.Users",
+        "martlet.v1.Nodes",
     ]
 
     /// The `:path` of its requests.
@@ -142,6 +146,9 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         case .setUser: "/martlet.v1.Users/SetUser"
         case .listUsers: "/martlet.v1.Users/ListUsers"
         case .deleteUser: "/martlet.v1.Users/DeleteUser"
+        case .listNodes: "/martlet.v1.Nodes/ListNodes"
+        case .removeNode: "/martlet.v1.Nodes/RemoveNode"
+        case .cancelRemoval: "/martlet.v1.Nodes/CancelRemoval"
         }
     }
 

@@ -48,7 +48,7 @@ extension Topics {
 }
 
 private struct PartitionRow {
-    static let heads = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END"]
+    static let heads = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END", "IN-SYNC"]
 
     let partition: MetadataResponse.Partition
     let start: Int64?
@@ -60,6 +60,8 @@ private struct PartitionRow {
             "\(partition.leaderEpoch)",
             partition.replicaNodes.map { "\($0)" }.joined(separator: ","),
             start.map { "\($0)" } ?? "-", end.map { "\($0)" } ?? "-",
+            partition.isrNodes.isEmpty
+                ? "-" : partition.isrNodes.map { "\($0)" }.joined(separator: ","),
         ]
     }
 
@@ -71,6 +73,8 @@ private struct PartitionRow {
             "replicas": .list(partition.replicaNodes.map { .number(Int64($0)) }),
             "start": start.map { .number($0) } ?? .null,
             "end": end.map { .number($0) } ?? .null,
+            "in_sync_replicas": .list(partition.isrNodes.map { .number(Int64($0)) }),
+            "offline_replicas": .list(partition.offlineReplicas.map { .number(Int64($0)) }),
         ]
     }
 }

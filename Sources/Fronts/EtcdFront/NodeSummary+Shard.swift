@@ -1,0 +1,33 @@
+internal import Controller
+internal import Groups
+internal import KeyspaceModel
+internal import Model
+
+extension NodeSummary {
+    /// Summarizes every member, and every former member that some group still includes.
+    static func all(on shard: Shard) -> [NodeSummary] {
+        guard let image = shard.metadata else { return [] }
+        var replicas: [NodeID: Int64] = [:]
+        var inSync: [NodeID: Int64] = [:]
+        for group in image.placedGroups {
+            for node in group.holders { replicas[node, default: 0] += 1 }
+            for node in shard.inSyncReplicas(of: group) { inSync[node, default: 0] += 1 }
+        }
+        let down = shard.downMembers
+        let former = image.removed.map(\.id).filter {
+            replicas[$0] != nil || shard.peers.contains($0)
+        }
+        return (image.members.map(\.id) + former).map { node in
+            NodeSummary(
+                id: node.number,
+                isDown: shard.isDown(node),
+                isLeaving: image.isLeaving(node),
+                isRemoved: former.contains(node),
+                replicas: replicas[node] ?? 0,
+                inSync: inSync[node] ?? 0,
+                offline: Int64(image.groupsWithoutMajority(on: node, down: down).count),
+                votes: former.contains(node) ? Int64(shard.groupsWith(voteOf: node)) : 0
+            )
+        }
+    }
+}

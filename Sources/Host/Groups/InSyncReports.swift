@@ -1,0 +1,62 @@
+public import Bytes
+internal import Controller
+public import Model
+
+/// A leader's in-sync replicas, for those of its groups that are moving or have a lagging follower.
+///
+/// It travels as a peer note: `noteKind`, a count, then each group's ID and list of nodes.
+public struct InSyncReport: Equatable, Sendable {
+    /// The first byte of the note; the Kafka front numbers its notes from zero.
+    static let noteKind: UInt8 = 0xff
+
+    var replicas: [GroupID: [NodeID]]
+
+    public init(_ replicas: [GroupID: [NodeID]] = [:]) { self.replicas = replicas }
+
+    public init(decoding note: ByteSlice) throws(DecodeError) {
+        var reader = ByteReader(note)
+        guard try reader.byte() == Self.noteKind else { throw .malformed("not an in-sync report") }
+        replicas = [:]
+        let limit = Controller.partitionsMax + Controller.coordinatorsMax
+        for _ in 0..<(try ControlRecordCodec.count(from: &reader, limit: limit)) {
+            let group = GroupID(try reader.integer())
+            replicas[group] = try ControlRecordCodec.founders(from: &reader)
+        }
+    }
+
+    public var encoded: ByteSlice {
+        var writer = ByteWriter()
+        writer.byte(Self.noteKind)
+        writer.varint(UInt64(replicas.count))
+        for (group, nodes) in replicas.sorted(by: { $0.key < $1.key }) {
+            writer.integer(group.number)
+            ControlRecordCodec.encode(founders: nodes, into: &writer)
+        }
+        return writer.slice
+    }
+}
+
+/// The latest report of each node, including this one.
+///
+/// A healthy cluster sends none. Reports are advisory: no acknowledgement depends on them.
+struct InSyncReports {
+    private var reports: [NodeID: (report: InSyncReport, at: Tick)] = [:]
+
+    /// Stores a report, and returns false if both it and the previous one are empty.
+    @discardableResult
+    mutating func store(_ report: InSyncReport, from node: NodeID, at now: Tick) -> Bool {
+        guard !report.replicas.isEmpty else { return reports.removeValue(forKey: node) != nil }
+        reports[node] = (report, now)
+        return true
+    }
+
+    /// Drops reports that were not repeated; the empty report that ends a series may have been lost.
+    mutating func expire(at now: Tick) {
+        let lifetime = Limits.ticksBetweenLagChecks * Limits.reportsMissedMax
+        reports = reports.filter { now <= $0.value.at + lifetime }
+    }
+
+    func replicas(of group: GroupID, ledBy leader: NodeID) -> [NodeID]? {
+        reports[leader]?.report.replicas[group]
+    }
+}

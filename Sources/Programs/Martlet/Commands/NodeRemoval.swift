@@ -1,0 +1,154 @@
+import ArgumentParser
+import Client
+import EtcdWire
+import KeyspaceModel
+
+/// Starts a member's removal and follows it until every replica has been handed over.
+struct NodeRemoval {
+    let member: Member
+    let force: Bool
+
+    /// Nil waits without a limit.
+    let waitSeconds: Int?
+    let endpoints: Endpoints
+
+    private static let pollInterval = Duration.milliseconds(250)
+
+    /// How long no node may answer before the command gives up.
+    private static let outageMax = Duration.seconds(30)
+
+    /// How long to wait for keyspaces to drop the removed member's vote; a late one does so by itself.
+    private static let voteWaitMax = Duration.seconds(10)
+
+    private static let unimplementedStatus = 12
+
+    func run(_ client: EtcdClient) async throws {
+        let members = try await client.memberList().members
+        if try await begin(client) { try await follow(client, among: members) }
+        print("removed \(member.label)")
+    }
+
+    /// Returns false if the server predates the Nodes service and has removed the member at once.
+    private func begin(_ client: EtcdClient) async throws -> Bool {
+        do throws(ClientError) {
+            let _: RemoveNodeResponse = try await client.call(
+                .removeNode,
+                RemoveNodeRequest(id: member.id, force: force)
+            )
+            return true
+        } catch {
+            guard case .refused(let code, let message) = error else { throw error }
+            if code == Self.unimplementedStatus {
+                let _: MemberRemoveResponse = try await client.call(
+                    .memberRemove,
+                    MemberRemoveRequest(id: member.id)
+                )
+                return false
+            }
+            let parts = message.split(separator: "; ", maxSplits: 1).map(String.init)
+            guard message.hasSuffix("--force"), parts.count == 2 else { throw error }
+            throw fail(
+                "was not removed",
+                cause: String(parts[0].trimmingPrefix("martlet: ")),
+                fix: parts[1]
+            )
+        }
+    }
+
+    private func follow(_ client: EtcdClient, among members: [Member]) async throws {
+        let start = ContinuousClock.now
+        var lastBusy = start
+        var shown = ""
+        while true {
+            let nodes = try await listNodes(client, among: members)
+            guard let node = nodes.first(where: { $0.id == member.id }) else { return }
+            guard node.isLeaving || node.isRemoved else {
+                throw fail(
+                    "was not removed",
+                    cause: "the removal was cancelled",
+                    fix: "run this command again"
+                )
+            }
+            if node.isRemoved, node.replicas == (force ? node.offline : 0) {
+                if node.votes == 0 || lastBusy.duration(to: .now) > Self.voteWaitMax {
+                    if node.offline > 0 { print("partitions left offline: \(node.offline)") }
+                    return
+                }
+            } else {
+                lastBusy = .now
+                let line = progress(of: node, nodes, members)
+                if line != shown { print(line) }
+                Output.flush()
+                shown = line
+                if let waitSeconds, start.duration(to: .now) >= .seconds(waitSeconds) {
+                    throw fail(
+                        "has not finished its handover after \(waitSeconds) s",
+                        cause: "replicas are still being copied; the cluster continues by itself",
+                        fix: "keep all nodes running, and follow it with martlet cluster status",
+                        exitCode: ClientError.timedOut.exitCode
+                    )
+                }
+            }
+            try await Task.sleep(for: Self.pollInterval)
+        }
+    }
+
+    private func progress(
+        of node: NodeSummary,
+        _ nodes: [NodeSummary],
+        _ members: [Member]
+    ) -> String {
+        var line = "handing over replicas of \(member.label): \(node.replicas) left"
+        if node.offline > 0 { line += ", \(node.offline) without a live majority" }
+        let down = members.filter { other in nodes.contains { $0.id == other.id && $0.isDown } }
+        if !down.isEmpty { line += "; down: \(down.map(\.label).joined(separator: ", "))" }
+        return line
+    }
+
+    /// Asks the connected node, or else the other members: the connected node may be the one that stops.
+    private func listNodes(
+        _ client: EtcdClient,
+        among members: [Member]
+    ) async throws -> [NodeSummary] {
+        let others = members.filter { $0.id != member.id }.compactMap(Cluster.endpoint)
+        let candidates = try endpoints.addresses() + others
+        let start = ContinuousClock.now
+        while start.duration(to: .now) < Self.outageMax {
+            if let nodes = try? await currentNodes(client) { return nodes }
+            for endpoint in candidates {
+                let nodes = try? await EtcdClient.withConnection(
+                    to: [endpoint],
+                    try endpoints.access()
+                ) {
+                    try await currentNodes($0)
+                }
+                if let nodes { return nodes }
+            }
+            try await Task.sleep(for: Self.pollInterval)
+        }
+        throw ClientError.timedOut
+    }
+
+    /// The linearizable member list comes first, so that the node's view includes the removal.
+    private func currentNodes(_ client: EtcdClient) async throws(ClientError) -> [NodeSummary] {
+        _ = try await client.memberList()
+        return try await client.listNodes()
+    }
+
+    private func fail(
+        _ failure: String,
+        cause: String,
+        fix: String,
+        exitCode: Int32 = 1
+    ) -> ExitCode {
+        Output.complain(Complaint(failure: "\(member.label) \(failure)", cause: cause, fix: fix))
+        return ExitCode(exitCode)
+    }
+}
+
+extension EtcdClient {
+    func listNodes() async throws(ClientError) -> [NodeSummary] {
+        let response: ListNodesResponse = try await call(.listNodes, ListNodesRequest())
+        return response.nodes
+    }
+}

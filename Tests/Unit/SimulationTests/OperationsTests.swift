@@ -1,0 +1,17 @@
+import Simulation
+import Testing
+
+/// One seed each of `Simulator --leases` and `--replacements`.
+@Suite struct OperationsTests {
+    @Test func leasesExpireOnTimeUnderLoad() {
+        let report = ClusterSimulation.run(SimulationOptions(leaseSeed: 1))
+        #expect(report.violation == nil)
+        #expect(report.marks.contains { $0.0 == .leaseEndedOnTime && $0.1 > 0 })
+    }
+
+    @Test func replacingNodesLosesNothing() {
+        let report = ClusterSimulation.run(SimulationOptions(replacementSeed: 1))
+        #expect(report.violation == nil)
+        #expect(report.marks.contains { $0.0 == .nodeDecommissioned && $0.1 > 0 })
+    }
+}
