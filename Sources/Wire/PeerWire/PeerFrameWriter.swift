@@ -9,12 +9,14 @@ public struct PeerFrameWriter: Sendable {
     private var writer: ByteWriter
 
     /// What comes between the bytes that were written, and before which of them.
-    private var inserts: [(position: Int, slice: ByteSlice)] = []
+    private var inserts: [(position: Int, slice: ByteSlice, checksum: UInt32?)] = []
     private var insertedBytes = 0
     private var context = PeerFrameContext()
     private let source: NodeID
 
-    /// Knows the CRC-32C of some long payloads without a look at their bytes.
+    /// Knows the CRC-32C of some long commands without a look at their bytes.
+    ///
+    /// It is never asked about snapshot chunks or notes, whose bytes may look like any command.
     private let knownChecksum: @Sendable (ByteSlice) -> UInt32?
 
     /// How large the last frame was; the next one's memory is taken at once.
@@ -64,11 +66,11 @@ public struct PeerFrameWriter: Sendable {
         let own = writer.slice
         var frame = ByteSlices()
         var start = 0
-        for (position, slice) in inserts {
+        for (position, slice, known) in inserts {
             frame.append(own[start..<position])
             checksum.add(own[start..<position])
             frame.append(slice)
-            checksum.add(slice, checksum: knownChecksum(slice))
+            checksum.add(slice, checksum: known)
             start = position
         }
         frame.append(own[start..<own.count])
@@ -83,15 +85,15 @@ public struct PeerFrameWriter: Sendable {
         payload.count <= Limits.copiedPayloadBytesMax ? payload.count : 0
     }
 
-    private mutating func payload(_ payload: ByteSlice) {
+    private mutating func payload(_ payload: ByteSlice, isCommand: Bool) {
         guard payload.count > Limits.copiedPayloadBytesMax else { return writer.slice(payload) }
-        inserts.append((writer.count, payload))
+        inserts.append((writer.count, payload, isCommand ? knownChecksum(payload) : nil))
         insertedBytes += payload.count
     }
 
-    private mutating func lengthPrefixed(_ payload: ByteSlice) {
+    private mutating func lengthPrefixed(_ payload: ByteSlice, isCommand: Bool = false) {
         writer.varint(UInt64(payload.count))
-        self.payload(payload)
+        self.payload(payload, isCommand: isCommand)
     }
 
     private mutating func append(_ greeting: PeerGreeting) {
@@ -127,7 +129,7 @@ public struct PeerFrameWriter: Sendable {
             head(.proposal, group)
             writer.varint(proposal.term.number)
             writer.varint(proposal.sequence)
-            lengthPrefixed(proposal.payload)
+            lengthPrefixed(proposal.payload, isCommand: true)
         case .proposalRefused(let group, let sequence, let reason):
             head(.proposalRefused, group)
             writer.varint(sequence)
@@ -272,7 +274,7 @@ public struct PeerFrameWriter: Sendable {
                 PeerFrameFormat.zigzag(entry.term.number &- term),
                 UInt64(entry.payload.count)
             )
-            payload(entry.payload)
+            payload(entry.payload, isCommand: entry.kind == .command)
             term = entry.term.number
         }
     }

@@ -131,10 +131,32 @@ import Testing
         let payload = ByteSlice((0..<70_000).map { UInt8(truncatingIfNeeded: $0 &* 7) })
         let frames = [{ @Sendable _ in nil }, { @Sendable in CRC32C.of($0) }].map { known in
             var writer = PeerFrameWriter(source: NodeID(7), knownChecksum: known)
-            for _ in 0..<2 { writer.append(.note(payload)) }
+            let proposal = ForwardedProposal(term: Term(1), sequence: 1, payload: payload)
+            for _ in 0..<2 { writer.append(.proposal(GroupID(1), proposal)) }
             return writer.finish().joined
         }
         #expect(frames[0] == frames[1])
+    }
+
+    @Test func snapshotChunksAndNotesAreNotMistakenForCommands() throws {
+        let bytes = ByteSlice([UInt8](repeating: 64, count: 70_000))
+        let mark = SnapshotMark(
+            index: LogIndex(1),
+            term: Term(1),
+            configuration: GroupConfiguration(voters: [ReplicaID(1)])
+        )
+        let chunk = SnapshotChunk(
+            mark: mark,
+            term: Term(1),
+            leader: ReplicaID(1),
+            offset: 0,
+            totalBytes: 70_000,
+            bytes: bytes
+        )
+        let sent: [PeerItem] = [.snapshotChunk(GroupID(1), chunk), .note(bytes)]
+        var writer = PeerFrameWriter(source: NodeID(7)) { _ in 0 }
+        for item in sent { writer.append(item) }
+        #expect(try items(of: writer.finish().joined) == sent)
     }
 
     @Test func aWriterSaysWhenItsFrameIsLargeEnough() {
