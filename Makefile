@@ -114,9 +114,10 @@ format: ## format every Swift file in place
 scenarios: ## the text scenarios only; REWRITE=1 accepts what they now say
 	SCENARIOS_REWRITE=$(REWRITE) swift test --filter Scenario
 
-simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1
+simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, LEASES=1, REPLACEMENTS=1
 	swift build $(RELEASE) --product Simulator
-	$(BUILT)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) $(if $(SEED),--seed $(SEED) --verbose, \
+	$(BUILT)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) \
+		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(FROM) --seeds $(SEEDS) --twice $(TWICE))
 
 replay: ## the seeds that once failed
@@ -125,14 +126,14 @@ replay: ## the seeds that once failed
 
 probes: libraries ## which named situations seeds of all kinds reach together: PROBE_SEEDS=1500 of each (FROM=1)
 	swift build $(RELEASE) --product Simulator
-	@for kind in seeds streams access membership; do \
+	@for kind in seeds streams access membership leases replacements; do \
 		[ $$kind = seeds ] && flag= || flag=--$$kind; \
 		$(BUILT)/Simulator $$flag --seed $(FROM) --seeds $(PROBE_SEEDS) --once >$(BUILT)/probes-$$kind.txt \
 			|| { cat $(BUILT)/probes-$$kind.txt; exit 1; }; \
 		tail -n 1 $(BUILT)/probes-$$kind.txt; \
 	done
 	@Tools/probes $(BUILT)/probes-seeds.txt $(BUILT)/probes-streams.txt $(BUILT)/probes-access.txt \
-		$(BUILT)/probes-membership.txt
+		$(BUILT)/probes-membership.txt $(BUILT)/probes-leases.txt $(BUILT)/probes-replacements.txt
 
 mutants: ## plant each known bug and show by which seed it is found: for docs/verification.md
 	swift build $(subst .build-release,.build-mutants,$(RELEASE)) -Xswiftc -DMARTLET_MUTANTS \

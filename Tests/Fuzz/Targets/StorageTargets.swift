@@ -61,12 +61,13 @@ extension FuzzTarget {
         isLearner: true
     )
 
-    /// The commands of the control group; then its image, and a group's configuration.
+    /// The commands of the control group; then its image, a group's configuration and an in-sync report.
     private static let controlKinds: [CommandKind] = [
         .registerNode, .createKeyspace, .foundMembers, .addMember, .promoteMember, .removeMember,
         .updateMember, .dropKeyspace, .createTopic, .createPlacedTopic, .dropTopic, .addPartitions,
         .addPlacedPartitions, .configureTopic, .foundCoordinators, .movePartition, .concludeMove,
-        .throttleCopies, .wantLeaders, .changeUser, .dropUser, .configureGroup,
+        .throttleCopies, .wantLeaders, .changeUser, .dropUser, .configureGroup, .advanceRemoval,
+        .withLiveness,
     ]
 
     private static let topic = TopicCreation(
@@ -98,6 +99,8 @@ extension FuzzTarget {
             .userChanged(UserChange(name: "alice", credentials: [credential], seed: "seed")),
             .userDropped("alice"),
             .groupConfigured(GroupConfig(group: "g", settings: topic.settings), removed: ["a"]),
+            .memberRemoval(NodeID(1), .begin),
+            .withLiveness(down: [NodeID(2)], .coordinatorsFounded),
         ]
     }()
 
@@ -126,12 +129,13 @@ extension FuzzTarget {
         } + [
             ControlRecordCodec.encode(image).prefixed(UInt8(records.count)),
             configuration.encoded.prefixed(UInt8(records.count + 1)),
+            InSyncReport([GroupID(1024): [NodeID(1)]]).encoded.prefixed(UInt8(records.count + 2)),
         ]
     }
 
     private static func controlRecords(_ input: ByteSlice, _ run: FuzzRun) {
         var choices = Choices(input)
-        let choice = Int(choices.byte()) % (controlKinds.count + 2)
+        let choice = Int(choices.byte()) % (controlKinds.count + 3)
         let bytes = choices.rest()
         if choice < controlKinds.count {
             let kind = controlKinds[choice]
@@ -145,6 +149,11 @@ extension FuzzTarget {
             guard let image = decoded else { return }
             let again = try? ControlRecordCodec.decodeImage(ControlRecordCodec.encode(image))
             run.expect(again == image, "\(image) came back changed")
+        } else if choice == controlKinds.count + 2 {
+            let decoded = run.decoding { try? InSyncReport(decoding: bytes) }
+            guard let report = decoded else { return }
+            let again = try? InSyncReport(decoding: report.encoded)
+            run.expect(again == report, "\(report) came back changed")
         } else {
             let decoded = run.decoding { try? GroupConfiguration(decoding: bytes) }
             guard let configuration = decoded else { return }
