@@ -13,8 +13,17 @@ internal import Streams
 struct PendingProduce {
     var response = ProduceResponse()
 
-    /// Where in the response each proposed part is: topic and partition.
-    var parts: [(topic: Int, partition: Int)] = []
+    /// A proposed batch and its position in the response.
+    struct Part {
+        let topic: Int
+        let partition: Int
+
+        /// The replicas that must sync the batch, if a majority is not enough.
+        let requiredReplicas: Int?
+        var isAppended = false
+    }
+
+    var parts: [Part] = []
     var openCount = 0
 
     /// The client wants no answer, but a closed connection if something is wrong (acks=0).
@@ -22,7 +31,8 @@ struct PendingProduce {
 }
 
 // Records in. Each partition's batch is a command of the partition's group; acks=1 and acks=all are
-// answered alike, when a majority has it on disk, or in memory if the topic says so.
+// answered alike, when a majority has it on disk, or in memory if the topic says so. Only acks=all
+// waits for more, where `min.insync.replicas` is above a majority.
 extension KafkaFront {
     func produce(_ request: ProduceRequest, _ call: Call) {
         guard (-1...1).contains(request.acks) else {
@@ -40,8 +50,16 @@ extension KafkaFront {
                 var answer = ProduceResponse.Partition(index: partition.index)
                 let part = PartKey(call.key, part: pending.parts.count)
                 do throws(ProduceFault) {
-                    try propose(partition, to: entry, as: part, &joining, call)
-                    pending.parts.append((pending.response.topics.count, answers.partitions.count))
+                    let required =
+                        request.acks == -1 ? entry?.replicasAboveMajority(of: partition.index) : nil
+                    try propose(partition, to: entry, requiring: required, as: part, &joining, call)
+                    pending.parts.append(
+                        PendingProduce.Part(
+                            topic: pending.response.topics.count,
+                            partition: answers.partitions.count,
+                            requiredReplicas: required
+                        )
+                    )
                     pending.openCount += 1
                 } catch {
                     describe(error, in: &answer, &pending.response)
@@ -85,15 +103,21 @@ extension KafkaFront {
     private func propose(
         _ partition: ProduceRequest.Partition,
         to entry: TopicIndex.Entry?,
+        requiring replicas: Int?,
         as part: PartKey,
         _ joining: inout JoiningPartitions,
         _ call: Call
     ) throws(ProduceFault) {
-        guard let entry, let group = entry.group(of: partition.index)?.group else {
+        guard let entry, let record = entry.group(of: partition.index) else {
             throw call.version >= 13 && entry == nil
                 ? .code(.unknownTopicID) : .code(.unknownTopicOrPartition)
         }
+        let group = record.group
         guard shard.status(group)?.isLeader == true else { throw .notLeader(group) }
+        if let replicas, shard.inSyncReplicas(of: record).count < replicas {
+            throw .code(.notEnoughReplicas)
+        }
+        if let full = shard.nodeLackingDiskSpace(for: group) { throw .lowDiskSpace(full) }
         guard !shard.isRecordMemoryFull else { throw .code(.kafkaStorageError) }
         guard let bytes = partition.records?.joined else { throw .code(.invalidRecord) }
         let rules = entry.rules(call)
@@ -203,7 +227,8 @@ extension KafkaFront {
         let id = pending.response.topics[place.topic].topicID
         var answer = pending.response.topics[place.topic].partitions[place.partition]
         let entry = entry(name, id, call.version, since: 13)
-        if let group = entry?.group(of: answer.index)?.group {
+        let group = entry?.group(of: answer.index)?.group
+        if let group {
             answer.logStartOffset = shard.partition(group)?.logStartOffset.number ?? -1
         }
         switch result {
@@ -212,6 +237,16 @@ extension KafkaFront {
             if entry?.settings.stampsAppendTime ?? false {
                 answer.logAppendTimeMs = appended.maxTimestamp
             }
+            if let group, let count = place.requiredReplicas {
+                // The part stays open for a second completion.
+                pending.parts[part.part].isAppended = true
+                pending.openCount += 1
+                shard.awaitReplication(of: group, on: count, for: part.waiter)
+                requestTurn()
+            }
+        case .success(.streams(.replicated)): break
+        case .success(.refused) where place.isAppended:
+            describe(.code(.notEnoughReplicasAfterAppend), in: &answer, &pending.response)
         case .success(.streams(.partition(.failure(let refusal)))):
             answer.errorCode = refusal.code
             answer.baseOffset = -1
@@ -244,6 +279,11 @@ extension KafkaFront {
             answer.recordErrors = records.map {
                 ProduceResponse.RecordError(batchIndex: $0.index, errorMessage: $0.fault.sentence)
             }
+        case .lowDiskSpace(let node):
+            answer.errorCode = .kafkaStorageError
+            answer.errorMessage =
+                "broker \(brokers.number(of: node)) is low on disk space: "
+                + "delete topics, shorten their retention or add space"
         case .notLeader(let group):
             answer.errorCode = .notLeaderOrFollower
             tellLeader(of: group, in: &answer.currentLeader, &response.nodeEndpoints)
@@ -262,9 +302,18 @@ enum ProduceFault: Error {
     case code(KafkaErrorCode)
     case batch(BatchError)
     case notLeader(GroupID)
+    case lowDiskSpace(NodeID)
 }
 
 extension TopicIndex.Entry {
+    /// `min.insync.replicas`, capped at the replication factor; nil if a commit already satisfies it.
+    fileprivate func replicasAboveMajority(of partition: Int32) -> Int? {
+        guard settings.minInSyncReplicas > 2, let group = group(of: partition) else { return nil }
+        let factor = min(group.replicas.count, group.establishedReplicas.count)
+        let required = min(settings.minInSyncReplicas, factor)
+        return required > factor / 2 + 1 ? required : nil
+    }
+
     fileprivate func rules(_ call: Call) -> ProduceRules {
         ProduceRules(
             batchBytesMax: settings.batchBytesMax,
