@@ -71,6 +71,11 @@ public class AdminCalls extends ClientTest {
             check(current.map(QuorumInfo.ReplicaState::replicaId).toList().containsAll(brokers), quorum);
             check(quorum.nodes().keySet().containsAll(brokers), quorum);
         });
+        eventually(() -> {
+            var all = admin.describeCluster(new DescribeClusterOptions().includeFencedBrokers(true)).nodes().get();
+            equal(admin.describeMetadataQuorum().quorumInfo().get().nodes().keySet(), Set.copyOf(ids(all)));
+            for (var node : all) equal(!brokers.contains(node.id()), node.isFenced());
+        });
     }
 
     private void topics() throws Exception {

@@ -22,7 +22,7 @@ abstract class ClientTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     private final Properties properties = new Properties();
-    private int failures;
+    private volatile boolean failed;
     final String prefix;
     final Admin admin;
 
@@ -49,15 +49,15 @@ abstract class ClientTest {
         try {
             step.run();
             System.out.println("ok: " + name);
-        } catch (Exception | AssertionError failure) {
-            failures++;
+        } catch (Throwable failure) {
+            failed = true;
             System.out.println("FAILED: " + name);
             failure.printStackTrace();
         }
     }
 
     void exit() {
-        System.exit(failures == 0 ? 0 : 1);
+        System.exit(failed ? 1 : 0);
     }
 
     /** Creates a topic with one partition and a replica on every live broker. */

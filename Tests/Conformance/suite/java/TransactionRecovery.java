@@ -38,9 +38,11 @@ public class TransactionRecovery extends ClientTest {
     public static void main(String[] arguments) throws Exception {
         var recovery = new TransactionRecovery(arguments);
         recovery.findBrokers();
+        var timeout = new Thread(() -> recovery.test("timeout", recovery::timeout));
+        timeout.start();
         recovery.test("offsets with a stale member epoch", recovery::staleMemberEpoch);
         recovery.test("offsets while a rebalance completes", recovery::completingRebalance);
-        recovery.test("timeout", recovery::timeout);
+        timeout.join();
         recovery.exit();
     }
 
