@@ -169,7 +169,7 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
         replies.owedCount < Limits.requestsInFlightMax
             && replies.openBytes < Limits.unansweredBytesMax
             && replies.waitingBytes + promisedBytes < Limits.queuedBytesMax
-            && !(isProducer && front.shard.isRecordMemoryShort)
+            && !(isProducer && front.shouldPauseProducers)
     }
 
     private func take(_ request: ByteSlice) {

@@ -36,7 +36,7 @@ final class Node: Sendable {
     private let group: MultiThreadedEventLoopGroup
     private let shard: NIOLoopBound<ShardLoop>
     private let storage: ShardStorage
-    private let workers: WorkerPool
+    private let pools: [WorkerPool]
     private let transport: PeerTransport?
     private let listeners: [any Channel]
     private let log: Log
@@ -47,7 +47,7 @@ final class Node: Sendable {
         group: MultiThreadedEventLoopGroup,
         shard: NIOLoopBound<ShardLoop>,
         storage: ShardStorage,
-        workers: WorkerPool,
+        pools: [WorkerPool],
         transport: PeerTransport?,
         listeners: [any Channel],
         log: Log
@@ -57,7 +57,7 @@ final class Node: Sendable {
         self.group = group
         self.shard = shard
         self.storage = storage
-        self.workers = workers
+        self.pools = pools
         self.transport = transport
         self.listeners = listeners
         self.log = log
@@ -85,6 +85,7 @@ final class Node: Sendable {
         let loop = group.next()
         let mailbox = ShardMailbox(on: loop)
         let workers = WorkerPool(name: "work")
+        let codecWorkers = WorkerPool(name: "codec", isBackground: false)
         do {
             let transport = try PeerTransport.make(for: configuration, on: group, mailbox)
             let shard = try await loop.submit {
@@ -96,6 +97,7 @@ final class Node: Sendable {
                     storage: recovered.storage,
                     transport: transport,
                     workers: workers,
+                    codecWorkers: codecWorkers,
                     noteJoiners: { directory.note($0, on: workers) },
                     telemetry: NodeTelemetry(
                         configuration,
@@ -123,7 +125,7 @@ final class Node: Sendable {
                 group: group,
                 shard: shard,
                 storage: recovered.storage,
-                workers: workers,
+                pools: [workers, codecWorkers],
                 transport: transport,
                 listeners: listeners,
                 log: log
@@ -164,7 +166,7 @@ final class Node: Sendable {
         _ = try? await group.next().flatSubmit { shard.value.retire(handsOver: handsOver) }.get()
         if let transport { _ = try? await transport.stop().get() }
         storage.stop()
-        workers.stop()
+        for pool in pools { pool.stop() }
         _ = try? await group.shutdownGracefully()
         log.tell(LogRecord(.info, "stopped"))
     }

@@ -56,6 +56,7 @@ final class ShardLoop {
         storage: ShardStorage,
         transport: PeerTransport?,
         workers: WorkerPool,
+        codecWorkers: WorkerPool,
         noteJoiners: @escaping (String) -> Void,
         telemetry: NodeTelemetry
     ) {
@@ -83,7 +84,8 @@ final class ShardLoop {
             random: SystemRandomSource(),
             wallClock: SystemWallClock(),
             settings: configuration.kafkaSettings,
-            workers: workers
+            workers: workers,
+            codecWorkers: codecWorkers
         )
     }
 
