@@ -171,7 +171,8 @@ def slow_readers(subject):
     # Their records are of 1970.
     topic = new_topic(b"large", [text(b"retention.ms") + text(b"-1")])
     subject.ask(request(CREATE_TOPICS, 2, listed([topic]) + struct.pack(">ib", 5000, 0)))
-    batch = compressed_batch(gzip.compress(random.Random(1).randbytes(1_000_000), 0), 1)
+    header = b"\2\0" + varint(2_000_000) + random.Random(1).randbytes(1_000_000)
+    batch = compressed_batch(gzip.compress(record(header), 0), 1)
     for _ in range(ASKED // 1_000_000):
         produce(subject, b"large", batch)
     partition = struct.pack(">iqi", 0, 0, ASKED)

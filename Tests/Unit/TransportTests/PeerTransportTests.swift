@@ -193,7 +193,11 @@ import Testing
         let receiver = try await Station(second, peer: first)
         let client = try await client(of: receiver.port)
         try await client.writeAndFlush(ByteBuffer(string: "GET"))
-        #expect(await receiver.inbox.fact(.refused("\(PeerRefusal.notAPeer)")))
+        #expect(
+            await receiver.inbox.fact(
+                .refused("connection from 127.0.0.1: \(PeerRefusal.notAPeer)")
+            )
+        )
         try await client.closeFuture.get()
         try await receiver.stop()
     }
@@ -268,7 +272,7 @@ import Testing
         let receiver = try await Station(second, peer: first, timings: impatient)
         let client = try await client(of: receiver.port)
         try await client.writeAndFlush(hello(from: first, to: second))
-        #expect(await receiver.inbox.fact(.refused("node 1 is silent")))
+        #expect(await receiver.inbox.fact(.refused("connection from 127.0.0.1: node 1 is silent")))
         try await client.closeFuture.get()
         try await receiver.stop()
     }
@@ -276,7 +280,11 @@ import Testing
     @Test func aConnectionWithoutAHelloIsClosed() async throws {
         let receiver = try await Station(second, peer: first, timings: impatient)
         let client = try await client(of: receiver.port)
-        #expect(await receiver.inbox.fact(.refused("a connection without a hello")))
+        #expect(
+            await receiver.inbox.fact(
+                .refused("connection from 127.0.0.1: a connection without a hello")
+            )
+        )
         try await client.closeFuture.get()
         try await receiver.stop()
     }
