@@ -64,11 +64,12 @@ def secured(make_module_cluster):
 
 @pytest.fixture(scope="module")
 def degraded(make_module_cluster):
-    """Like `secured`, with n3 killed."""
+    """Like `secured`, with n3 killed and no longer listed as a broker."""
     cluster = make_module_cluster(3, secured=True)
     cluster.nodes[2].kill()
     for node in cluster.running:
         node.wait_ready()
+    cluster.wait_for_brokers()
     return cluster
 
 

@@ -16,7 +16,10 @@ from released import state
 @pytest.mark.timeout(1800)
 def test_a_rolling_upgrade_loses_nothing(make_cluster, java):
     packages = package_index(int(os.environ.get("PACKAGE_COUNT", 0)) or None)
-    cluster = make_cluster(3, secured=True, client_certs=True, binary=os.environ["RELEASED_MARTLET"])
+    # The release needs IP addresses in peer certificates.
+    cluster = make_cluster(
+        3, secured=True, dns_only=False, client_certs=True, binary=os.environ["RELEASED_MARTLET"]
+    )
     state.write(cluster, "before")
     written = {"before": state.read(cluster, "before")}
     with ExitStack() as stack:

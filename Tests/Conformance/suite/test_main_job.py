@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from harness import consume, create_topic, produce, rpc, wait_until
+from harness import consume, create_topic, produce, rpc
 from harness.kubernetes import KUBE_APISERVER
 from harness.workloads import (
     ConfigMaps,
@@ -45,10 +45,7 @@ def job(make_module_cluster, java):
         victim = cluster.leader()
         victim.kill()
         wait_for_progress(loads.values(), f"with {victim} killed")
-        wait_until(
-            lambda: all(victim not in cluster.brokers(node).values() for node in cluster.running),
-            "the broker list",
-        )
+        cluster.wait_for_brokers()
         admin = java.run("AdminCalls", cluster.java_properties(), "degraded", check=False)
         wait_for_progress(loads.values(), f"with {victim} still down")
         victim.start()

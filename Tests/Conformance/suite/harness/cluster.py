@@ -125,7 +125,7 @@ class Cluster:
         folder,
         size=3,
         secured=False,
-        dns_only=False,
+        dns_only=True,
         client_certs=False,
         flags=(),
         binary=MARTLET,
@@ -176,13 +176,17 @@ class Cluster:
             node.wait_ready()
         if self.secured and not self.auth_enabled:
             self._enable_auth()
+        self.wait_for_brokers()
+        return self
+
+    def wait_for_brokers(self):
+        """Wait until every running node lists exactly the running nodes as brokers."""
         wait_until(
-            lambda: all(len(self.brokers(node)) == len(self.nodes) for node in self.nodes),
-            "every broker to be listed",
+            lambda: all(set(self.brokers(node).values()) == set(self.running) for node in self.running),
+            "the broker list to match the running nodes",
             ignore=OSError,
             interval=0.25,
         )
-        return self
 
     def _enable_auth(self):
         # A new cluster rejects these until its nodes have agreed on a feature level.

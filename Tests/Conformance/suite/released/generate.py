@@ -36,7 +36,10 @@ def add_and_remove_member(cluster):
 
 
 def generate(size, output):
-    with tempfile.TemporaryDirectory() as folder, Cluster(folder, size, secured=True) as cluster:
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        Cluster(folder, size, secured=True, dns_only=False) as cluster,
+    ):
         cluster.start()
         state.write(cluster, "snapshot")
         add_and_remove_member(cluster)
