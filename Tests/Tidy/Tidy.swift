@@ -19,7 +19,7 @@ struct Tidy {
     private let systemModules: [String: Set<String>] = [
         "Base": ["Darwin", "Glibc"],  // memcmp and memcpy
         "Core": [], "Wire": [],
-        "Host": ["Glibc", "Synchronization"],
+        "Host": ["Dispatch", "Glibc", "Synchronization"],
         "Fronts": ["Synchronization"],
         "Client": ["Glibc", "Synchronization"],
         "Verification": ["Synchronization"],
