@@ -55,7 +55,7 @@ extension RecordBatch {
         switch sourceCodec {
         case .gzip: Gzip.isSingleMember(payload, holding: records.count)
         case .lz4: LZ4.hasIndependentBlocks(payload)
-        case .zstd: Zstd.isSingleFrame(payload)
+        case .zstd: Zstd.isSingleFrame(payload) && Zstd.hasDefaultWindow(payload)
         case .none, .snappy: true
         }
     }

@@ -29,6 +29,14 @@ enum Zstd {
         bytes.withUnsafeBytes { ZSTD_findFrameCompressedSize($0.baseAddress, $0.count) == $0.count }
     }
 
+    /// Whether the frame declares a window of at most 128 MiB, the default limit of streaming decoders.
+    static func hasDefaultWindow(_ bytes: ByteSlice) -> Bool {
+        // RFC 8878, 3.1.1.1: a single-segment frame has no window descriptor; its window is its content.
+        let singleSegmentFlag: UInt8 = 0x20
+        let descriptorMax: UInt8 = (27 - 10) << 3
+        return bytes.count > 5 && (bytes[4] & singleSegmentFlag != 0 || bytes[5] <= descriptorMax)
+    }
+
     static func compressed(_ bytes: ByteSlice, level: Int32?) -> ByteSlice? {
         ByteSlice(capacity: ZSTD_compressBound(bytes.count)) { output in
             let written = bytes.withUnsafeBytes { input in

@@ -100,6 +100,16 @@ struct ClientsBatch: CustomTestStringConvertible {
         }
     }
 
+    @Test(arguments: [(27, true), (28, false)] as [(UInt8, Bool)])
+    func zstdWithAWindowThatConsumersRejectIsRecompressed(windowLog: UInt8, isKept: Bool) throws {
+        let records = try Self.batch(.none).payload.array
+        let header: [UInt8] = [0x28, 0xb5, 0x2f, 0xfd, 0, (windowLog - 10) << 3]
+        let lastRawBlock: [UInt8] = [UInt8(records.count) << 3 | 1, 0, 0]
+        let sent = try Self.batch(.zstd, payload: ByteSlice(header + lastRawBlock + records))
+        let expected = try isKept ? sent : Self.batch(.zstd)
+        #expect(try sent.normalized(under: ProduceRules(), now: 0) == expected)
+    }
+
     @Test func theSizeLimitAppliesAfterRecompression() throws {
         let batch = try Self.batch(.none)
         let rules = ProduceRules(batchBytesMax: batch.bytes.count, codec: .gzip)
