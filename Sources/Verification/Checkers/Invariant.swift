@@ -84,11 +84,11 @@ public enum Invariant: String, Sendable, CaseIterable {
     /// An ended lease stays ended.
     case leaseEnd = "L3"
 
-    /// Under a stable leader a lease ends at most half a second after its TTL.
-    case leaseLateness = "L4"
-
     /// Whoever has lost a lock writes no more of what it guards.
     case lockFencing = "L4"
+
+    /// Under a stable leader a lease ends at most half a second after its TTL.
+    case leaseLateness = "L5"
 
     /// Once one must log in, nobody is served who may not.
     case accessDenied = "A1"
