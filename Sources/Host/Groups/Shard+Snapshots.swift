@@ -302,13 +302,13 @@ extension Shard {
             }), case .reading = group.snapshots.outgoing[place].stage
         else { return }
         group.snapshots.outgoing[place].stage = .sent
-        if case .partition(let machine) = group.machine {
-            // Its chunks end with each file, and of thousands of partitions most are short.
+        // Partitions and coordinators are many, and most of their chunks are short.
+        if group.placement.replicas != nil {
             throttle.giveBack(Limits.snapshotChunkBytes - bytes.count)
-            if offset == 0 {
-                let segmentBytes = UInt64(machine.segments.byteCount)
-                group.snapshots.outgoing[place].fileEnd = totalBytes - min(segmentBytes, totalBytes)
-            }
+        }
+        if case .partition(let machine) = group.machine, offset == 0 {
+            let segmentBytes = UInt64(machine.segments.byteCount)
+            group.snapshots.outgoing[place].fileEnd = totalBytes - min(segmentBytes, totalBytes)
         }
         let transfer = group.snapshots.outgoing[place]
         let chunk = SnapshotChunk(
