@@ -78,7 +78,11 @@ async def main():
     admin = AIOKafkaAdminClient(bootstrap_servers=BROKERS)
     await admin.start()
     await admin.create_topics([NewTopic("async", 2, 1)])
-    check("a topic is created and listed", "async" in await admin.list_topics())
+    for _ in range(300):  # Another broker may answer, a moment behind.
+        if "async" in (listed := await admin.list_topics()):
+            break
+        await asyncio.sleep(0.1)
+    check("a topic is created and listed", "async" in listed)
 
     producer = AIOKafkaProducer(bootstrap_servers=BROKERS, enable_idempotence=True)
     await producer.start()

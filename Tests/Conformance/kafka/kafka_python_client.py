@@ -14,7 +14,7 @@ BROKERS = sys.argv[1].split(",")
 
 admin = KafkaAdminClient(bootstrap_servers=BROKERS)
 admin.create_topics([NewTopic("events", num_partitions=3, replication_factor=1)])
-check("a topic is created and listed", "events" in admin.list_topics())
+check("a topic is created and listed", until("it is listed", lambda: "events" in admin.list_topics()))
 
 producer = KafkaProducer(bootstrap_servers=BROKERS, acks="all", compression_type="gzip")
 futures = [producer.send("events", key=b"%d" % n, value=b"v%d" % n, headers=[("h", b"%d" % n)])
@@ -101,5 +101,5 @@ def listed():
 check("the group is listed", until("it is", lambda: "kp" in str(listed())))
 
 admin.delete_topics(["events"])
-check("a deleted topic is gone", "events" not in admin.list_topics())
+check("a deleted topic is gone", until("it goes", lambda: "events" not in admin.list_topics()))
 admin.close()
