@@ -127,10 +127,10 @@ extension EtcdConnection {
         } else if image.member(member) != nil {
             fail(key, ErrorMapping.removalCancelled)
         } else {
-            // The removal is committed: groups that are late drop the vote by themselves.
-            guard front.shard.groupsWith(voteOf: member) == 0 || front.now >= wait.until else {
-                return false
-            }
+            // A keyspace keeps the vote until enough other members have caught up. While the node
+            // runs, an early answer would invite the operator to stop it.
+            let mayWait = !front.shard.isDown(member) || front.now < wait.until
+            if mayWait, front.shard.groupsWith(voteOf: member) > 0 { return false }
             front.refreshCluster()
             answerChange(of: member, key)
         }

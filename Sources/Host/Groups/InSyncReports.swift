@@ -6,29 +6,29 @@ public import Model
 ///
 /// It travels as a peer note: `noteKind`, a count, then each group's ID and list of nodes.
 public struct InSyncReport: Equatable, Sendable {
-    /// The first byte of the note; the Kafka front numbers its notes from zero.
+    /// The first byte of the note; docs/design/upgrades.md lists the others.
     static let noteKind: UInt8 = 0xff
 
-    var replicas: [GroupID: [NodeID]]
+    var nodesByGroup: [GroupID: [NodeID]]
 
-    public init(_ replicas: [GroupID: [NodeID]] = [:]) { self.replicas = replicas }
+    public init(_ nodesByGroup: [GroupID: [NodeID]] = [:]) { self.nodesByGroup = nodesByGroup }
 
     public init(decoding note: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(note)
         guard try reader.byte() == Self.noteKind else { throw .malformed("not an in-sync report") }
-        replicas = [:]
+        nodesByGroup = [:]
         let limit = Controller.partitionsMax + Controller.coordinatorsMax
         for _ in 0..<(try ControlRecordCodec.count(from: &reader, limit: limit)) {
             let group = GroupID(try reader.integer())
-            replicas[group] = try ControlRecordCodec.founders(from: &reader)
+            nodesByGroup[group] = try ControlRecordCodec.founders(from: &reader)
         }
     }
 
     public var encoded: ByteSlice {
         var writer = ByteWriter()
         writer.byte(Self.noteKind)
-        writer.varint(UInt64(replicas.count))
-        for (group, nodes) in replicas.sorted(by: { $0.key < $1.key }) {
+        writer.varint(UInt64(nodesByGroup.count))
+        for (group, nodes) in nodesByGroup.sorted(by: { $0.key < $1.key }) {
             writer.integer(group.number)
             ControlRecordCodec.encode(founders: nodes, into: &writer)
         }
@@ -45,7 +45,7 @@ struct InSyncReports {
     /// Stores a report, and returns false if both it and the previous one are empty.
     @discardableResult
     mutating func store(_ report: InSyncReport, from node: NodeID, at now: Tick) -> Bool {
-        guard !report.replicas.isEmpty else { return reports.removeValue(forKey: node) != nil }
+        guard !report.nodesByGroup.isEmpty else { return reports.removeValue(forKey: node) != nil }
         reports[node] = (report, now)
         return true
     }
@@ -57,6 +57,6 @@ struct InSyncReports {
     }
 
     func replicas(of group: GroupID, ledBy leader: NodeID) -> [NodeID]? {
-        reports[leader]?.report.replicas[group]
+        reports[leader]?.report.nodesByGroup[group]
     }
 }

@@ -81,7 +81,7 @@ extension Shard {
             checkLag(of: group)
             let inSync = votersInSync(group)
             if group.placement.move != nil || !replicas.allSatisfy(inSync.contains) {
-                report.replicas[group.id] = inSync
+                report.nodesByGroup[group.id] = inSync
             }
         }
         inSyncReports.expire(at: tick)

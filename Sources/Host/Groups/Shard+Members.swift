@@ -364,12 +364,14 @@ extension Shard {
 
     /// In how many groups of this node a member that was removed still votes; none if it is this node,
     /// which hears no more of them.
+    ///
+    /// Moving groups are tracked in the metadata instead, and halted groups cannot drop a voter.
     public func groupsWith(voteOf member: NodeID) -> Int {
         guard member != node else { return 0 }
         let replica = ReplicaID(member.number)
         return groups.count { group in
             let configuration = group.raft.committedConfiguration
-            return !group.isVacant && group.placement.move == nil
+            return !group.isVacant && group.placement.move == nil && !isHalted(group)
                 && (configuration.voters.contains(replica)
                     || configuration.outgoingVoters.contains(replica))
         }

@@ -17,7 +17,7 @@ struct NodeRemoval {
     /// How long no node may answer before the command gives up.
     private static let outageMax = Duration.seconds(30)
 
-    /// How long to wait for keyspaces to drop the removed member's vote; a late one does so by itself.
+    /// How long to wait for keyspaces to drop the vote of a member that is down or removed by force.
     private static let voteWaitMax = Duration.seconds(10)
 
     private static let unimplementedStatus = 12
@@ -69,7 +69,8 @@ struct NodeRemoval {
                     fix: "run this command again"
                 )
             }
-            if node.isRemoved, node.replicas == (force ? node.offline : 0) {
+            let isVoteNeeded = node.votes > 0 && !node.isDown && !force
+            if node.isRemoved, node.replicas == (force ? node.offline : 0), !isVoteNeeded {
                 if node.votes == 0 || lastBusy.duration(to: .now) > Self.voteWaitMax {
                     if node.offline > 0 { print("partitions left offline: \(node.offline)") }
                     return
@@ -77,9 +78,12 @@ struct NodeRemoval {
             } else {
                 lastBusy = .now
                 let line = progress(of: node, nodes, members)
-                if line != shown { print(line) }
-                Output.flush()
-                shown = line
+                // Keyspaces normally drop a vote at once, which is not worth a line.
+                if line != shown, node.replicas > 0 || start.duration(to: .now) > Self.voteWaitMax {
+                    print(line)
+                    Output.flush()
+                    shown = line
+                }
                 if let waitSeconds, start.duration(to: .now) >= .seconds(waitSeconds) {
                     throw fail(
                         "has not finished its handover after \(waitSeconds) s",
@@ -98,14 +102,17 @@ struct NodeRemoval {
         _ nodes: [NodeSummary],
         _ members: [Member]
     ) -> String {
-        var line = "handing over replicas of \(member.label): \(node.replicas) left"
+        var line = "handing over replicas of \(member.label): \(node.replicas + node.votes) left"
         if node.offline > 0 { line += ", \(node.offline) without a live majority" }
         let down = members.filter { other in nodes.contains { $0.id == other.id && $0.isDown } }
         if !down.isEmpty { line += "; down: \(down.map(\.label).joined(separator: ", "))" }
         return line
     }
 
-    /// Asks the connected node, or else the other members: the connected node may be the one that stops.
+    /// Asks the connected node, or else the other members.
+    ///
+    /// Once the member is removed, its own answer is the last resort: it no longer learns which groups
+    /// count its vote.
     private func listNodes(
         _ client: EtcdClient,
         among members: [Member]
@@ -114,25 +121,30 @@ struct NodeRemoval {
         let candidates = try endpoints.addresses() + others
         let start = ContinuousClock.now
         while start.duration(to: .now) < Self.outageMax {
-            if let nodes = try? await currentNodes(client) { return nodes }
+            let first = try? await view(from: client)
+            if let first, first.isFromMember { return first.nodes }
             for endpoint in candidates {
-                let nodes = try? await EtcdClient.withConnection(
+                let other = try? await EtcdClient.withConnection(
                     to: [endpoint],
                     try endpoints.access()
                 ) {
-                    try await currentNodes($0)
+                    try await view(from: $0)
                 }
-                if let nodes { return nodes }
+                if let other, other.isFromMember { return other.nodes }
             }
+            if let first { return first.nodes }
             try await Task.sleep(for: Self.pollInterval)
         }
         throw ClientError.timedOut
     }
 
     /// The linearizable member list comes first, so that the node's view includes the removal.
-    private func currentNodes(_ client: EtcdClient) async throws(ClientError) -> [NodeSummary] {
-        _ = try await client.memberList()
-        return try await client.listNodes()
+    private func view(
+        from client: EtcdClient
+    ) async throws(ClientError) -> (nodes: [NodeSummary], isFromMember: Bool) {
+        let source = try await client.memberList().header?.memberID
+        let nodes = try await client.listNodes()
+        return (nodes, nodes.contains { $0.id == source && !$0.isRemoved })
     }
 
     private func fail(
