@@ -79,9 +79,6 @@ public enum MetadataDelta: Sendable, Equatable {
     case topicDropped(TopicRecord)
     case topicConfigured(TopicRecord)
     case groupConfigured
-
-    /// Nothing changed, because there is no room for more group settings.
-    case groupConfigLimitReached
     case coordinators([ReplicatedGroup])
 
     /// Other members are to hold the partition, or no others any longer.
@@ -126,6 +123,7 @@ public enum MetadataRefusal: Sendable, Equatable {
     case topicNotFound(String)
     case tooManyTopics(limit: Int)
     case tooManyTopicSettings(limit: Int)
+    case tooManyGroupConfigs(limit: Int)
     case partitionCountOutOfRange(limit: Int)
     case tooManyPartitions(limit: Int)
 

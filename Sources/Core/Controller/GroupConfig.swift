@@ -53,7 +53,7 @@ extension Controller {
         }
         guard settings.count <= Limits.topicSettingsMax,
             !current.isEmpty || image.groupConfigs.count < Limits.groupConfigsMax
-        else { return .groupConfigLimitReached }
+        else { return .refused(.tooManyGroupConfigs(limit: Limits.groupConfigsMax)) }
         let config = GroupConfig(group: change.group.compacted, settings: settings)
         image.groupConfigs.put(config, by: \.group)
         return .groupConfigured

@@ -36,15 +36,20 @@ extension MetadataImage {
 
     /// The names of the node's partitions and coordinators that have no live majority.
     public func groupsWithoutMajority(on node: NodeID, down: [NodeID]) -> [String] {
-        func places(in groups: [ReplicatedGroup]) -> [Int] {
+        func indices(in groups: [ReplicatedGroup]) -> [Int] {
             groups.indices.filter {
-                groups[$0].holders.contains(node)
-                    && !hasMajority(groups[$0].establishedReplicas, down: down)
+                groups[$0].holders.contains(node) && !hasMajority(groups[$0], down: down)
             }
         }
-        return topics.flatMap { topic in places(in: topic.partitions).map { "\(topic.name)/\($0)" }
+        let partitions = topics.flatMap { topic in
+            indices(in: topic.partitions).map { "\(topic.name)/\($0)" }
         }
-            + places(in: coordinators).map { "coordinator \($0)" }
+        return partitions + indices(in: coordinators).map { "coordinator \($0)" }
+    }
+
+    /// Whether a majority of the replicas that have the group's data is on live members.
+    public func hasMajority(_ group: ReplicatedGroup, down: [NodeID]) -> Bool {
+        hasMajority(group.establishedReplicas, down: down)
     }
 
     /// Whether a leaving member has nothing left that it could hand over.
@@ -55,7 +60,7 @@ extension MetadataImage {
         let remaining = votingMembers.filter { $0 != member.id }
         guard hasMajority(remaining, down: down) else { return false }
         return placedGroups(on: member.id).allSatisfy { group in
-            let isAvailable = hasMajority(group.establishedReplicas, down: down)
+            let isAvailable = hasMajority(group, down: down)
             guard down.contains(member.id) else { return member.isForced && !isAvailable }
             return isAvailable
                 && group.holders.allSatisfy { $0 == member.id || isUp($0, down: down) }

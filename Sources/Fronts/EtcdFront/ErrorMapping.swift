@@ -139,7 +139,8 @@ enum ErrorMapping {
         case .tooManyUsers(let limit):
             GRPCStatus(.resourceExhausted, "martlet: there are \(limit) users, as many as may be")
         case .topicNameMalformed, .topicExists, .topicNotFound, .tooManyTopics,
-            .tooManyTopicSettings, .partitionCountOutOfRange, .tooManyPartitions,
+            .tooManyTopicSettings, .tooManyGroupConfigs, .partitionCountOutOfRange,
+            .tooManyPartitions,
             .partitionsNotMore, .tooFewMembers, .partitionNotFound, .placementUnsound, .notMoving:
             // No call of etcd's is about topics.
             GRPCStatus(.failedPrecondition, "martlet: \(refusal)")

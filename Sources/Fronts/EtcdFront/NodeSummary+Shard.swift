@@ -9,11 +9,16 @@ extension NodeSummary {
         guard let image = shard.metadata else { return [] }
         var replicas: [NodeID: Int64] = [:]
         var inSync: [NodeID: Int64] = [:]
+        var offline: [NodeID: Int64] = [:]
+        let down = shard.downMembers
         for group in image.placedGroups {
-            for node in group.holders { replicas[node, default: 0] += 1 }
+            let isOffline = !image.hasMajority(group, down: down)
+            for node in group.holders {
+                replicas[node, default: 0] += 1
+                if isOffline { offline[node, default: 0] += 1 }
+            }
             for node in shard.inSyncReplicas(of: group) { inSync[node, default: 0] += 1 }
         }
-        let down = shard.downMembers
         let former = image.removed.map(\.id).filter {
             replicas[$0] != nil || shard.peers.contains($0)
         }
@@ -25,7 +30,7 @@ extension NodeSummary {
                 isRemoved: former.contains(node),
                 replicas: replicas[node] ?? 0,
                 inSync: inSync[node] ?? 0,
-                offline: Int64(image.groupsWithoutMajority(on: node, down: down).count),
+                offline: offline[node] ?? 0,
                 votes: former.contains(node) ? Int64(shard.groupsWith(voteOf: node)) : 0
             )
         }

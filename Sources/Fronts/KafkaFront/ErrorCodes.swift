@@ -131,6 +131,11 @@ struct TopicRefusal: Error {
             self.init(.policyViolation, "the cluster has \(limit) topics, its limit: delete some")
         case .tooManyTopicSettings(let limit):
             self.init(.invalidConfig, "a topic has at most \(limit) settings")
+        case .tooManyGroupConfigs(let limit):
+            self.init(
+                .policyViolation,
+                "at most \(limit) groups can have settings: delete those of unused groups"
+            )
         case .partitionCountOutOfRange(let limit):
             self.init(.invalidPartitions, "a topic has 1 to \(limit) partitions")
         case .tooManyPartitions(let limit):

@@ -45,11 +45,6 @@ extension KafkaFront {
             part.part < pending.refusals.count
         else { return }
         switch result {
-        case .metadataChanged(.groupConfigLimitReached):
-            pending.refusals[part.part] = TopicRefusal(
-                .policyViolation,
-                "at most \(GroupConfig.countMax) groups can have settings: delete those of unused groups"
-            )
         // Clients would retry NOT_CONTROLLER until they time out, and never show the reason.
         case .refused(.olderNodes):
             pending.refusals[part.part] = TopicRefusal(

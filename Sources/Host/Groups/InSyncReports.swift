@@ -4,18 +4,17 @@ public import Model
 
 /// A leader's in-sync replicas, for those of its groups that are moving or have a lagging follower.
 ///
-/// It travels as a peer note: `noteKind`, a count, then each group's ID and list of nodes.
+/// It travels as a peer note: its `ShardNoteKind`, a count, then each group's ID and list of nodes.
 public struct InSyncReport: Equatable, Sendable {
-    /// The first byte of the note; docs/design/upgrades.md lists the others.
-    static let noteKind: UInt8 = 0xff
-
     var nodesByGroup: [GroupID: [NodeID]]
 
     public init(_ nodesByGroup: [GroupID: [NodeID]] = [:]) { self.nodesByGroup = nodesByGroup }
 
     public init(decoding note: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(note)
-        guard try reader.byte() == Self.noteKind else { throw .malformed("not an in-sync report") }
+        guard try reader.byte() == ShardNoteKind.inSyncReplicas.rawValue else {
+            throw .malformed("not an in-sync report")
+        }
         nodesByGroup = [:]
         let limit = Controller.partitionsMax + Controller.coordinatorsMax
         for _ in 0..<(try ControlRecordCodec.count(from: &reader, limit: limit)) {
@@ -26,7 +25,7 @@ public struct InSyncReport: Equatable, Sendable {
 
     public var encoded: ByteSlice {
         var writer = ByteWriter()
-        writer.byte(Self.noteKind)
+        writer.byte(ShardNoteKind.inSyncReplicas.rawValue)
         writer.varint(UInt64(nodesByGroup.count))
         for (group, nodes) in nodesByGroup.sorted(by: { $0.key < $1.key }) {
             writer.integer(group.number)

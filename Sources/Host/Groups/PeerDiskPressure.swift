@@ -3,10 +3,8 @@ internal import Model
 
 /// The disk pressure that peers have reported, and the schedule of this node's own reports.
 ///
-/// A report is a peer note of two bytes, `noteKind` and the pressure. Older versions ignore it.
+/// A report is a peer note of two bytes, its `ShardNoteKind` and the pressure. Older versions ignore it.
 struct PeerDiskPressure {
-    /// Distinct from the first byte of every note that the Kafka front sends.
-    private static let noteKind: UInt8 = 0xD5
     private static let repeatTicks = 20
 
     /// Reports expire because the one that ends the pressure may be lost.
@@ -23,17 +21,11 @@ struct PeerDiskPressure {
         reports.first { $0.node == node }?.pressure ?? .normal
     }
 
-    /// Returns false if the note is not a report.
-    mutating func receive(_ note: ByteSlice, from node: NodeID, at tick: Tick) -> Bool {
-        var reader = ByteReader(note)
-        guard (try? reader.byte()) == Self.noteKind else { return false }
+    mutating func receive(_ note: ByteSlice, from node: NodeID, at tick: Tick) {
         reports.removeAll { $0.node == node }
-        if let raw = try? reader.byte(), let pressure = DiskPressure(rawValue: raw),
-            pressure != .normal
-        {
+        if note.count > 1, let pressure = DiskPressure(rawValue: note[1]), pressure != .normal {
             reports.append((node, pressure, tick + Self.lifetimeTicks))
         }
-        return true
     }
 
     mutating func expire(at tick: Tick) { reports.removeAll { $0.expiry <= tick } }
@@ -43,6 +35,6 @@ struct PeerDiskPressure {
         guard pressure != sent || pressure != .normal && tick >= repeatAt else { return nil }
         sent = pressure
         repeatAt = tick + Self.repeatTicks
-        return ByteSlice([Self.noteKind, pressure.rawValue])
+        return ByteSlice([ShardNoteKind.diskPressure.rawValue, pressure.rawValue])
     }
 }

@@ -67,11 +67,10 @@ extension CommandKind {
     /// The first level at which it is known.
     var level: FeatureLevel {
         switch self {
-        case .advanceRemoval, .withLiveness: .lifecycle
         case .changeAccess: .access
         case .expireHistory: .history
         case .createPlacedTopic, .addPlacedPartitions, .throttleCopies: .placement
-        case .configureGroup: .lifecycle
+        case .advanceRemoval, .withLiveness, .configureGroup: .lifecycle
         default: rawValue < Self.createTopic.rawValue ? .first : .streams
         }
     }

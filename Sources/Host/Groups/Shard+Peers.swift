@@ -47,10 +47,15 @@ extension Shard {
         case .snapshotChunk(let id, let chunk): with(id) { accept(chunk, from: node, in: $0) }
         case .snapshotProgress(let id, let progress):
             with(id) { accept(progress, from: node, in: $0) }
-        case .note(let note) where !note.isEmpty && note[0] == InSyncReport.noteKind:
-            acceptInSyncReport(note, from: node)
-        case .note(let note):
-            guard !peerDisks.receive(note, from: node, at: tick) else { return }
+        case .note(let note): receive(note: note, from: node)
+        }
+    }
+
+    private func receive(note: ByteSlice, from node: NodeID) {
+        switch ShardNoteKind(of: note) {
+        case .inSyncReplicas: acceptInSyncReport(note, from: node)
+        case .diskPressure: peerDisks.receive(note, from: node, at: tick)
+        case nil:
             if voice.isProven { effects.notes.append(PeerNote(node: node, bytes: note)) }
         }
     }

@@ -25,9 +25,7 @@ public enum ReplicaStanding: Sendable, Equatable {
 extension Shard {
     /// The partition of a group, for reading; nil if the group is another or elsewhere.
     public func partition(_ group: GroupID) -> Partition? {
-        guard let place = place(of: group), case .partition(let machine) = groups[place].machine
-        else { return nil }
-        return machine.partition
+        partitionMachine(group)?.partition
     }
 
     func partitionMachine(_ group: GroupID) -> PartitionMachine? {
@@ -79,9 +77,7 @@ extension Shard {
     /// How far a partition of a compacted topic is worth compacting, `now` in milliseconds since 1970;
     /// nil if it is not.
     public func compactionEnd(of group: GroupID, _ rules: CompactionRules, now: Int64) -> Offset? {
-        guard let place = place(of: group), case .partition(let machine) = groups[place].machine,
-            !machine.isToBeCompacted
-        else { return nil }
+        guard let machine = partitionMachine(group), !machine.isToBeCompacted else { return nil }
         return machine.retention.compactionEnd(
             rules,
             for: machine.partition,
@@ -92,8 +88,7 @@ extension Shard {
 
     /// Of a partition's records here, in memory or on disk.
     public func recordBytes(of group: GroupID) -> Int {
-        guard let place = place(of: group), case .partition(let machine) = groups[place].machine
-        else { return 0 }
+        guard let machine = partitionMachine(group) else { return 0 }
         let end = machine.segments.endOffset ?? .zero
         return machine.segments.byteCount + machine.partition.byteCount(from: end)
     }

@@ -115,7 +115,8 @@ import Testing
         let deltas = records.map { controller.apply($0) }
         #expect(
             deltas == [
-                .groupConfigLimitReached, .groupConfigured, .groupConfigured, .groupConfigured,
+                .refused(.tooManyGroupConfigs(limit: 10_000)), .groupConfigured, .groupConfigured,
+                .groupConfigured,
             ]
         )
     }
