@@ -74,7 +74,7 @@ help: ## list the verbs
 setup: ## install what tests and benches need: other people's clients and servers
 	@Tools/setup $(VENV)
 
-libraries: ## install what the server is linked with: the codecs of Kafka's clients
+libraries: ## install the C libraries that the server links, if they are missing
 	@Tools/libraries
 
 build test scenarios simulate replay mutants model-mutants sanitize-address sanitize-thread leaks fuzz-build fuzz-samples \
