@@ -23,7 +23,7 @@ import throughput  # noqa: E402
 import watch_fanout  # noqa: E402
 from load import PUT, ROOT, median  # noqa: E402
 
-PAGE = ROOT / "docs/performance.md"
+REPORTS = ROOT / ".build-bench"
 
 
 class Amounts:
@@ -90,16 +90,15 @@ def machine():
 
 
 def write(name, sections, rounds):
-    """Puts the tables between the page's markers of that name; the prose around them is people's."""
-    begin, end = f"<!-- {name}: begin -->", f"<!-- {name}: end -->"
-    head, rest = PAGE.read_text().split(begin)
-    tail = rest.split(end)[1]
+    """Writes the full report to REPORTS; docs/performance.md quotes excerpts from it."""
     measured = "One round" if rounds == 1 else f"Medians of {rounds} rounds"
     lines = [f"{measured}, one system at a time. {machine()}.", ""]
     for section in sections:
         lines += [*section, ""]
-    PAGE.write_text(f"{head}{begin}\n\n" + "\n".join(lines) + f"{end}{tail}")
-    print(f"written to {PAGE.relative_to(ROOT)}")
+    REPORTS.mkdir(exist_ok=True)
+    report = REPORTS / f"{name}.md"
+    report.write_text("\n".join(lines))
+    print(f"written to {report.relative_to(ROOT)}")
 
 
 def main():
@@ -115,7 +114,7 @@ def main():
         print("\n".join(sections[-1]), flush=True)
         print(f"{name}: {time.monotonic() - began:.0f} s", flush=True)
     if not options.quick and not options.only:
-        write("bench", sections, amounts.rounds)
+        write("keys", sections, amounts.rounds)
     return 0
 
 
