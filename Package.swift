@@ -80,6 +80,8 @@ let modules: [Module] = [
         testUses: ["Model"],
         testVectors: ["Vectors"]
     ),
+    Module(name: "CYAML", layer: .wire, isC: true, isSystem: true, hasTests: false),
+    Module(name: "YAML", layer: .wire, uses: ["CYAML"], libraries: ["yaml"]),
 
     Module(
         name: "Journal",
@@ -123,6 +125,11 @@ let modules: [Module] = [
         layer: .host,
         uses: ["Groups", "Keyspace", "Model", "Transport"],
         testUses: ["Bytes", "EtcdWire", "KeyspaceModel", "RaftCore"]
+    ),
+    Module(
+        name: "Configuration",
+        layer: .host,
+        uses: ["Bytes", "Controller", "Groups", "Model", "Telemetry", "YAML"]
     ),
 
     Module(
@@ -180,9 +187,11 @@ let modules: [Module] = [
         name: "Martlet",
         layer: .programs,
         uses: [
-            "Bytes", "Client", "Controller", "Credentials", "Environment", "EtcdFront", "EtcdWire",
+            "Bytes", "Client", "Configuration", "Controller", "Credentials", "Environment",
+            "EtcdFront", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry", "Transport",
+            "YAML",
         ],
         packages: [argumentParser, nioCore, nioHTTP1, nioPosix, nioSSL]
     ),
@@ -223,7 +232,8 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Bytes", "Compression", "Controller", "Coordinators", "Credentials", "Environment", "EtcdFront",
+    "Bytes", "Compression", "Configuration", "Controller", "Coordinators", "Credentials",
+    "Environment", "EtcdFront",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
     "Transport",

@@ -9,13 +9,11 @@ import Glibc
 enum Program {
     static func main() async {
         let words = Array(CommandLine.arguments.dropFirst())
-        if let complaint = CommandWords.complaint(words, under: Martlet.self)
-            ?? EtcdFlags.complaint(words)
-        {
-            Output.complain(complaint)
+        if let complaint = CommandWords.complaint(words, under: Martlet.self) {
+            Output.printError(complaint)
             exit(ExitCode.usage.rawValue)
         }
-        await Martlet.main()
+        await Martlet.main(SettingsArguments.forward(words))
     }
 }
 
@@ -34,7 +32,8 @@ struct Martlet: AsyncParsableCommand {
             """,
         version: Version.text,
         subcommands: [
-            Start.self, Demo.self, KV.self, Keyspaces.self, Topics.self, Produce.self, Consume.self,
+            Start.self, Config.self, Demo.self, KV.self, Keyspaces.self, Topics.self, Produce.self,
+            Consume.self,
             ConsumerGroups.self, Users.self, Cluster.self, Snapshot.self, Bench.self,
             VersionCommand.self,
         ]

@@ -1,11 +1,9 @@
+import Configuration
 import Bytes
 import Controller
 import Model
 
 @testable import SystemEnvironment
-
-// The decoders of the program Martlet, which no library can depend on: Configuration holds links to
-// its files, so that they are compiled here a second time.
 
 /// What a person wrote, or a node wrote for itself.
 extension FuzzTarget {
@@ -30,27 +28,30 @@ extension FuzzTarget {
             log-format = json
             """,
             "peer-cert-file = a\npeer-key-file = b\npeer-ca-file = c\nclient-ca-file = d",
+            """
+            name: n1
+            listen-client-urls: https://localhost:2379
+            client-transport-security: {cert-file: a, key-file: b}
+            listeners:
+              - {protocol: kafka, address: "[::1]:9092", tls: off}
+            """,
         ]
     }
 
     private static func configuration(_ input: ByteSlice, _ run: FuzzRun) {
         // The limit on a file's size is the file system's; long lines find nothing new.
         guard input.count <= 4_096 else { return }
-        let options: StartOptions
-        do throws(Complaint) {
-            options = try run.decoding { () throws(Complaint) in
-                try ConfigurationFile.parse(input.text, path: "f")
-            }
-        } catch {
-            return run.expect(!error.fix.isEmpty, "a complaint that does not say what to do")
-        }
-        for node in [StartOptions.development, StartOptions.clusterNode] {
-            do throws(Complaint) {
-                let node = try node(options)()
-                let address = Address(node.etcd.description)
-                run.expect(address == node.etcd, "\(node.etcd) came back as \(address as Any)")
+        for flags in [["--config", "f"], ["--config", "f", "--dev"]] {
+            do throws(CLIError) {
+                let node = try run.decoding { () throws(CLIError) in
+                    try Settings(flags: flags) { _ in input.text }.nodeConfiguration()
+                }
+                run.expect(!node.listeners(of: .etcd).isEmpty, "a node without an etcd listener")
+                for address in node.listeners.map(\.address) {
+                    run.expect(Address("\(address)") == address, "\(address) came back changed")
+                }
             } catch {
-                run.expect(!error.fix.isEmpty, "a complaint that does not say what to do")
+                run.expect(!error.fix.isEmpty, "an error that does not say what to do")
             }
         }
     }

@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Client
 import Testing
@@ -26,12 +27,12 @@ import Testing
         ("https://a:1", "'https://a:1' asks for TLS"),
     ])
     func whatIsNoEndpointIsRefused(_ text: String, failure: String) {
-        let complaint = #expect(throws: Complaint.self) { try endpoints(text) }
+        let complaint = #expect(throws: CLIError.self) { try endpoints(text) }
         #expect(complaint?.failure == failure)
     }
 
     @Test func aTimeoutIsSomeTime() {
-        let complaint = #expect(throws: Complaint.self) { try endpoints("a:1", timeout: 0) }
+        let complaint = #expect(throws: CLIError.self) { try endpoints("a:1", timeout: 0) }
         #expect(complaint?.failure == "--timeout 0")
     }
 }

@@ -1,3 +1,4 @@
+import Configuration
 import Controller
 import KeyspaceModel
 import Model
@@ -8,10 +9,8 @@ import Testing
 /// How a node enters a running cluster.
 @Suite struct JoinTests {
     private func joining(at peer: String = "10.0.0.4:2380") throws -> NodeConfiguration {
-        var options = StartOptions(name: "n4", dataDirectory: "d")
-        options.peer = peer
-        options.join = "10.0.0.1:2379,http://10.0.0.2:2379/"
-        return try options.clusterNode()
+        let flags = ["--name=n4", "--data-dir=d", "--peer=\(peer)", "--join=10.0.0.1:2379"]
+        return try Settings(flags: flags).nodeConfiguration()
     }
 
     private let list = MemberListResponse(
@@ -44,52 +43,6 @@ import Testing
         #expect(registration.isOutdated(in: image(FeatureLevel(FeatureLevel.newest.number + 1))))
     }
 
-    @Test func whomToAskIsReadAsClientsWriteIt() throws {
-        let configuration = try joining()
-        #expect(configuration.join.map(\.description) == ["10.0.0.1:2379", "10.0.0.2:2379"])
-        #expect(configuration.firstPeers.isEmpty)
-    }
-
-    private func joining(
-        through join: String,
-        with files: [String]
-    ) throws -> NodeConfiguration {
-        var options = StartOptions(name: "n4", dataDirectory: "d")
-        options.peer = "10.0.0.4:2380"
-        options.join = join
-        if !files.isEmpty {
-            options.peerCertificate = files[0]
-            options.peerKey = files[1]
-            options.peerAuthority = files[2]
-        }
-        return try options.clusterNode()
-    }
-
-    @Test func itIsAskedByTLSWhereItsAddressesSaySo() throws {
-        let configuration = try joining(
-            through: "https://10.0.0.1:2379,https://[::1]:2379/",
-            with: ["c", "k", "a"]
-        )
-        #expect(configuration.joinsByTLS)
-        #expect(configuration.join.map(\.description) == ["10.0.0.1:2379", "[::1]:2379"])
-        #expect(try !joining(through: "10.0.0.1:2379", with: ["c", "k", "a"]).joinsByTLS)
-    }
-
-    @Test(arguments: [
-        ("https://a:1", [], "--join https://a:1 needs a certificate and an authority"),
-        (
-            "https://a:1,http://b:1", ["c", "k", "a"],
-            "--join https://a:1,http://b:1 mixes TLS with plain text"
-        ),
-        ("https://a:1/b", ["c", "k", "a"], "'a:1/b' is not an address"),
-    ])
-    func whatCannotBeAskedByTLSIsRefused(_ join: String, files: [String], failure: String) {
-        let complaint = #expect(throws: Complaint.self) {
-            try joining(through: join, with: files)
-        }
-        #expect(complaint?.failure == failure)
-    }
-
     @Test func aNodeIsTheMemberAtItsPeerAddress() throws {
         var configuration = try joining()
         let admission = try configuration.admission(from: list)
@@ -104,7 +57,7 @@ import Testing
 
     @Test func whoWasNotAddedIsToldHow() throws {
         let configuration = try joining(at: "10.0.0.9:2380")
-        let complaint = #expect(throws: Complaint.self) {
+        let complaint = #expect(throws: CLIError.self) {
             try configuration.admission(from: list)
         }
         #expect(complaint?.fix.hasPrefix("martlet cluster add 10.0.0.9:2380") == true)
@@ -112,25 +65,10 @@ import Testing
 
     @Test func aMemberThatHasStartedDoesNotStartWithAnEmptyDirectory() throws {
         let configuration = try joining(at: "10.0.0.1:2380")
-        let complaint = #expect(throws: Complaint.self) {
+        let complaint = #expect(throws: CLIError.self) {
             try configuration.admission(from: list)
         }
         #expect(complaint?.failure == "member 1 has started before, as 'n1'")
-    }
-
-    @Test func toJoinAndToFoundContradict() {
-        var options = StartOptions(name: "n4", dataDirectory: "d", cluster: "n4=a:1")
-        options.join = "b:1"
-        options.peer = "a:1"
-        let complaint = #expect(throws: Complaint.self) { try options.clusterNode() }
-        #expect(complaint?.failure == "--join contradicts --cluster")
-    }
-
-    @Test func whoJoinsSaysWhereItIsReached() {
-        var options = StartOptions(name: "n4", dataDirectory: "d")
-        options.join = "b:1"
-        let complaint = #expect(throws: Complaint.self) { try options.clusterNode() }
-        #expect(complaint?.failure == "--peer is missing")
     }
 
     @Test func garbageAmongTheKnownPeersIsLeftOut() {

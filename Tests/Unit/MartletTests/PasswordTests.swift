@@ -1,3 +1,4 @@
+import Configuration
 import Foundation
 import Testing
 
@@ -17,6 +18,6 @@ import Testing
     }
 
     @Test func anEmptyLineIsNone() {
-        #expect(throws: Complaint.self) { try password(in: "\nsecret\n") }
+        #expect(throws: CLIError.self) { try password(in: "\nsecret\n") }
     }
 }

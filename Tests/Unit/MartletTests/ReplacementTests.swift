@@ -1,3 +1,4 @@
+import Configuration
 import KeyspaceModel
 import Testing
 
@@ -23,7 +24,7 @@ import Testing
     }
 
     @Test func nobodyIsAddedForANameThatNobodyHas() throws {
-        let complaint = try #require(throws: Complaint.self) {
+        let complaint = try #require(throws: CLIError.self) {
             try Replacement(of: "n4", at: url, among: members)
         }
         #expect(complaint.failure == "there is no member 'n4'")
@@ -48,7 +49,7 @@ import Testing
 
     /// Else the member would be promoted, which it is, and then removed.
     @Test func nobodyReplacesItself() throws {
-        let complaint = try #require(throws: Complaint.self) {
+        let complaint = try #require(throws: CLIError.self) {
             try Replacement(of: "n3", at: "http://10.0.0.3:2380", among: members)
         }
         #expect(

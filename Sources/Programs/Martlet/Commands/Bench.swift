@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Client
 
@@ -14,9 +15,9 @@ extension Bench {
         _ range: ClosedRange<Number>,
         _ number: Number,
         _ option: String
-    ) throws(Complaint) -> Number {
+    ) throws(CLIError) -> Number {
         guard range.contains(number) else {
-            throw Complaint(
+            throw CLIError(
                 failure: "\(option) \(number) is out of range",
                 cause: "it may be from \(range.lowerBound) to \(range.upperBound)",
                 fix: "martlet bench --help"
@@ -30,12 +31,12 @@ extension Bench {
         _ count: Int?,
         _ duration: Double?,
         countByDefault: Int
-    ) throws(Complaint) -> LoadPlan.End {
+    ) throws(CLIError) -> LoadPlan.End {
         guard let duration else {
             return .count(try within(1...countMax, count ?? countByDefault, "--count"))
         }
         guard count == nil else {
-            throw Complaint(
+            throw CLIError(
                 failure: "--count and --duration contradict each other",
                 cause: "a run ends by the one or by the other",
                 fix: "--duration \(duration)"
@@ -128,10 +129,10 @@ struct BenchKV: AsyncParsableCommand {
             print(BenchReport(plan: plan, report: report).text(as: output))
             if report.errors > 0 { throw ExitCode(1) }
         } catch let error as ClientError {
-            Output.complain(endpoints.complaint(error))
+            Output.printError(endpoints.complaint(error))
             throw ExitCode(error.exitCode)
-        } catch let complaint as Complaint {
-            Output.complain(complaint)
+        } catch let complaint as CLIError {
+            Output.printError(complaint)
             throw ExitCode(64)
         }
     }
@@ -144,9 +145,9 @@ struct BenchKV: AsyncParsableCommand {
         return operation
     }
 
-    private func plan() throws(Complaint) -> LoadPlan {
+    private func plan() throws(CLIError) -> LoadPlan {
         guard endpoints.tls.cacert == nil else {
-            throw Complaint(
+            throw CLIError(
                 failure: "--cacert with bench kv",
                 cause: "its load goes in plain text",
                 fix: "measure a node without --cert-file"
@@ -163,7 +164,7 @@ struct BenchKV: AsyncParsableCommand {
         plan.valueBytes = try Bench.within(0...Self.valueBytesMax, valueBytes, "--value-bytes")
         plan.isRandom = random
         plan.seed = seed
-        plan.rate = try rate.map { (rate) throws(Complaint) in
+        plan.rate = try rate.map { (rate) throws(CLIError) in
             try Bench.within(0.001...Self.rateMax, rate, "--rate")
         }
         plan.end = try Bench.end(count, duration, countByDefault: 10_000)

@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Client
 import Streams
@@ -59,7 +60,7 @@ struct BenchStream: AsyncParsableCommand {
         }
     }
 
-    private func plan() throws(Complaint) -> StreamLoadPlan {
+    private func plan() throws(CLIError) -> StreamLoadPlan {
         var plan = StreamLoadPlan(
             endpoints: try brokers.addresses(),
             try brokers.access(),

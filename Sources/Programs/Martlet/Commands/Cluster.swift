@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Client
 import EtcdWire

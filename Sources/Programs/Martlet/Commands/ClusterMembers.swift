@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Client
 import Controller
@@ -21,7 +22,7 @@ extension Cluster {
         @OptionGroup var endpoints: Endpoints
 
         func run() async throws {
-            let url = try Output.usage { () throws(Complaint) in try MemberName.url(of: peer) }
+            let url = try Output.usage { () throws(CLIError) in try MemberName.url(of: peer) }
             try await endpoints.withClient { client in
                 let member = try await client.addMember(url, learner: learner)
                 print("added \(learner ? "learner" : "member") \(member.hex) at \(url)")
@@ -75,7 +76,7 @@ extension Cluster {
                 guard let leader = members.first(where: { $0.id == status.leader }),
                     let endpoint = Cluster.endpoint(of: leader)
                 else {
-                    throw Complaint(
+                    throw CLIError(
                         failure: "there is no leader that could hand over",
                         cause: "an election is under way, or no majority is up",
                         fix: "martlet cluster status --endpoints \(endpoints.endpoints)"
@@ -94,9 +95,9 @@ extension Cluster {
 
 /// How members are named on the command line.
 enum MemberName {
-    static func url(of peer: String) throws(Complaint) -> String {
+    static func url(of peer: String) throws(CLIError) -> String {
         let url = peer.contains("://") ? peer : "http://\(peer)"
-        guard PeerURL(url) != nil else { throw Address.complaint(peer, option: "the peer address") }
+        guard PeerURL(url) != nil else { throw Address.invalid(peer, option: "the peer address") }
         return url
     }
 
@@ -123,9 +124,9 @@ extension [Member] {
         return first { $0.hex == name.lowercased() }
     }
 
-    func named(_ name: String) throws(Complaint) -> Member {
+    func named(_ name: String) throws(CLIError) -> Member {
         if let member = first(named: name) { return member }
-        throw Complaint(
+        throw CLIError(
             failure: "there is no member '\(name)'",
             cause: "the members are \(map(\.label).joined(separator: ", "))",
             fix: "martlet cluster status"

@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Client
 import EtcdWire
@@ -39,7 +40,7 @@ extension Cluster {
         private var catchUpSeconds: Int { wait ?? 600 }
 
         func run() async throws {
-            let url = try Output.usage { () throws(Complaint) in try MemberName.url(of: peer) }
+            let url = try Output.usage { () throws(CLIError) in try MemberName.url(of: peer) }
             try await endpoints.withClient { client in
                 let members = try await client.memberList().members
                 let replacement = try Replacement(of: member, at: url, among: members)
@@ -92,7 +93,7 @@ extension Cluster {
             let deadline = clock.now + .seconds(catchUpSeconds)
             while try await !isPromoted(member, client, until: deadline) {
                 guard clock.now < deadline else {
-                    Output.complain(late(member))
+                    Output.printError(late(member))
                     throw ExitCode(ClientError.timedOut.exitCode)
                 }
                 try await clock.sleep(for: .milliseconds(250))
@@ -100,8 +101,8 @@ extension Cluster {
             print("promoted \(member.hex), whose vote counts in every group")
         }
 
-        private func late(_ new: Member) -> Complaint {
-            Complaint(
+        private func late(_ new: Member) -> CLIError {
+            CLIError(
                 failure:
                     "the new node has not caught up within \(catchUpSeconds) s; nobody was removed",
                 cause: "it has not started, it needs longer, or a keyspace has no leader (martlet "
@@ -123,7 +124,7 @@ struct Replacement {
     let new: Member?
 
     /// The new node may have the old one's name, as that says nothing but who is meant.
-    init(of name: String, at url: String, among members: [Member]) throws(Complaint) {
+    init(of name: String, at url: String, among members: [Member]) throws(CLIError) {
         new = members.first { $0.peerURLs.contains(url) }
         guard let new else {
             // Before anybody is added: the name may be mistyped.
@@ -132,7 +133,7 @@ struct Replacement {
         }
         old = members.filter { $0.id != new.id }.first(named: name)
         guard old != nil || new.isLearner || [new].first(named: name) == nil else {
-            throw Complaint(
+            throw CLIError(
                 failure: "\(new.label) has the address \(url) itself, and votes",
                 cause:
                     "the new node needs an address of its own as long as the old one is a member",

@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 
 /// Finds a command that was mistyped, before the parser takes the word for an argument.
@@ -6,7 +7,7 @@ enum CommandWords {
     static func complaint(
         _ words: [String],
         under root: any ParsableCommand.Type
-    ) -> Complaint? {
+    ) -> CLIError? {
         var command = root
         var path = "martlet"
         for word in words {
@@ -19,7 +20,7 @@ enum CommandWords {
             else {
                 let names = known.map(name)
                 let meant = Suggestion.nearest(to: word, among: names)
-                return Complaint(
+                return CLIError(
                     failure: "'\(path) \(word)' is no command",
                     cause: "\(path) has \(names.joined(separator: ", "))",
                     fix: meant.map { "\(path) \($0)" } ?? "\(path) --help"

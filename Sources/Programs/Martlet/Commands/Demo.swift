@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 
 #if canImport(Glibc)
@@ -21,30 +22,30 @@ struct Demo: AsyncParsableCommand {
         do {
             let directory = try TemporaryDirectory.make()
             defer { directory.remove() }
-            let planned = try Output.usage { () throws(Complaint) -> [NodeConfiguration] in
+            let planned = try Output.usage { () throws(CLIError) -> [NodeConfiguration] in
                 try configurations(in: directory.path)
             }
             try await Server.run(planned) { running in
                 print(banner(running))
             }
-        } catch let complaint as Complaint {
+        } catch let complaint as CLIError {
             var complaint = complaint
             if complaint.kind == .addressInUse { complaint.fix = otherPorts }
-            Output.complain(complaint)
+            Output.printError(complaint)
             throw ExitCode.failure
         }
     }
 
-    private func configurations(in directory: String) throws(Complaint) -> [NodeConfiguration] {
+    private func configurations(in directory: String) throws(CLIError) -> [NodeConfiguration] {
         guard (1...9).contains(nodes) else {
-            throw Complaint(
+            throw CLIError(
                 failure: "--nodes \(nodes)",
                 cause: "a demo has 1 to 9 nodes",
                 fix: "martlet demo --nodes 3"
             )
         }
         guard (1...65_535 - nodes * 10).contains(basePort) else {
-            throw Complaint(
+            throw CLIError(
                 failure: "--base-port \(basePort)",
                 cause: "\(nodes) nodes do not fit behind it",
                 fix: "martlet demo --base-port 23790"
@@ -65,12 +66,13 @@ struct Demo: AsyncParsableCommand {
             NodeConfiguration(
                 name: member.name,
                 dataDirectory: "\(directory)/\(member.name)",
-                etcd: address(node, 0),
-                kafka: address(node, 2),
-                http: address(node, 3),
+                listeners: [
+                    ListenerConfiguration(.etcd, address: address(node, 0)),
+                    ListenerConfiguration(.kafka, address: address(node, 2)),
+                    ListenerConfiguration(.http, address: address(node, 3)),
+                ],
                 peer: member.peer,
                 members: members,
-                tls: nil,
                 log: log
             )
         }
@@ -82,9 +84,12 @@ struct Demo: AsyncParsableCommand {
     }
 
     private func banner(_ running: [Node]) -> String {
-        let endpoints = running.map { "\($0.configuration.etcd)" }.joined(separator: ",")
-        let brokers = running.map { "\($0.configuration.kafka)" }.joined(separator: ",")
-        let first = running.first.map { "\($0.configuration.http)" } ?? ""
+        func addresses(_ service: ListenerConfiguration.Service) -> [String] {
+            running.flatMap { $0.configuration.listeners(of: service) }.map { "\($0.address)" }
+        }
+        let endpoints = addresses(.etcd).joined(separator: ",")
+        let brokers = addresses(.kafka).joined(separator: ",")
+        let first = addresses(.http).first ?? ""
         return """
             Martlet \(Version.number): \(Count.of(running.count, "node")) on loopback, gone with Ctrl-C. Try:
 
@@ -103,12 +108,12 @@ struct Demo: AsyncParsableCommand {
 struct TemporaryDirectory {
     let path: String
 
-    static func make() throws(Complaint) -> TemporaryDirectory {
+    static func make() throws(CLIError) -> TemporaryDirectory {
         let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         var template = Array("\(parent)/martlet-demo-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else {
             let reason = String(cString: strerror(errno))
-            throw Complaint(
+            throw CLIError(
                 failure: "cannot make a directory in \(parent)",
                 cause: reason,
                 fix: "TMPDIR=/somewhere/writable martlet demo"

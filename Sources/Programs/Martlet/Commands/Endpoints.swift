@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Client
 import Controller
@@ -38,15 +39,15 @@ struct Endpoints: ParsableArguments {
                 body
             )
         } catch let error as ClientError {
-            Output.complain(complaint(error))
+            Output.printError(complaint(error))
             throw ExitCode(error.exitCode)
-        } catch let complaint as Complaint {
-            Output.complain(complaint)
+        } catch let complaint as CLIError {
+            Output.printError(complaint)
             throw ExitCode(64)
         }
     }
 
-    func access() throws(Complaint) -> ClientAccess {
+    func access() throws(CLIError) -> ClientAccess {
         ClientAccess(
             timeoutSeconds: Int64(timeout),
             tls: try tls.context(),
@@ -54,7 +55,7 @@ struct Endpoints: ParsableArguments {
         )
     }
 
-    func addresses() throws(Complaint) -> [Endpoint] {
+    func addresses() throws(CLIError) -> [Endpoint] {
         try Self.check(timeout: timeout)
         var found: [Endpoint] = []
         for part in endpoints.split(separator: ",") {
@@ -62,10 +63,10 @@ struct Endpoints: ParsableArguments {
             let address = try Address.parse(text, option: "--endpoints")
             found.append(Endpoint(host: address.host, port: address.port))
         }
-        guard !found.isEmpty else { throw Address.complaint(endpoints, option: "--endpoints") }
+        guard !found.isEmpty else { throw Address.invalid(endpoints, option: "--endpoints") }
         let selected = Set(found.map { KeyspaceHost($0.host)?.keyspace ?? KeyspaceName.ofDefault })
         guard keyspaceOption != nil || selected.count == 1 else {
-            throw Complaint(
+            throw CLIError(
                 failure: "--endpoints select different keyspaces: "
                     + selected.sorted().joined(separator: ", "),
                 cause: "the keyspace would depend on which node answers",
@@ -75,9 +76,9 @@ struct Endpoints: ParsableArguments {
         return found
     }
 
-    static func check(timeout: Int) throws(Complaint) {
+    static func check(timeout: Int) throws(CLIError) {
         guard timeout > 0 else {
-            throw Complaint(
+            throw CLIError(
                 failure: "--timeout \(timeout)",
                 cause: "it takes a number of seconds, at least 1",
                 fix: "--timeout 5"
@@ -100,24 +101,24 @@ struct Endpoints: ParsableArguments {
     /// InvalidArgument, NotFound, AlreadyExists, FailedPrecondition, OutOfRange: it would fail again.
     private static func isOfRequest(_ code: Int) -> Bool { [3, 5, 6, 9, 11].contains(code) }
 
-    func complaint(_ error: ClientError) -> Complaint {
+    func complaint(_ error: ClientError) -> CLIError {
         switch error {
         case .unreachable(let reason):
             .unreachable(endpoints, reason)
         case .refused(let code, let message):
-            Complaint(
+            CLIError(
                 failure: message,
                 cause: "the server refused the request (gRPC status \(code))",
                 fix: fix(of: message, code)
             )
         case .timedOut:
-            Complaint(
+            CLIError(
                 failure: "no answer within \(timeout) s",
                 cause: "the cluster has no leader, or the node is overloaded",
                 fix: "martlet cluster status --endpoints \(endpoints)"
             )
         case .malformedAnswer(let reason):
-            Complaint(
+            CLIError(
                 failure: "the answer makes no sense: \(reason)",
                 cause: "what listens at \(endpoints) may be no etcd API",
                 fix: "curl http://\(endpoints)/version"

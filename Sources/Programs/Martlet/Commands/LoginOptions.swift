@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Client
 
@@ -16,7 +17,7 @@ struct LoginOptions: ParsableArguments {
     @Option(help: "A file whose first line is the password.")
     var passwordFile: String?
 
-    func user() throws(Complaint) -> ClientAccess.User? {
+    func user() throws(CLIError) -> ClientAccess.User? {
         guard let name else { return nil }
         let password: String?
         if let passwordFile {
@@ -25,7 +26,7 @@ struct LoginOptions: ParsableArguments {
             password = getenv("MARTLET_PASSWORD").map { String(cString: $0) }
         }
         guard let password else {
-            throw Complaint(
+            throw CLIError(
                 failure: "--user \(name) has no password",
                 cause: "it is not taken from the command line, which others on the machine can see",
                 fix: "--password-file FILE   (or MARTLET_PASSWORD in the environment)"

@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Client
 import EtcdWire
@@ -153,7 +154,7 @@ struct NodeRemoval {
         fix: String,
         exitCode: Int32 = 1
     ) -> ExitCode {
-        Output.complain(Complaint(failure: "\(member.label) \(failure)", cause: cause, fix: fix))
+        Output.printError(CLIError(failure: "\(member.label) \(failure)", cause: cause, fix: fix))
         return ExitCode(exitCode)
     }
 }

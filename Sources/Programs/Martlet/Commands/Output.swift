@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Bytes
 
@@ -7,16 +8,16 @@ import Glibc
 
 /// Where commands write what is not their data.
 enum Output {
-    static func complain(_ complaint: Complaint) { writeError("\(complaint)\n") }
+    static func printError(_ error: CLIError) { writeError("\(error)\n") }
 
     /// What flags and files say; what is wrong with them is wrong usage.
     static func usage<Value>(
-        _ body: () throws(Complaint) -> Value
+        _ body: () throws(CLIError) -> Value
     ) throws(ExitCode) -> Value {
-        do throws(Complaint) {
+        do throws(CLIError) {
             return try body()
         } catch {
-            complain(error)
+            printError(error)
             throw .usage
         }
     }
@@ -57,36 +58,4 @@ extension ExitCode {
 
     /// The node has left its cluster for good: to start it again is of no use.
     static let removed = ExitCode(3)
-}
-
-/// A small text file, read whole.
-enum TextFile {
-    /// A configuration is a page; what is larger was given by mistake.
-    static let bytesMax = 1 << 20
-
-    static func read(_ path: String) throws(Complaint) -> String {
-        guard let file = fopen(path, "r") else {
-            let reason = String(cString: strerror(errno))
-            throw Complaint(
-                failure: "cannot read \(path)",
-                cause: reason,
-                fix: "ls -l \(path)"
-            )
-        }
-        defer { fclose(file) }
-        var bytes = [UInt8](repeating: 0, count: bytesMax + 1)
-        let count = fread(&bytes, 1, bytes.count, file)
-        guard ferror(file) == 0 else {
-            let reason = String(cString: strerror(errno))
-            throw Complaint(failure: "cannot read \(path)", cause: reason, fix: "ls -ld \(path)")
-        }
-        guard count <= bytesMax else {
-            throw Complaint(
-                failure: "\(path) is larger than \(bytesMax) bytes",
-                cause: "it is not a configuration file",
-                fix: "martlet start --help"
-            )
-        }
-        return String(decoding: bytes.prefix(count), as: UTF8.self)
-    }
 }

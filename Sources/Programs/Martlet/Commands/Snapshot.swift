@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Bytes
 import Client
@@ -71,7 +72,7 @@ struct Snapshot: AsyncParsableCommand {
         var file: String
 
         func run() throws {
-            do throws(Complaint) {
+            do throws(CLIError) {
                 let saved = try SavedKeyspace.read(file)
                 let hash = (try? saved.keyspace.hash(at: .zero).hash) ?? 0
                 Table.show([
@@ -84,7 +85,7 @@ struct Snapshot: AsyncParsableCommand {
                     ],
                 ])
             } catch {
-                Output.complain(error)
+                Output.printError(error)
                 throw ExitCode.failure
             }
         }
@@ -115,11 +116,12 @@ struct Snapshot: AsyncParsableCommand {
         var cluster: String?
 
         func run() throws {
-            do throws(Complaint) {
-                let options = StartOptions(name: name, dataDirectory: dataDir, cluster: cluster)
-                let isAlone = name == nil && cluster == nil
-                let configuration =
-                    isAlone ? try options.development() : try options.clusterNode()
+            do throws(CLIError) {
+                var flags = name == nil && cluster == nil ? ["--dev"] : []
+                for (flag, value) in [("name", name), ("data-dir", dataDir), ("cluster", cluster)] {
+                    if let value { flags.append("--\(flag)=\(value)") }
+                }
+                let configuration = try Settings(flags: flags).nodeConfiguration()
                 let saved = try SavedKeyspace.read(file)
                 try saved.restore(for: configuration)
                 let keyspace = saved.keyspace
@@ -133,7 +135,7 @@ struct Snapshot: AsyncParsableCommand {
                         + "A snapshot does not contain \(Snapshot.omitted).\n"
                 )
             } catch {
-                Output.complain(error)
+                Output.printError(error)
                 throw ExitCode.failure
             }
         }

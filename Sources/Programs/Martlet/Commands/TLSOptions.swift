@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import NIOSSL
 import Transport
@@ -16,7 +17,7 @@ struct TLSOptions: ParsableArguments {
     /// Nil: in plain text.
     ///
     /// `protocols` are those that the client names when it greets.
-    func context(protocols: [String] = ["h2"]) throws(Complaint) -> NIOSSLContext? {
+    func context(protocols: [String] = ["h2"]) throws(CLIError) -> NIOSSLContext? {
         guard let cacert else {
             guard cert == nil, key == nil else {
                 throw complaint("--cacert is missing", "without it commands talk in plain text")
@@ -46,8 +47,8 @@ struct TLSOptions: ParsableArguments {
         }
     }
 
-    private func complaint(_ failure: String, _ cause: String) -> Complaint {
-        Complaint(
+    private func complaint(_ failure: String, _ cause: String) -> CLIError {
+        CLIError(
             failure: failure,
             cause: cause,
             fix:

@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Bytes
 import Client
@@ -133,7 +134,7 @@ extension Users {
 
         /// What is kept is made here, so that the password stays on this machine.
         func set(_ name: String, isNew: Bool, by endpoints: Endpoints) async throws {
-            let password = try Output.usage { () throws(Complaint) in try sound(for: name) }
+            let password = try Output.usage { () throws(CLIError) in try sound(for: name) }
             let random = SystemRandomSource()
             let credentials = SCRAMMechanism.allCases.map { mechanism in
                 UserCredential(
@@ -153,10 +154,10 @@ extension Users {
             }
         }
 
-        private func sound(for name: String) throws(Complaint) -> ByteSlice {
+        private func sound(for name: String) throws(CLIError) -> ByteSlice {
             let allowed = SCRAMCredential.iterationsAllowed
             guard allowed.contains(iterations) else {
-                throw Complaint(
+                throw CLIError(
                     failure: "--iterations \(iterations)",
                     cause: "Kafka's clients take \(allowed.lowerBound) to \(allowed.upperBound)",
                     fix: "--iterations \(SCRAMCredential.iterationsByDefault)"

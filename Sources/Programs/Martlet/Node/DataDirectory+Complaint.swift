@@ -1,8 +1,9 @@
+import Configuration
 import SystemEnvironment
 import Telemetry
 
 extension DataDirectory {
-    static func open(for configuration: NodeConfiguration) throws(Complaint) -> DataDirectory {
+    static func open(for configuration: NodeConfiguration) throws(CLIError) -> DataDirectory {
         do throws(DataDirectoryError) {
             let directory = try open(
                 configuration.dataDirectory,
@@ -26,10 +27,10 @@ extension DataDirectory {
     }
 }
 
-extension Complaint {
+extension CLIError {
     /// The others know of promises that the node's disk has forgotten.
-    static func refusedDisk(_ reason: String) -> Complaint {
-        Complaint(
+    static func refusedDisk(_ reason: String) -> CLIError {
+        CLIError(
             failure: "this is not the disk that the node had, and it stops",
             cause: reason,
             fix: "see docs/operations/node-lost.md",
@@ -39,41 +40,41 @@ extension Complaint {
 }
 
 extension DataDirectoryError {
-    var complaint: Complaint {
+    var complaint: CLIError {
         switch self {
         case .locked(let path):
-            Complaint(
+            CLIError(
                 failure: "\(path) is in use",
                 cause: "another process runs a node on it",
                 fix: "stop that one, or give this node another --data-dir"
             )
         case .otherCluster(let path):
-            Complaint(
+            CLIError(
                 failure: "\(path) belongs to a node of another cluster",
                 cause: "a cluster is known by the names of all its nodes, and --cluster differs",
                 fix: "correct --cluster, or give this node another --data-dir"
             )
         case .foreign(let path, let found):
-            Complaint(
+            CLIError(
                 failure:
                     "\(path) is a data directory of \(found.system): it contains \(found.marker)",
                 cause: "Martlet cannot read that format and would serve an empty store",
                 fix: "use an empty --data-dir; to migrate data, see docs/operations/restore.md"
             )
         case .notEmpty(let path):
-            Complaint(
+            CLIError(
                 failure: "\(path) is not empty",
                 cause: "a snapshot is restored into a new directory, nothing is overwritten",
                 fix: "give another --data-dir, or move that one away"
             )
         case .otherNode(let path, let name):
-            Complaint(
+            CLIError(
                 failure: "\(path) belongs to node '\(name)'",
                 cause: "--name or --data-dir is another node's",
                 fix: "martlet start --name \(name) …, or give this node another --data-dir"
             )
         case .newerFormat(let path, let found, let supported):
-            Complaint(
+            CLIError(
                 failure: "\(path) has format \(found); this version reads up to \(supported)",
                 cause: "a newer version of Martlet has written it",
                 fix: "start that version again"
@@ -81,13 +82,13 @@ extension DataDirectoryError {
         case .refused(let path, let reason):
             .refusedDisk("\(path): \(reason)")
         case .malformed(let file):
-            Complaint(
+            CLIError(
                 failure: "\(file) is not a node's identity",
                 cause: "it was changed or damaged",
                 fix: "restore the file, or give this node another --data-dir"
             )
         case .unusable(let path, let reason):
-            Complaint(
+            CLIError(
                 failure: "cannot use \(path) as data directory",
                 cause: reason,
                 fix: "mkdir -p \(path) && ls -ld \(path)   (it must be this user's own)"

@@ -1,3 +1,4 @@
+import Configuration
 import Groups
 import Journal
 import SystemEnvironment

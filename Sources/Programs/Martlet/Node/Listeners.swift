@@ -1,3 +1,4 @@
+import Configuration
 import EtcdFront
 import KafkaFront
 import NIOCore
@@ -13,43 +14,47 @@ enum Listeners {
         for configuration: NodeConfiguration,
         on group: MultiThreadedEventLoopGroup,
         shard: NIOLoopBound<ShardLoop>,
-        tls: NIOSSLContext?,
         log: Log
     ) async throws -> [any Channel] {
-        let kafkaTLS = try configuration.kafkaTLSFiles.map(ServerTLS.context)
         let clients = gate(log) { Descriptors.budget.clientConnections }
         // Health checks and metrics keep working when clients have used up their share.
         let monitoring = gate(log) { Descriptors.budget.httpConnections }
-        let etcd = try await bootstrap(group) { channel in
-            try clients.admit(channel, on: "etcd")
-            guard let tls else {
-                return try channel.pipeline.syncOperations.addHandler(
-                    EtcdConnection(shard.value.front)
-                )
-            }
-            let encryption = try clients.secure(channel, on: "etcd", with: tls)
-            try channel.pipeline.syncOperations.addHandler(
-                EtcdConnection(shard.value.front) {
-                    encryption.peerCertificate?.subjectName.first { $0.type == .commonName }?.value
+        var channels: [any Channel] = []
+        for listener in configuration.listeners {
+            let tls = try listener.tls.map(ServerTLS.context)
+            let service = listener.service
+            let channel = try await bootstrap(group) { channel in
+                let gate = service == .http && !monitoring.isFull ? monitoring : clients
+                try gate.admit(channel, on: service.rawValue)
+                let encryption = try tls.map {
+                    try gate.secure(channel, on: service.rawValue, with: $0)
                 }
-            )
+                let pipeline = channel.pipeline.syncOperations
+                switch service {
+                case .etcd:
+                    guard let encryption, listener.identifiesUserByCertificate else {
+                        return try pipeline.addHandler(EtcdConnection(shard.value.front))
+                    }
+                    try pipeline.addHandler(
+                        EtcdConnection(shard.value.front) {
+                            encryption.peerCertificate?.subjectName.first {
+                                $0.type == .commonName
+                            }?.value
+                        }
+                    )
+                case .kafka:
+                    try pipeline.addHandler(
+                        KafkaConnection(shard.value.kafka, isEncrypted: tls != nil)
+                    )
+                case .http:
+                    try pipeline.addHandler(PlainHTTPConnection(shard.value.front))
+                }
+            }
+            .bind(at: listener.address)
+            if service == .kafka { channel.stopPacing(ifLoopback: channel.localAddress) }
+            channels.append(channel)
         }
-        .bind(at: configuration.etcd)
-        let http = try await bootstrap(group) { channel in
-            try (monitoring.isFull ? clients : monitoring).admit(channel, on: "http")
-            try channel.pipeline.syncOperations.addHandler(PlainHTTPConnection(shard.value.front))
-        }
-        .bind(at: configuration.http)
-        let kafka = try await bootstrap(group) { channel in
-            try clients.admit(channel, on: "kafka")
-            if let kafkaTLS { try clients.secure(channel, on: "kafka", with: kafkaTLS) }
-            try channel.pipeline.syncOperations.addHandler(
-                KafkaConnection(shard.value.kafka, isEncrypted: kafkaTLS != nil)
-            )
-        }
-        .bind(at: configuration.kafka)
-        kafka.stopPacing(ifLoopback: kafka.localAddress)
-        return [etcd, http, kafka]
+        return channels
     }
 
     private static func gate(_ log: Log, limit: @escaping @Sendable () -> Int) -> ConnectionGate {
@@ -75,16 +80,16 @@ enum Listeners {
     }
 
     /// Why a node cannot listen, in three lines.
-    static func complaint(_ error: any Error, _ configuration: NodeConfiguration) -> Complaint {
-        if let complaint = error as? Complaint { return complaint }
+    static func complaint(_ error: any Error, _ configuration: NodeConfiguration) -> CLIError {
+        if let complaint = error as? CLIError { return complaint }
         guard let failure = error as? ListenFailure else {
-            return Complaint(
+            return CLIError(
                 failure: "node \(configuration.name) cannot start",
                 cause: "\(error)",
                 fix: "martlet start --help"
             )
         }
-        return Complaint(
+        return CLIError(
             failure: "cannot listen on \(failure.address)",
             cause: failure.reason,
             fix: "choose another address (--etcd, --kafka, --http, --peer), or see: ss -ltnp",

@@ -1,3 +1,4 @@
+import Configuration
 import Bytes
 import Controller
 import Environment
@@ -67,8 +68,11 @@ final class Node: Sendable {
     static func start(
         _ given: NodeConfiguration,
         onEnd: @escaping @Sendable (NodeEnding) -> Void
-    ) async throws(Complaint) -> Node {
+    ) async throws(CLIError) -> Node {
         let log = given.log.open(node: given.name)
+        for warning in given.warnings {
+            log.tell(LogRecord(.warn, warning.message, [.text("setting", warning.setting)]))
+        }
         let given = try await given.admitted()
         let directory = try DataDirectory.open(for: given)
         let configuration = given.completed(origin: directory.origin, joiners: directory.others)
@@ -77,9 +81,6 @@ final class Node: Sendable {
             boots: directory.boots,
             incarnation: directory.incarnation
         )
-        let tls = try configuration.tls.map { (files) throws(Complaint) in
-            try ServerTLS.context(files)
-        }
         let watch = LoopWatch()
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1, metricsDelegate: watch)
         let loop = group.next()
@@ -114,7 +115,6 @@ final class Node: Sendable {
                 for: configuration,
                 on: group,
                 shard: shard,
-                tls: tls,
                 log: log
             )
             if let transport { try await transport.listen(on: configuration) }
@@ -171,24 +171,15 @@ final class Node: Sendable {
         log.tell(LogRecord(.info, "stopped"))
     }
 
-    /// What a person sees first.
+    /// The summary printed once the node listens.
     func banner(dev isDevelopment: Bool) -> String {
-        let kind =
-            isDevelopment
-            ? "single node, dev: plain text on loopback"
-            : "\(Count.of(configuration.members.count, "node")), \(configuration.tls == nil ? "plain text" : "TLS")"
+        let kind = isDevelopment ? "single node" : Count.of(configuration.members.count, "node")
+        let listeners = configuration.listeners.map { "  \($0.service)  \($0.address)" }
         return """
             Martlet \(Version.number)  node \(configuration.name)  data \(configuration.dataDirectory)  (\(kind))
-              etcd v3 API  \(configuration.etcd)\(Self.told(configuration.etcdAdvertised))
-              HTTP         http://\(configuration.http)   /livez /readyz /health /version /metrics
-              Kafka API    \(configuration.kafka)\(Self.told(configuration.kafkaAdvertised))
-            Ready. Try:  martlet kv put --endpoints \(configuration.etcd) hello world   ·   \
-            etcdctl --endpoints \(configuration.etcd) get hello
+            \(listeners.joined(separator: "\n"))
+            Ready.
             """
-    }
-
-    private static func told(_ advertised: Address?) -> String {
-        advertised.map { "   (clients are told \($0))" } ?? ""
     }
 }
 

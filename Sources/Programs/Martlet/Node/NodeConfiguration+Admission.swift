@@ -1,3 +1,4 @@
+import Configuration
 import Client
 import Controller
 import EtcdWire
@@ -8,7 +9,7 @@ import Transport
 
 extension NodeConfiguration {
     /// With what the data directory says of a cluster that was joined, or what the cluster says now.
-    func admitted() async throws(Complaint) -> NodeConfiguration {
+    func admitted() async throws(CLIError) -> NodeConfiguration {
         var configuration = self
         do throws(DataDirectoryError) {
             if let joined = try DataDirectory.joined(in: dataDirectory) {
@@ -30,7 +31,7 @@ extension NodeConfiguration {
         return configuration
     }
 
-    private func askForAdmission() async throws(Complaint) -> Admission {
+    private func askForAdmission() async throws(CLIError) -> Admission {
         let response: MemberListResponse
         let tls = joinsByTLS ? try peerTLS.map(PeerTransport.clientContext) : nil
         do {
@@ -39,7 +40,7 @@ extension NodeConfiguration {
                 ClientAccess(tls: tls)
             ) { try await $0.memberList() }
         } catch {
-            throw Complaint(
+            throw CLIError(
                 failure: "no node of the cluster answers at \(joinText)",
                 cause: "\(error)",
                 fix: joinsByTLS
@@ -56,7 +57,7 @@ extension NodeConfiguration {
     }
 
     /// This node is the member whose peer address is `--peer`.
-    func admission(from response: MemberListResponse) throws(Complaint) -> Admission {
+    func admission(from response: MemberListResponse) throws(CLIError) -> Admission {
         let entries = response.members.flatMap { member in
             member.peerURLs.compactMap { PeerURL($0) }.map { url in
                 PeerEntry(
@@ -65,10 +66,11 @@ extension NodeConfiguration {
                 )
             }
         }
+        let peer = peerAdvertised ?? peer
         guard let peer, let own = entries.first(where: { $0.address == peer }),
             let member = response.members.first(where: { $0.id == own.node.number })
         else {
-            throw Complaint(
+            throw CLIError(
                 failure: "the cluster has no member at \(peer.map { "\($0)" } ?? name)",
                 cause: "a node joins under the peer address that it was added with",
                 fix: "martlet cluster add \(peer.map { "\($0)" } ?? "HOST:PORT") "
@@ -76,7 +78,7 @@ extension NodeConfiguration {
             )
         }
         guard member.name.isEmpty else {
-            throw Complaint(
+            throw CLIError(
                 failure: "member \(String(member.id, radix: 16)) has started before, as "
                     + "'\(member.name)'",
                 cause: "its data was in another directory; without it, it must not vote again",

@@ -1,3 +1,4 @@
+internal import Configuration
 internal import EtcdFront
 internal import KafkaFront
 
@@ -11,7 +12,7 @@ extension NodeConfiguration {
 
     var kafkaSettings: KafkaFrontSettings {
         var settings = KafkaFrontSettings()
-        settings.demandsPassword = kafkaAuthentication == .password
+        settings.demandsPassword = listeners.contains(where: \.requiresPassword)
         settings.sessionNanoseconds = kafkaSessionNanoseconds
         settings.dataDirectory = dataDirectory
         return settings

@@ -1,3 +1,4 @@
+import Configuration
 import Model
 import Telemetry
 
@@ -7,8 +8,11 @@ extension NodeConfiguration {
         var fields: [LogRecord.Field] = [
             .text("version", Version.number), .text("id", String(id.number, radix: 16)),
             .text("cluster", String(cluster.number, radix: 16)), .text("data", dataDirectory),
-            .text("etcd", "\(etcd)"), .text("http", "\(http)"),
         ]
+        for service in ListenerConfiguration.Service.allCases {
+            let addresses = listeners(of: service).map { "\($0.address)" }.joined(separator: ",")
+            if !addresses.isEmpty { fields.append(.text(service.rawValue, addresses)) }
+        }
         if let peer { fields.append(.text("peer", "\(peer)")) }
         return LogRecord(.info, "started", fields)
     }

@@ -1,3 +1,4 @@
+import Configuration
 import Controller
 import EtcdFront
 import Groups
@@ -23,13 +24,13 @@ final class NodeRegistration {
     init(_ configuration: NodeConfiguration, onOutdated: @escaping () -> Void) {
         self.configuration = configuration
         self.onOutdated = onOutdated
-        let scheme = configuration.tls == nil ? "http" : "https"
         record = NodeRecord(
             id: configuration.id,
             name: configuration.name,
             peerAddress: configuration.peer.map { "\($0)" } ?? "",
-            clientURLs: ["\(scheme)://\(configuration.etcdAdvertised ?? configuration.etcd)"],
-            kafkaAddress: "\(configuration.kafkaAdvertised ?? configuration.kafka)",
+            clientURLs: configuration.clientURLs,
+            kafkaAddress: configuration.listeners(of: .kafka).first?.advertisedAddress.description
+                ?? "",
             rack: configuration.rack
         )
     }

@@ -1,3 +1,4 @@
+import Configuration
 import Model
 import NIOCore
 import NIOSSL
@@ -46,21 +47,21 @@ extension PeerTransport {
 
     /// For calls to other nodes as a client makes them, with the same identity.
     static func clientContext(
-        _ files: NodeConfiguration.PeerTLSFiles
-    ) throws(Complaint) -> NIOSSLContext {
+        _ files: PeerTLSFiles
+    ) throws(CLIError) -> NIOSSLContext {
         try context(files) { $0.applicationProtocols = ["h2"] }.context
     }
 
     private static func tlsConfiguration(
-        _ files: NodeConfiguration.PeerTLSFiles
-    ) throws(Complaint) -> TLSConfiguration {
+        _ files: PeerTLSFiles
+    ) throws(CLIError) -> TLSConfiguration {
         try context(files) { _ in }.configuration
     }
 
     private static func context(
-        _ files: NodeConfiguration.PeerTLSFiles,
+        _ files: PeerTLSFiles,
         _ adapt: (inout TLSConfiguration) -> Void
-    ) throws(Complaint) -> (configuration: TLSConfiguration, context: NIOSSLContext) {
+    ) throws(CLIError) -> (configuration: TLSConfiguration, context: NIOSSLContext) {
         do {
             var configuration = try PeerTLS.configuration(
                 certificateFile: files.certificate,
@@ -71,7 +72,7 @@ extension PeerTransport {
             // What does not fit together is found here, and not when the first peer calls.
             return (configuration, try NIOSSLContext(configuration: configuration))
         } catch {
-            throw Complaint(
+            throw CLIError(
                 failure: "cannot use \(files.certificate), \(files.key) and \(files.authority) "
                     + "between nodes",
                 cause: "\(error)",

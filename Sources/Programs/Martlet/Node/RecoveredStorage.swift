@@ -1,3 +1,4 @@
+import Configuration
 import Controller
 import Environment
 import Groups
@@ -47,7 +48,7 @@ struct RecoveredStorage: Sendable {
         for configuration: NodeConfiguration,
         boots: UInt64,
         incarnation: Incarnation
-    ) async throws(Complaint) -> RecoveredStorage {
+    ) async throws(CLIError) -> RecoveredStorage {
         let root = configuration.dataDirectory
         let layout = DiskLayout(configuration)
         let journal = IOThread<JournalThread<SystemDisk>?>(name: "journal-0", isQuick: true) { nil }
@@ -94,7 +95,7 @@ struct RecoveredStorage: Sendable {
             )
             held = HeldReplicas(besides: seeds, journal: groups, snapshots: snapshots, on: disk)
         } catch {
-            throw Complaint(
+            throw CLIError(
                 failure: "cannot recover from \(root)",
                 cause: "\(error)",
                 fix: "keep the directory as it is, and follow docs/operations/damaged-data.md"

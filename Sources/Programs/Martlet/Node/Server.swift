@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Dispatch
 import Synchronization
@@ -42,8 +43,8 @@ enum Server {
                 return
             case .node(.removed):
                 for node in nodes { await node.stop(handsOver: false) }
-                Output.complain(
-                    Complaint(
+                Output.printError(
+                    CLIError(
                         failure: "this node was removed from the cluster, and stops",
                         cause: "its number is never used again, and its data is of no more use",
                         fix: "to come back as a new member: martlet cluster add HOST:PORT, then "
@@ -53,12 +54,12 @@ enum Server {
                 throw ExitCode.removed
             case .node(.diskRefused(let reason)):
                 for node in nodes { await node.stop(handsOver: false) }
-                Output.complain(.refusedDisk(reason))
+                Output.printError(.refusedDisk(reason))
                 throw ExitCode.removed
             case .node(.outdated):
                 for node in nodes { await node.stop(handsOver: false) }
-                Output.complain(
-                    Complaint(
+                Output.printError(
+                    CLIError(
                         failure: "version \(Version.number) is too old for its cluster, and stops",
                         cause:
                             "the others write, or may write, what this version does not understand",
@@ -69,8 +70,8 @@ enum Server {
                 throw ExitCode.failure
             case .node(.storageFailed(let reason)):
                 // No orderly end: what memory holds and the disk does not must not be served.
-                Output.complain(
-                    Complaint(
+                Output.printError(
+                    CLIError(
                         failure: "the node stops, as its storage failed",
                         cause: reason,
                         fix: "check the disk (dmesg), then start the node again: it recovers"

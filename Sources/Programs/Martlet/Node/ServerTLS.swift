@@ -1,11 +1,12 @@
+import Configuration
 import NIOSSL
 import Transport
 
 /// TLS for clients, from PEM files.
 enum ServerTLS {
     static func context(
-        _ files: NodeConfiguration.TLSFiles
-    ) throws(Complaint) -> NIOSSLContext {
+        _ files: ServerTLSFiles
+    ) throws(CLIError) -> NIOSSLContext {
         do {
             var configuration = TLSConfiguration.makeServerConfiguration(
                 certificateChain: try NIOSSLCertificate.fromPEMFile(files.certificate)
@@ -25,7 +26,7 @@ enum ServerTLS {
             }
             return try NIOSSLContext(configuration: configuration)
         } catch {
-            throw Complaint(
+            throw CLIError(
                 failure: "cannot use \(files.certificate) and \(files.key) for TLS",
                 cause: "\(error)",
                 fix: "openssl x509 -in \(files.certificate) -noout -text"

@@ -1,3 +1,4 @@
+import Configuration
 import Bytes
 import Environment
 import EtcdFront

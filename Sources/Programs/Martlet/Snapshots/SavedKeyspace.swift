@@ -1,3 +1,4 @@
+import Configuration
 import Bytes
 import Environment
 import Groups
@@ -15,7 +16,7 @@ struct SavedKeyspace {
     /// Names the file's content, as the digest at its end.
     let origin: String
 
-    static func read(_ path: String) throws(Complaint) -> SavedKeyspace {
+    static func read(_ path: String) throws(CLIError) -> SavedKeyspace {
         let place = FilePlace(path)
         let disk = SystemDisk(root: place.directory)
         let file: FileID
@@ -24,7 +25,7 @@ struct SavedKeyspace {
             file = try disk.open(place.name, .read)
             size = try disk.size(of: file)
         } catch {
-            throw Complaint(failure: "cannot read \(path)", cause: "\(error)", fix: "ls -l \(path)")
+            throw CLIError(failure: "cannot read \(path)", cause: "\(error)", fix: "ls -l \(path)")
         }
         defer { disk.close(file) }
         do throws(KeyspaceFileError) {
@@ -44,7 +45,7 @@ struct SavedKeyspace {
         (byte < 16 ? "0" : "") + String(byte, radix: 16)
     }
 
-    private static func complaint(_ error: KeyspaceFileError, _ path: String) -> Complaint {
+    private static func complaint(_ error: KeyspaceFileError, _ path: String) -> CLIError {
         let cause =
             switch error {
             case .tooShort: "it is too short to be one; it may have broken off"
@@ -62,11 +63,11 @@ struct SavedKeyspace {
             case .tooShort, .foreign, .damaged, .malformed:
                 "use another copy of it, or save anew: martlet snapshot save FILE"
             }
-        return Complaint(failure: "\(path) is no snapshot that can be used", cause: cause, fix: fix)
+        return CLIError(failure: "\(path) is no snapshot that can be used", cause: cause, fix: fix)
     }
 
     /// Makes the data directory of a node that starts with this keyspace.
-    func restore(for configuration: NodeConfiguration) throws(Complaint) {
+    func restore(for configuration: NodeConfiguration) throws(CLIError) {
         let path = configuration.dataDirectory
         do throws(DataDirectoryError) {
             let directory = try NewDataDirectory.make(path)

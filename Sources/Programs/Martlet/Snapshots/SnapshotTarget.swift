@@ -1,3 +1,4 @@
+import Configuration
 import Bytes
 import Environment
 import SystemEnvironment
@@ -14,7 +15,7 @@ final class SnapshotTarget {
     /// The last bytes so far: at the end these are the digest.
     private var tail: ByteSlice = .empty
 
-    init(_ path: String) throws(Complaint) {
+    init(_ path: String) throws(CLIError) {
         self.path = path
         place = FilePlace(path)
         disk = SystemDisk(root: place.directory)
@@ -31,7 +32,7 @@ final class SnapshotTarget {
     private static func partial(_ place: FilePlace) -> String { "\(place.name).part" }
 
     /// Takes the next message's bytes; those of the last one are the digest of all others.
-    func append(_ bytes: ByteSlice) throws(Complaint) {
+    func append(_ bytes: ByteSlice) throws(CLIError) {
         do throws(DiskError) {
             try disk.write(file, at: position, [bytes])
         } catch {
@@ -43,9 +44,9 @@ final class SnapshotTarget {
     }
 
     /// Checks the digest, and gives the file its name; how many bytes it has.
-    func finish() throws(Complaint) -> Int {
+    func finish() throws(CLIError) -> Int {
         guard tail == digest.digest else {
-            throw Complaint(
+            throw CLIError(
                 failure: "\(path) was not saved",
                 cause: "what arrived does not have the SHA-256 that the node sent",
                 fix: "try again"
@@ -69,8 +70,8 @@ final class SnapshotTarget {
         _ = try? disk.delete(Self.partial(place))
     }
 
-    private static func complaint(_ path: String, _ error: DiskError) -> Complaint {
-        Complaint(
+    private static func complaint(_ path: String, _ error: DiskError) -> CLIError {
+        CLIError(
             failure: "cannot write \(path)",
             cause: "\(error)",
             fix: "choose another file; \(path).part is one that broke off"

@@ -1,3 +1,4 @@
+import Configuration
 import Bytes
 import Client
 import Model
@@ -47,7 +48,7 @@ struct RecordWordsTests {
 
     @Test(arguments: ["%x", "%", "\\q"])
     func aSignThatMeansNothingIsRefused(_ template: String) {
-        #expect(throws: Complaint.self) { try RecordFormat(template: template) }
+        #expect(throws: CLIError.self) { try RecordFormat(template: template) }
     }
 
     /// What `consume -o json` writes is what `produce --input json` reads.
@@ -78,7 +79,7 @@ struct RecordWordsTests {
 
     @Test(arguments: ["", "{", "[1]", #"{"value":1}"#, #"{"value":"a"} x"#, #"{"key_base64":"?"}"#])
     func whatIsNoRecordIsRefused(_ line: String) {
-        #expect(throws: Complaint.self) {
+        #expect(throws: CLIError.self) {
             try RecordInput(format: .json).record(from: Array(line.utf8)[...])
         }
     }

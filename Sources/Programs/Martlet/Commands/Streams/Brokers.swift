@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Bytes
 import Client
@@ -29,25 +30,25 @@ struct Brokers: ParsableArguments {
                 do {
                     try await body(client)
                 } catch KafkaClientError.refused(.unknownTopicOrPartition, let message) {
-                    Output.complain(await unknownTopic(message, client))
+                    Output.printError(await unknownTopic(message, client))
                     throw ExitCode.failure
                 }
             }
         } catch let error as KafkaClientError {
-            Output.complain(complaint(error))
+            Output.printError(complaint(error))
             throw ExitCode(error.exitCode)
-        } catch let complaint as Complaint {
-            Output.complain(complaint)
+        } catch let complaint as CLIError {
+            Output.printError(complaint)
             throw ExitCode.usage
         }
     }
 
-    func addresses() throws(Complaint) -> [Endpoint] {
+    func addresses() throws(CLIError) -> [Endpoint] {
         try Endpoints.check(timeout: timeout)
         let parts = endpoints.split(separator: ",")
         let addresses = parts.compactMap { Address(String($0)) }
         guard !parts.isEmpty, addresses.count == parts.count else {
-            throw Complaint(
+            throw CLIError(
                 failure: "'\(endpoints)' is not a list of addresses",
                 cause: "--endpoints takes HOST:PORT,… without a scheme",
                 fix: "--endpoints 127.0.0.1:9092"
@@ -56,7 +57,7 @@ struct Brokers: ParsableArguments {
         return addresses.map { Endpoint(host: $0.host, port: $0.port) }
     }
 
-    func access() throws(Complaint) -> ClientAccess {
+    func access() throws(CLIError) -> ClientAccess {
         ClientAccess(
             timeoutSeconds: Int64(timeout),
             tls: try tls.context(protocols: []),
@@ -65,18 +66,18 @@ struct Brokers: ParsableArguments {
     }
 
     /// What was probably meant, as the cluster has it.
-    private func unknownTopic(_ message: String, _ client: KafkaClient) async -> Complaint {
+    private func unknownTopic(_ message: String, _ client: KafkaClient) async -> CLIError {
         let topics = try? await client.metadata(of: nil).topics.compactMap(\.name?.text)
         let named = message.split(separator: "'").dropFirst().first.map(String.init) ?? ""
         guard topics?.contains(named) != true else {
-            return Complaint(
+            return CLIError(
                 failure: message,
                 cause: "the topic is there, the partition is not",
                 fix: "martlet topic describe \(named)"
             )
         }
         let meant = Suggestion.nearest(to: named, among: topics ?? [])
-        return Complaint(
+        return CLIError(
             failure: "there is no topic '\(named)'",
             cause: meant.map { "there is one named '\($0)'" }
                 ?? "none of the cluster's \(Count.of(topics?.count ?? 0, "topic")) has that name",
@@ -84,25 +85,25 @@ struct Brokers: ParsableArguments {
         )
     }
 
-    func complaint(_ error: KafkaClientError) -> Complaint {
+    func complaint(_ error: KafkaClientError) -> CLIError {
         switch error {
         case .unreachable(let reason):
             .unreachable(endpoints, reason)
         case .refused(let code, let message):
-            Complaint(
+            CLIError(
                 failure: message,
                 cause: "the server refused the request (\(code))",
                 fix: Self.fix(code, message)
             )
         case .timedOut:
-            Complaint(
+            CLIError(
                 failure: "no answer within \(timeout) s",
                 cause: "the cluster has no leader, or the node hangs up on who does not log in"
                     + " (--user) or speak TLS (--cacert)",
                 fix: "martlet cluster status"
             )
         case .malformedAnswer(let reason):
-            Complaint(
+            CLIError(
                 failure: "the answer makes no sense: \(reason)",
                 cause: "what listens at \(endpoints) may not speak Kafka's protocol",
                 fix: "name the port of Kafka's clients: --endpoints HOST:9092"

@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Bytes
 import Client
@@ -68,7 +69,7 @@ struct Consume: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let format = try Output.usage { () throws(Complaint) in try recordFormat() }
+        let format = try Output.usage { () throws(CLIError) in try recordFormat() }
         let ending = Ending()
         // A member that leaves in order spares the others the wait until it is taken for dead.
         let trap = SignalTrap { isFirst in isFirst ? ending.begin() : ending.force() }
@@ -79,7 +80,7 @@ struct Consume: AsyncParsableCommand {
         withExtendedLifetime(trap) {}
     }
 
-    private func recordFormat() throws(Complaint) -> RecordFormat {
+    private func recordFormat() throws(CLIError) -> RecordFormat {
         if let format { return try RecordFormat(template: format) }
         switch output {
         case .table: return .table

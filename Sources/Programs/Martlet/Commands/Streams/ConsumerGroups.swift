@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Bytes
 import Client
@@ -135,8 +136,8 @@ struct ConsumerGroups: AsyncParsableCommand {
         private func checkIsIdle(_ client: KafkaClient) async throws {
             let members = try await client.group(name)?.members ?? []
             guard !members.isEmpty else { return }
-            Output.complain(
-                Complaint(
+            Output.printError(
+                CLIError(
                     failure: "group '\(name)' has \(Count.of(members.count, "member"))",
                     cause: "only a group whose members are stopped can go on from another place",
                     fix: "stop them first: martlet group describe \(name)"

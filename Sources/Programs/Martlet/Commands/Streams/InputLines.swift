@@ -1,3 +1,5 @@
+import Configuration
+
 #if canImport(Glibc)
 import Glibc
 #endif
@@ -19,12 +21,12 @@ struct InputLines {
     }
 
     /// The lines that came with the next piece of input, without their ends; nil behind the last.
-    mutating func next() throws(Complaint) -> [ArraySlice<UInt8>]? {
+    mutating func next() throws(CLIError) -> [ArraySlice<UInt8>]? {
         while !hasEnded {
             try readMore()
             guard let last = rest.lastIndex(of: 0x0a) else {
                 guard rest.count <= Self.lineBytesMax else {
-                    throw Complaint(
+                    throw CLIError(
                         failure: "a line of more than \(Self.lineBytesMax) bytes",
                         cause: "records are parted by line feeds, and this input has none",
                         fix: "part it: one record a line"
@@ -41,12 +43,12 @@ struct InputLines {
         return [rest[...]]
     }
 
-    private mutating func readMore() throws(Complaint) {
+    private mutating func readMore() throws(CLIError) {
         var piece = [UInt8](repeating: 0, count: Self.readBytes)
         let count = read(STDIN_FILENO, &piece, piece.count)
         guard count >= 0 else {
             let reason = String(cString: strerror(errno))
-            throw Complaint(
+            throw CLIError(
                 failure: "cannot read standard input",
                 cause: reason,
                 fix: "martlet produce TOPIC < FILE"

@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Bytes
 import Client
@@ -141,8 +142,8 @@ struct Produce: AsyncParsableCommand {
             print("wrote \(Count.of(count, "record")) to \(topic), \(partitions)")
         }
         guard let refusal = producer.refusal else { return }
-        Output.complain(
-            Complaint(
+        Output.printError(
+            CLIError(
                 failure: "\(Count.of(refusal.records, "record")) not taken: \(refusal.reason)",
                 cause: "the server refused a batch that held them (\(refusal.code))",
                 fix: "martlet topic describe \(topic)   (shows what the topic takes)"

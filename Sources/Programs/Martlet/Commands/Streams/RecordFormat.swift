@@ -1,3 +1,4 @@
+import Configuration
 import Bytes
 import Client
 import EtcdWire
@@ -40,7 +41,7 @@ enum RecordFormat: Equatable {
     ]
 
     /// Reads a template; says which sign it does not know.
-    init(template: String) throws(Complaint) {
+    init(template: String) throws(CLIError) {
         var parts: [Part] = []
         var text = ""
         var rest = template[...]
@@ -70,8 +71,8 @@ enum RecordFormat: Equatable {
         self = .template(parts)
     }
 
-    private static func complaint(_ template: String, _ sign: String) -> Complaint {
-        Complaint(
+    private static func complaint(_ template: String, _ sign: String) -> CLIError {
+        CLIError(
             failure: "'\(sign)' means nothing in --format '\(template)'",
             cause: "there are \(words)",
             fix: "--format '%k\\t%v\\n'"

@@ -1,3 +1,4 @@
+import Configuration
 import ArgumentParser
 import Bytes
 import Client
@@ -17,7 +18,7 @@ struct RecordInput {
     var partition: Int32?
     var headers: [(name: ByteSlice, value: ByteSlice?)] = []
 
-    func record(from line: ArraySlice<UInt8>) throws(Complaint) -> ProducedRecord {
+    func record(from line: ArraySlice<UInt8>) throws(CLIError) -> ProducedRecord {
         switch format {
         case .lines: plain(line)
         case .json: try object(line)
@@ -41,7 +42,7 @@ struct RecordInput {
     }
 
     /// An object as `consume -o json` writes it; its place in the other topic is of no meaning here.
-    private func object(_ line: ArraySlice<UInt8>) throws(Complaint) -> ProducedRecord {
+    private func object(_ line: ArraySlice<UInt8>) throws(CLIError) -> ProducedRecord {
         var record = ProducedRecord(
             key: key,
             value: nil,
@@ -66,7 +67,7 @@ struct RecordInput {
             }
             guard !reader.hasMore else { throw .malformed("more behind the object") }
         } catch {
-            throw Complaint(
+            throw CLIError(
                 failure: "a line is no record: \(String(decoding: line.prefix(80), as: UTF8.self))",
                 cause: "\(error)",
                 fix: #"one object a line: {"key":"a","value":"b"}"#

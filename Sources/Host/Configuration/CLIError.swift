@@ -1,0 +1,50 @@
+/// An error for the user, printed as three lines: what failed, the likely cause, and what to do.
+public struct CLIError: Error, CustomStringConvertible {
+    public var failure: String
+    public var cause: String
+    public var fix: String
+
+    /// Lets a command choose its exit code or replace the fix.
+    public var kind: Kind
+
+    public init(failure: String, cause: String, fix: String, kind: Kind = .other) {
+        self.failure = failure
+        self.cause = cause
+        self.fix = fix
+        self.kind = kind
+    }
+
+    public static func unreachable(_ endpoints: String, _ reason: String) -> CLIError {
+        CLIError(
+            failure: "no node answers at \(endpoints)",
+            cause: reason,
+            fix: "martlet start --dev   (or name your nodes: --endpoints HOST:PORT)"
+        )
+    }
+
+    public enum Kind: Sendable {
+        case addressInUse
+
+        /// A required setting was not given.
+        case missingSetting
+
+        /// Retrying cannot succeed.
+        case final
+        case other
+    }
+
+    public var description: String {
+        """
+        error: \(failure)
+        cause: \(cause)
+        fix:   \(fix)
+        """
+    }
+}
+
+/// Formats a number with its noun: "1 node", "3 nodes".
+public enum Count {
+    public static func of(_ number: Int, _ noun: String) -> String {
+        "\(number) \(noun)\(number == 1 ? "" : "s")"
+    }
+}

@@ -1,0 +1,57 @@
+/// A port that clients connect to.
+public struct ListenerConfiguration: Sendable, Equatable {
+    public enum Service: String, Sendable, CaseIterable {
+        case etcd, kafka
+
+        /// Health checks and metrics.
+        case http
+    }
+
+    /// The name of the first listener that `--etcd`, `--kafka` or `--http` opens.
+    public static let defaultName = "default"
+
+    public var service: Service
+
+    /// Unique within the service. Kafka clients are sent to the other nodes' listeners of the same name.
+    public var name: String
+    public var address: Address
+
+    /// The address that clients are given, if it is not `address`.
+    public var advertised: Address?
+
+    /// Nil for plain text.
+    public var tls: ServerTLSFiles?
+
+    /// Whether Kafka clients must log in with SASL.
+    public var requiresPassword = false
+
+    /// Whether the common name of an etcd client's certificate is its user name.
+    public var identifiesUserByCertificate = true
+
+    public init(_ service: Service, name: String = defaultName, address: Address) {
+        self.service = service
+        self.name = name
+        self.address = address
+    }
+
+    public var advertisedAddress: Address { advertised ?? address }
+
+    /// The advertised address as a URL.
+    public var url: String { "\(tls == nil ? "http" : "https")://\(advertisedAddress)" }
+}
+
+/// The PEM files of a client listener.
+public struct ServerTLSFiles: Sendable, Hashable {
+    public var certificate: String
+    public var key: String
+
+    /// If set, clients must present a certificate signed by one of these CAs.
+    public var clientAuthority: String?
+}
+
+/// The PEM files for mutual TLS between nodes.
+public struct PeerTLSFiles: Sendable, Hashable {
+    public var certificate: String
+    public var key: String
+    public var authority: String
+}

@@ -1,0 +1,168 @@
+internal import Bytes
+public import Groups
+public import Model
+
+/// The validated settings that a node starts with.
+public struct NodeConfiguration: Sendable {
+    public var name: String
+    public var dataDirectory: String
+
+    /// At least one serves etcd; there may be none for Kafka or HTTP.
+    public var listeners: [ListenerConfiguration]
+
+    /// The URLs that MemberList reports for this node.
+    public var clientURLs: [String]
+    public var tlsRestrictions = TLSRestrictions()
+
+    /// Consumers with the same `client.rack` read from this node.
+    public var rack = ""
+
+    /// The address to listen on for other nodes; nil for a node without peers.
+    public var peer: Address?
+
+    /// The address that other nodes dial, if it is known to differ from `peer`.
+    public var peerAdvertised: Address?
+
+    /// Nil if nodes connect in plain text.
+    public var peerTLS: PeerTLSFiles?
+
+    /// The nodes named in the settings, including this one, sorted by name.
+    public var members: [Member]
+
+    /// etcd endpoints of the cluster to join; empty unless `--join` is set.
+    public var join: [Address] = []
+
+    /// Whether `join` is contacted with TLS, using the peer certificates.
+    public var joinsByTLS = false
+
+    /// Set if membership comes from etcd's `--initial-*` settings, which apply only to the first start.
+    public var etcdBootstrap: EtcdBootstrap?
+
+    /// The cluster's answer to a joining node, from now or from `node.json`.
+    public var admission: Admission?
+
+    /// The nodes that joined a cluster that this node founded alone, from `node.json`.
+    public var joiners: [PeerEntry] = []
+
+    /// The snapshot that the cluster was restored from, from `node.json`.
+    public var origin: String?
+
+    public var log: LogSettings
+
+    /// Logged once at the start.
+    public var warnings: [SettingWarning] = []
+
+    /// The size at which a keyspace rejects writes; nil for no limit.
+    public var quotaBytes: Int? = SettingLimits.quotaBytesDefault
+
+    /// Nil keeps all history until a client compacts it.
+    public var historyRetention: HistoryRetention?
+    public var txnOperationsMax = SettingLimits.txnOperationsDefault
+    public var requestBytesMax = SettingLimits.requestBytesDefault
+
+    /// Both are set, or both are nil for the engine's defaults.
+    public var heartbeatMilliseconds: Int?
+    public var electionMilliseconds: Int?
+
+    /// The memory for records of all partitions together.
+    public var recordMemoryBytes = Limits.recordMemoryBytes
+
+    /// Free disk space that topics may not use; nil derives it from the size of the disk.
+    public var diskReserveBytes: Int?
+
+    /// The interval between watch progress notifications; nil keeps the front's default.
+    public var progressNanoseconds: UInt64?
+
+    /// How long a Kafka login lasts; nil for as long as its connection.
+    public var kafkaSessionNanoseconds: UInt64?
+
+    public init(
+        name: String,
+        dataDirectory: String,
+        listeners: [ListenerConfiguration],
+        peer: Address?,
+        members: [Member],
+        log: LogSettings
+    ) {
+        self.name = name
+        self.dataDirectory = dataDirectory
+        self.listeners = listeners
+        clientURLs = listeners.filter { $0.service == .etcd }.map(\.url)
+        self.peer = peer
+        self.members = members
+        self.log = log
+    }
+
+    public struct Member: Sendable, Equatable {
+        public var name: String
+        public var peer: Address?
+
+        public init(name: String, peer: Address?) {
+            self.name = name
+            self.peer = peer
+        }
+
+        /// A founder's ID is derived from its name, so all founders agree without communicating.
+        public var id: NodeID { NodeID(Fingerprint.of("node:\(name)")) }
+    }
+
+    public struct EtcdBootstrap: Sendable, Equatable {
+        /// `--initial-cluster-token`, unless it is etcd's default. It is part of the cluster's ID.
+        public var token: String?
+
+        /// `--initial-cluster-state existing`: `members` are the nodes to ask for admission.
+        public var joinsExisting: Bool
+    }
+
+    public func listeners(of service: ListenerConfiguration.Service) -> [ListenerConfiguration] {
+        listeners.filter { $0.service == service }
+    }
+
+    public var id: NodeID { admission?.node ?? Member(name: name, peer: nil).id }
+
+    /// The other nodes that are known at the start.
+    public var firstPeers: [PeerEntry] {
+        guard !foundsAlone else { return joiners }
+        let known =
+            admission?.peers
+            ?? members.compactMap { member in
+                member.peer.map { PeerEntry(node: member.id, address: $0) }
+            }
+        return known.filter { $0.node != id }
+    }
+
+    /// Whether the settings name no other node, although some may have joined since.
+    public var foundsAlone: Bool { admission == nil && members.count == 1 }
+
+    /// Peers reject a node with another cluster ID.
+    public var cluster: ClusterID { cluster(from: origin) }
+
+    /// Adds what the data directory records.
+    public func completed(origin: String?, joiners: String?) -> NodeConfiguration {
+        var configuration = self
+        configuration.origin = origin
+        configuration.joiners = Admission.peers(from: joiners ?? "").filter { $0.node != id }
+        return configuration
+    }
+
+    /// Derives the cluster's ID from the founders' names, the token and the restored snapshot.
+    ///
+    /// A restored cluster gets a new ID, so nodes of the old one cannot connect to it.
+    public func cluster(from origin: String?) -> ClusterID {
+        if let admission { return admission.cluster }
+        var text = "cluster:" + members.map(\.name).joined(separator: ",")
+        if let origin {
+            text += "\nrestored:\(origin)"
+        } else if let token = etcdBootstrap?.token {
+            text += "\ntoken:\(token)"
+        }
+        return ClusterID(Fingerprint.of(text))
+    }
+}
+
+/// A stable number for a name: never zero, and below 2^63 for etcd's clients.
+public enum Fingerprint {
+    public static func of(_ text: String) -> UInt64 {
+        max(1, FNV1a.hash(of: ByteSlice(text)) & (.max >> 1))
+    }
+}

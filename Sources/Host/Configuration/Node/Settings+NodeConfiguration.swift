@@ -1,0 +1,120 @@
+internal import Groups
+
+extension Settings {
+    /// Validates the settings. It reads no certificate and does not touch the data directory.
+    public func nodeConfiguration() throws(CLIError) -> NodeConfiguration {
+        let membership = try MembershipPlan(self)
+        let plan = try ListenerPlan(self, peer: membership.peer)
+        var node = NodeConfiguration(
+            name: membership.name,
+            dataDirectory: membership.dataDirectory,
+            listeners: plan.listeners,
+            peer: membership.peer,
+            members: membership.members,
+            log: try LogSettings(self[.logLevel], self[.logFormat])
+        )
+        node.clientURLs = plan.clientURLs
+        node.peerAdvertised = membership.peerAdvertised
+        node.peerTLS = membership.peerTLS
+        node.join = membership.join
+        node.joinsByTLS = membership.joinsByTLS
+        node.etcdBootstrap = membership.etcdBootstrap
+        node.warnings = warnings + membership.warnings + plan.warnings
+        node.rack = self[.rack]?.text ?? ""
+        node.tlsRestrictions = try TLSRestrictions(self)
+        node.historyRetention = try historyRetention()
+        node.progressNanoseconds = try progressNanoseconds()
+        node.kafkaSessionNanoseconds =
+            try self[.kafkaSessionLifetime]?.nanoseconds(atLeast: "10s", example: "1h")
+        try readLimits(into: &node)
+        try readTiming(into: &node)
+        return node
+    }
+
+    private func readLimits(into node: inout NodeConfiguration) throws(CLIError) {
+        // As in etcd, zero is the default quota and a negative number is none.
+        if let quota = try self[.quota]?.bytes(in: nil, example: "8GiB"), quota != 0 {
+            node.quotaBytes = quota < 0 ? nil : quota
+        }
+        if let value = self[.txnOperations] {
+            node.txnOperationsMax = try value.integer(
+                in: SettingLimits.txnOperations,
+                example: 1_024
+            )
+        }
+        if let value = self[.requestBytes] {
+            node.requestBytesMax = try value.bytes(in: SettingLimits.requestBytes, example: "10MiB")
+        }
+        if let value = self[.recordMemory] {
+            let range = Limits.recordMemoryBytesMin...Limits.recordMemoryBytesMax
+            node.recordMemoryBytes = try value.bytes(in: range, example: "128MiB")
+        }
+        node.diskReserveBytes =
+            try self[.diskReserve]?.bytes(in: SettingLimits.diskReserveBytes, example: "1GiB")
+    }
+
+    private func readTiming(into node: inout NodeConfiguration) throws(CLIError) {
+        let givenHeartbeat =
+            try self[.heartbeat]?.milliseconds(
+                in: SettingLimits.heartbeatMilliseconds,
+                example: 100
+            )
+        let givenElection = try self[.electionTimeout]?
+            .milliseconds(in: SettingLimits.electionMilliseconds, example: 1_000)
+        guard givenHeartbeat != nil || givenElection != nil else { return }
+        // A setting that is left out stays at its default, unless the other one needs more room.
+        let heartbeat =
+            givenHeartbeat
+            ?? min(
+                SettingLimits.heartbeatMillisecondsDefault,
+                max(SettingLimits.heartbeatMilliseconds.lowerBound, (givenElection ?? 0) / 10)
+            )
+        let election =
+            givenElection
+            ?? max(
+                SettingLimits.electionMillisecondsDefault,
+                min(SettingLimits.electionMilliseconds.upperBound, heartbeat * 10)
+            )
+        node.heartbeatMilliseconds = heartbeat
+        node.electionMilliseconds = election
+        let ratio = SettingLimits.heartbeatsPerElectionMin
+        guard election < heartbeat * ratio else { return }
+        throw CLIError(
+            failure: "an election timeout of \(election) ms is too short for a heartbeat "
+                + "interval of \(heartbeat) ms",
+            cause: "the timeout must be at least \(ratio) times the interval",
+            fix:
+                "raise --election-timeout to \(heartbeat * ratio) or more, or lower --heartbeat-interval"
+        )
+    }
+
+    private enum CompactionMode: String, CaseIterable {
+        case periodic, revision
+    }
+
+    /// As in etcd, a bare number counts hours or revisions, and zero keeps all history.
+    private func historyRetention() throws(CLIError) -> HistoryRetention? {
+        let mode: CompactionMode = try self[.compactionMode]?.word() ?? .periodic
+        guard let value = self[.compactionRetention], value.text != "0",
+            Interval.nanoseconds(in: value.text) != 0
+        else { return nil }
+        switch mode {
+        case .revision:
+            return .revisions(try value.integer(in: 1...Int.max, example: 1_000))
+        case .periodic:
+            let period = UInt64(value.text) == nil ? value : value.with(text: value.text + "h")
+            return .period(nanoseconds: try period.nanoseconds(atLeast: "1s", example: "8h"))
+        }
+    }
+
+    private func progressNanoseconds() throws(CLIError) -> UInt64? {
+        guard let value = self[.progressInterval] else { return nil }
+        if style == .etcd {
+            // etcd's YAML has durations in nanoseconds, and zero selects the default.
+            let number = UInt64(value.text) ?? Interval.nanoseconds(in: value.text)
+            if number == 0 { return nil }
+            if let number, number >= 100_000_000 { return number }
+        }
+        return try value.nanoseconds(atLeast: "100ms", example: "10m")
+    }
+}

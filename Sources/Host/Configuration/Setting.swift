@@ -1,0 +1,260 @@
+internal import Groups
+
+/// One node setting. Its name is the flag, the file key and, in upper case, the variable.
+public struct Setting: Sendable, Hashable {
+    public enum Arity: Sendable {
+        /// A flag that needs no value.
+        case boolean
+        case single
+
+        /// May be repeated; the values accumulate.
+        case list
+    }
+
+    public let name: String
+    public let arity: Arity
+
+    /// The placeholder in help text.
+    public let valueName: String
+    public let defaultText: String?
+    public let help: String
+
+    init(
+        _ name: String,
+        _ valueName: String = "",
+        arity: Arity = .single,
+        default defaultText: String? = nil,
+        _ help: String = ""
+    ) {
+        self.name = name
+        self.arity = arity
+        self.valueName = valueName
+        self.defaultText = defaultText
+        self.help = help
+    }
+
+    public var flag: String { "--\(name)" }
+
+    /// Martlet's own settings, in the order of the help text.
+    public static let all: [Setting] = [
+        dev, config, name, dataDirectory, cluster, join, peer, peerAdvertised, rack,
+        etcd, etcdAdvertised, kafka, kafkaAdvertised, http, listener,
+        certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
+        peerCertificate, peerKey, peerCA, kafkaAuth, kafkaSessionLifetime,
+        quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
+        heartbeat, electionTimeout, recordMemory, diskReserve, logLevel, logFormat,
+    ]
+
+    static let dev = Setting(
+        "dev",
+        "",
+        arity: .boolean,
+        default: "false",
+        "Run a single node on loopback with no other configuration."
+    )
+    static let config = Setting(
+        "config",
+        "file",
+        "A settings file: YAML, or lines of 'key = value'."
+    )
+    static let name = Setting("name", "name", "This node's name, as listed in --cluster.")
+    static let dataDirectory = Setting(
+        "data-dir",
+        "directory",
+        "The data directory. It is created if needed."
+    )
+    static let cluster = Setting(
+        "cluster",
+        "name=host:port,...",
+        arity: .list,
+        "The founding nodes and their peer addresses; the same on each of them."
+    )
+    static let join = Setting(
+        "join",
+        "host:port,...",
+        arity: .list,
+        "etcd endpoints of the cluster to join, after 'martlet cluster add'."
+    )
+    static let peer = Setting(
+        "peer",
+        "host:port",
+        "The address to listen on for other nodes; by default this node's entry in --cluster."
+    )
+    static let peerAdvertised = Setting(
+        "peer-advertised",
+        "host:port",
+        "With --join: the address that this node was added with, if it is not --peer."
+    )
+    static let rack = Setting(
+        "rack",
+        "name",
+        "This node's rack or zone. Consumers in the same rack read from this node."
+    )
+
+    static let etcd = Setting(
+        "etcd",
+        "host:port",
+        arity: .list,
+        default: "127.0.0.1:2379",
+        "An address to serve the etcd API on. Repeatable."
+    )
+    static let etcdAdvertised = Setting(
+        "etcd-advertised",
+        "host:port",
+        arity: .list,
+        "An address that etcd clients are given instead of --etcd. Repeatable."
+    )
+    static let kafka = Setting(
+        "kafka",
+        "host:port",
+        arity: .list,
+        default: "127.0.0.1:9092",
+        "An address to serve the Kafka API on. Repeatable."
+    )
+    static let kafkaAdvertised = Setting(
+        "kafka-advertised",
+        "host:port",
+        arity: .list,
+        "The address that Kafka clients are given, one for each --kafka."
+    )
+    static let http = Setting(
+        "http",
+        "host:port",
+        arity: .list,
+        default: "127.0.0.1:8080",
+        "An address to serve health checks and metrics on, in plain text. Repeatable."
+    )
+    static let listener = Setting(
+        "listener",
+        "key=value,...",
+        arity: .list,
+        "A listener with its own security. Keys: protocol (etcd, kafka or http), address, name, advertise, tls, auth, cert-file, key-file, client-ca-file. Repeatable."
+    )
+
+    static let certificate = Setting(
+        "cert-file",
+        "file",
+        "The PEM certificate chain for client connections; turns on TLS."
+    )
+    static let key = Setting("key-file", "file", "The PEM private key of --cert-file.")
+    static let clientCA = Setting(
+        "client-ca-file",
+        "file",
+        "PEM CA certificates; clients must present a certificate signed by one of them."
+    )
+    static let tlsMinVersion = Setting(
+        "tls-min-version",
+        "version",
+        default: "TLS1.2",
+        "The lowest TLS version for clients: TLS1.2 or TLS1.3."
+    )
+    static let tlsMaxVersion = Setting(
+        "tls-max-version",
+        "version",
+        default: "TLS1.3",
+        "The highest TLS version for clients."
+    )
+    static let cipherSuites = Setting(
+        "cipher-suites",
+        "name,...",
+        arity: .list,
+        "The TLS 1.2 cipher suites to allow, by IANA name."
+    )
+    static let peerCertificate = Setting(
+        "peer-cert-file",
+        "file",
+        "The PEM certificate chain for peer connections; turns on mutual TLS."
+    )
+    static let peerKey = Setting(
+        "peer-key-file",
+        "file",
+        "The PEM private key of --peer-cert-file."
+    )
+    static let peerCA = Setting(
+        "peer-ca-file",
+        "file",
+        "PEM CA certificates that sign the other nodes' certificates."
+    )
+    static let kafkaAuth = Setting(
+        "kafka-auth",
+        "mode",
+        "How Kafka clients authenticate: none, password or certificate. By default certificate with --client-ca-file, otherwise none."
+    )
+    static let kafkaSessionLifetime = Setting(
+        "kafka-session-lifetime",
+        "duration",
+        "How soon Kafka clients must authenticate again, such as 1h. By default never."
+    )
+
+    static let quota = Setting(
+        "quota-backend-bytes",
+        "size",
+        default: "\(SettingLimits.quotaBytesDefault)",
+        "The size at which a keyspace rejects writes; -1 for no limit."
+    )
+    static let compactionMode = Setting(
+        "auto-compaction-mode",
+        "mode",
+        default: "periodic",
+        "The unit of --auto-compaction-retention: periodic (time) or revision."
+    )
+    static let compactionRetention = Setting(
+        "auto-compaction-retention",
+        "amount",
+        default: "0",
+        "The history that keyspaces keep, such as 8h or 1000 revisions; 0 keeps all of it."
+    )
+    static let txnOperations = Setting(
+        "max-txn-ops",
+        "count",
+        default: "\(SettingLimits.txnOperationsDefault)",
+        "The most operations in an etcd transaction."
+    )
+    static let requestBytes = Setting(
+        "max-request-bytes",
+        "size",
+        default: "\(SettingLimits.requestBytesDefault)",
+        "The largest etcd request."
+    )
+    static let progressInterval = Setting(
+        "watch-progress-notify-interval",
+        "duration",
+        default: "10m",
+        "The interval between progress notifications on idle watches."
+    )
+    static let heartbeat = Setting(
+        "heartbeat-interval",
+        "milliseconds",
+        default: "\(SettingLimits.heartbeatMillisecondsDefault)",
+        "The interval between a leader's heartbeats."
+    )
+    static let electionTimeout = Setting(
+        "election-timeout",
+        "milliseconds",
+        default: "\(SettingLimits.electionMillisecondsDefault)",
+        "How long a follower waits for a heartbeat before it starts an election."
+    )
+    static let recordMemory = Setting(
+        "record-memory-bytes",
+        "size",
+        default: "\(Limits.recordMemoryBytes)",
+        "The memory for recent records of all partitions; older records are read from disk."
+    )
+    static let diskReserve = Setting(
+        "disk-reserve-bytes",
+        "size",
+        "Free disk space that topics may not use. By default a fifth of the disk, up to 1 GiB."
+    )
+    static let logLevel = Setting(
+        "log-level",
+        "level",
+        default: "info",
+        "The lowest level to log: debug, info, warn or error."
+    )
+    static let logFormat = Setting(
+        "log-format",
+        "format",
+        default: "text",
+        "The log format: text (key=value) or json."
+    )
+}

@@ -1,0 +1,25 @@
+/// The defaults and allowed ranges of numeric settings.
+public enum SettingLimits {
+    public static let txnOperationsDefault = 128
+    public static let txnOperations = 1...1_000_000
+
+    public static let requestBytesDefault = 1_572_864
+    public static let requestBytes = 1_024...(32 << 20)
+
+    public static let heartbeatMilliseconds = 10...10_000
+
+    /// The upper bound is etcd's.
+    public static let electionMilliseconds = 50...50_000
+
+    /// The election timeout must span this many heartbeats, as in etcd.
+    public static let heartbeatsPerElectionMin = 5
+
+    public static let heartbeatMillisecondsDefault = 50
+    public static let electionMillisecondsDefault = 500
+
+    /// The keyspace quota, as in etcd.
+    public static let quotaBytesDefault = 2 << 30
+
+    /// Larger than any disk, and small enough that sums with it cannot overflow.
+    public static let diskReserveBytes = 0...(1 << 60)
+}

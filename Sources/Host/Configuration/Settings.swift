@@ -1,0 +1,154 @@
+internal import Glibc
+
+/// A node's settings, merged from all sources but not yet validated.
+///
+/// Priority, highest first: flags, `MARTLET_*` variables, `ETCD_*` variables, the file, defaults.
+public struct Settings {
+    /// Which conventions decide the defaults.
+    enum Style {
+        case development
+        case cluster
+
+        /// etcd's defaults: only the etcd API is served unless more is asked for.
+        case etcd
+    }
+
+    let style: Style
+    private let layer: SettingsLayer
+    private let home: String?
+
+    /// - Parameter readFile: Returns the text of the settings file, if a source names one.
+    /// - Throws: `CLIError` for an unknown flag or key, invalid file syntax, or an unsupported setting.
+    public init(
+        flags words: [String],
+        environment: [String: String] = [:],
+        readFile: (String) throws(CLIError) -> String = TextFile.read
+    ) throws(CLIError) {
+        let home = environment["HOME"]
+        func file(namedBy layer: SettingsLayer) throws(CLIError) -> SettingsLayer {
+            guard let name = layer.values[.config]?.first else { return SettingsLayer() }
+            let path = Self.expand(name.text, home: home)
+            return try FileSource.read(try readFile(path), path: path)
+        }
+        let explicit = try FlagSource.read(words).over(EnvironmentSource.martlet.read(environment))
+        let explicitFile = try file(namedBy: explicit)
+        var layer = explicit.over(explicitFile)
+        if layer.definesMembership {
+            // Shells often export ETCD_* for clients, and the last release never read them.
+            layer.warnings += EnvironmentSource.etcd.variables(in: environment).map {
+                let message = "ETCD_* variables are ignored with --dev, --cluster or --join"
+                return SettingWarning(setting: $0, message: message + "; use MARTLET_*")
+            }
+        } else {
+            let upper = explicit.over(try EnvironmentSource.etcd.read(environment))
+            layer = upper.over(
+                explicit.values[.config] == nil ? try file(namedBy: upper) : explicitFile
+            )
+        }
+        if try layer.values[.dev]?.first?.boolean() == true {
+            style = .development
+        } else {
+            style = layer.usesEtcdNames && !layer.definesMembership ? .etcd : .cluster
+        }
+        if style == .etcd {
+            // To etcd an empty value is an unset one.
+            layer.values = layer.values.mapValues { $0.filter { !$0.text.isEmpty } }
+                .filter { !$0.value.isEmpty }
+        }
+        self.layer = layer
+        self.home = home
+    }
+
+    /// The value that a source gave, without defaults.
+    subscript(setting: Setting) -> SettingValue? { layer.values[setting]?.first }
+
+    /// All values of a repeatable setting, each as it was given.
+    func values(_ setting: Setting) -> [SettingValue] { layer.values[setting] ?? [] }
+
+    /// The comma-separated items of all values of a repeatable setting, or else of its default.
+    func items(_ setting: Setting) -> [SettingValue] {
+        (layer.values[setting] ?? defaultValue(setting).map { [$0] } ?? []).flatMap(\.items)
+    }
+
+    func defaultValue(_ setting: Setting) -> SettingValue? {
+        defaultText(setting).map {
+            SettingValue(text: $0, spelling: setting.flag, origin: .builtIn)
+        }
+    }
+
+    private func defaultText(_ setting: Setting) -> String? {
+        switch (setting, style) {
+        case (.name, .development): return "n1"
+        case (.name, .etcd): return "default"
+        case (.dataDirectory, .development): return "martlet-data"
+        case (.dataDirectory, .etcd): return (self[.name]?.text ?? "default") + ".etcd"
+        case (.etcd, _), (.kafka, _), (.http, _):
+            let isReplaced = values(.listener).contains { listener in
+                listener.items.contains {
+                    $0.text.filter { $0 != " " } == "protocol=\(setting.name)"
+                }
+            }
+            let isUnwanted =
+                self[EtcdSettings.listenClients] != nil || style == .etcd && setting != .etcd
+            return isReplaced || isUnwanted ? nil : setting.defaultText
+        default: return setting.defaultText
+        }
+    }
+
+    /// Returns the path that a value names.
+    ///
+    /// The last release read some paths literally. If data was stored under that reading, it still applies.
+    func path(_ value: SettingValue) throws(CLIError) -> String {
+        guard !value.text.isEmpty else {
+            throw CLIError(
+                failure: "\(value.label) is empty",
+                cause: "it takes a path; perhaps a shell variable was not set",
+                fix: "give a path, or remove the setting"
+            )
+        }
+        if let released = value.releasedText, access(released + "/node.json", F_OK) == 0 {
+            return released
+        }
+        return Self.expand(value.text, home: home)
+    }
+
+    /// Expands `~/`, which the shell leaves alone in files and after `--flag=`.
+    private static func expand(_ path: String, home: String?) -> String {
+        guard let home, path.hasPrefix("~/"), access(path, F_OK) != 0 else { return path }
+        return home + path.dropFirst()
+    }
+
+    /// One warning for each ignored, unknown or overridden setting.
+    public var warnings: [SettingWarning] {
+        layer.warnings
+            + layer.ignored.sorted { $0.key < $1.key }.map {
+                SettingWarning(
+                    setting: $0.value.label,
+                    message: "etcd setting has no effect in Martlet"
+                )
+            }
+    }
+
+    /// A line of `martlet config show`.
+    public struct Row: Equatable {
+        public var name: String
+
+        /// Nil if the setting is unset and has no default.
+        public var value: SettingValue?
+        public var isIgnored = false
+    }
+
+    /// Every Martlet setting, then the etcd settings that were given. A repeated one has a row per value.
+    public var rows: [Row] {
+        let own = (Setting.all + EtcdSettings.translated).flatMap { setting -> [Row] in
+            if let values = layer.values[setting] {
+                return values.map { Row(name: setting.name, value: $0) }
+            }
+            guard Setting.all.contains(setting) else { return [] }
+            return [Row(name: setting.name, value: defaultValue(setting))]
+        }
+        return own
+            + layer.ignored.sorted { $0.key < $1.key }
+            .map { Row(name: $0.key, value: $0.value, isIgnored: true) }
+    }
+}

@@ -1,0 +1,62 @@
+/// Reads settings from `MARTLET_*` or `ETCD_*` variables. An empty variable counts as unset.
+struct EnvironmentSource {
+    let prefix: String
+
+    /// Variables with this prefix that belong to clients and tools, without the prefix.
+    private let unrelated: Set<String>
+
+    static let martlet = EnvironmentSource(
+        prefix: "MARTLET_",
+        unrelated: [
+            "PASSWORD", "PASSWORD_FILE", "USER", "ENDPOINTS", "CONTEXT", "CONTEXTS", "MODULES",
+            "VERSION", "SYNCED",
+        ]
+    )
+    static let etcd = EnvironmentSource(
+        prefix: "ETCD_",
+        unrelated: ["VERSION", "VER", "ENDPOINTS", "UNSUPPORTED_ARCH"]
+    )
+
+    /// The variables that are meant for a node, sorted by name.
+    func variables(in environment: [String: String]) -> [String] {
+        environment.compactMap { variable, text in
+            guard variable.hasPrefix(prefix), !text.isEmpty else { return nil }
+            let suffix = variable.dropFirst(prefix.count)
+            return unrelated.contains(String(suffix)) || Self.isServiceLink(suffix) ? nil : variable
+        }
+        .sorted()
+    }
+
+    func read(_ environment: [String: String]) throws(CLIError) -> SettingsLayer {
+        var layer = SettingsLayer()
+        for variable in variables(in: environment) {
+            let key = SettingName.name(ofVariable: variable.dropFirst(prefix.count))
+            guard let name = SettingName(key) else {
+                layer.warnings.append(unknown(variable, key: key))
+                continue
+            }
+            let text = environment[variable, default: ""].trimmed
+            let value = SettingValue(text: text, spelling: variable, origin: .environment)
+            try layer.add(value, as: name)
+            if prefix == Self.etcd.prefix { layer.usesEtcdNames = true }
+        }
+        return layer
+    }
+
+    /// Kubernetes and Docker set these in every container for a service named `martlet` or `etcd`.
+    private static func isServiceLink(_ suffix: Substring) -> Bool {
+        let words = suffix.split(separator: "_")
+        return words.contains("PORT") && suffix != "SOCKET_REUSE_PORT"
+            || suffix.hasSuffix("SERVICE_HOST")
+    }
+
+    private func unknown(_ variable: String, key: String) -> SettingWarning {
+        let hint = SettingName.suggestion(for: key).map { name in
+            "; did you mean \(prefix)\(String(name.uppercased().map { $0 == "-" ? "_" : $0 }))?"
+        }
+        return SettingWarning(
+            setting: variable,
+            message: "unknown variable is ignored" + (hint ?? "")
+        )
+    }
+}

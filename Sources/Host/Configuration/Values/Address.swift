@@ -1,0 +1,83 @@
+internal import Controller
+
+/// `HOST:PORT`, with an IPv6 host in brackets.
+public struct Address: Sendable, Equatable, CustomStringConvertible {
+    public var host: String
+    public var port: Int
+
+    public init(host: String, port: Int) {
+        self.host = host
+        self.port = port
+    }
+
+    /// Fails unless the port is 1 to 65535. An empty host means loopback.
+    public init?(_ text: String) {
+        guard let read = HostAndPort(text) else { return nil }
+        self.init(host: read.host.isEmpty ? "127.0.0.1" : read.host, port: read.port)
+    }
+
+    public var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
+
+    /// Whether this address means "all interfaces", which clients cannot connect to.
+    public var isWildcard: Bool { ["0.0.0.0", "::"].contains(host) }
+
+    var isLoopback: Bool { ["localhost", "::1"].contains(host) || host.hasPrefix("127.") }
+
+    public static func invalid(_ text: String, option: String) -> CLIError {
+        CLIError(
+            failure: "'\(text)' is not an address",
+            cause: "\(option) takes HOST:PORT, without a scheme, with a port from 1 to 65535",
+            fix:
+                "use an address such as \(Address(authority(text[...]))?.description ?? "127.0.0.1:2379")"
+        )
+    }
+
+    public static func parse(_ text: String, option: String) throws(CLIError) -> Address {
+        guard let address = Address(text) else { throw invalid(text, option: option) }
+        return address
+    }
+
+    /// Removes the scheme from an endpoint written as a URL, as etcd's clients allow.
+    public static func hostAndPort(_ part: Substring, byTLS: Bool) throws(CLIError) -> String {
+        guard byTLS || !part.hasPrefix(secureScheme) else {
+            throw CLIError(
+                failure: "'\(part)' asks for TLS",
+                cause: "without --cacert, commands connect in plain text",
+                fix: "add --cacert FILE with the CA that signed the nodes' certificates"
+            )
+        }
+        return authority(part)
+    }
+
+    public static let secureScheme = "https://"
+
+    /// Returns the text without an `http://` or `https://` scheme and its trailing slash.
+    public static func authority(_ part: Substring) -> String {
+        guard let scheme = ["http://", secureScheme].first(where: { part.hasPrefix($0) }) else {
+            return String(part)
+        }
+        let rest = part.dropFirst(scheme.count)
+        return String(rest.hasSuffix("/") ? rest.dropLast() : rest)
+    }
+
+    /// Parses an address that clients can connect to: it has a host and is not a wildcard.
+    static func advertised(_ value: SettingValue, port: Int) throws(CLIError) -> Address {
+        let text = value.text
+        if let address = routable(text) { return address }
+        let rest = text.firstRange(of: "://").map { text[$0.upperBound...] } ?? text[...]
+        let intended = routable(rest) ?? (rest.contains(":") ? nil : routable("\(rest):\(port)"))
+        throw value.invalid(
+            "advertised address",
+            expected: "HOST:PORT at which clients can reach this node",
+            example: "\(intended ?? Address(host: "n1.example.org", port: port))"
+        )
+    }
+
+    private static func routable(_ text: some StringProtocol) -> Address? {
+        guard let read = HostAndPort(text), !read.host.isEmpty,
+            !read.host.contains(":") || text.hasPrefix("[")
+        else { return nil }
+        let address = Address(host: read.host, port: read.port)
+        return address.isWildcard ? nil : address
+    }
+}

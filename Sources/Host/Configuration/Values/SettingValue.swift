@@ -1,0 +1,151 @@
+/// Where a setting's value came from.
+public enum SettingOrigin: Sendable, Equatable, CustomStringConvertible {
+    case flag
+    case environment
+    case file(path: String, line: Int)
+    case builtIn
+
+    public var description: String {
+        switch self {
+        case .flag: "flag"
+        case .environment: "environment"
+        case .file(let path, let line): "\(path):\(line)"
+        case .builtIn: "default"
+        }
+    }
+}
+
+/// The text of a setting, with what an error message needs to point at it.
+public struct SettingValue: Sendable, Equatable {
+    public var text: String
+
+    /// The flag, variable or key as the user wrote it.
+    public var spelling: String
+    public var origin: SettingOrigin
+
+    /// What the last release read from the same line of a file, if that differs from `text`.
+    var releasedText: String?
+
+    /// For example `--etcd`, `MARTLET_ETCD` or `etcd (martlet.yaml:3)`.
+    public var label: String {
+        guard case .file = origin else { return spelling }
+        return "\(spelling) (\(origin))"
+    }
+
+    func with(text: some StringProtocol) -> SettingValue {
+        SettingValue(text: String(text), spelling: spelling, origin: origin)
+    }
+
+    /// The comma-separated items. An empty value is one empty item, so that it is rejected.
+    var items: [SettingValue] {
+        let items = text.split(separator: ",").map(\.trimmed).filter { !$0.isEmpty }
+        return items.isEmpty ? [self] : items.map { with(text: $0) }
+    }
+
+    func invalid(_ noun: String, expected: String, example: String) -> CLIError {
+        let fix =
+            switch origin {
+            case .flag, .builtIn: "\(spelling) \(example)"
+            case .environment: "\(spelling)=\(example)"
+            case .file: "set \(spelling) to a value such as \(example)"
+            }
+        return CLIError(
+            failure: "invalid \(noun) '\(text)' for \(label)",
+            cause: "expected \(expected)",
+            fix: fix
+        )
+    }
+
+    func address() throws(CLIError) -> Address { try Address.parse(text, option: label) }
+
+    func boolean() throws(CLIError) -> Bool {
+        guard let value = Self.boolean(text) else {
+            throw invalid("value", expected: "true or false", example: "true")
+        }
+        return value
+    }
+
+    /// Accepts the spellings of Go's flags and of YAML 1.1.
+    static func boolean(_ text: String) -> Bool? {
+        if ["true", "t", "1", "yes", "on"].contains(text.lowercased()) { return true }
+        return ["false", "f", "0", "no", "off"].contains(text.lowercased()) ? false : nil
+    }
+
+    func word<Word: RawRepresentable<String> & CaseIterable>() throws(CLIError) -> Word {
+        if let word = Word(rawValue: text) { return word }
+        let known = Word.allCases.map(\.rawValue)
+        throw invalid(
+            "value",
+            expected: "one of \(known.joined(separator: ", "))",
+            example: Suggestion.nearest(to: text, among: known) ?? known[0]
+        )
+    }
+
+    func integer(in range: ClosedRange<Int>, example: Int) throws(CLIError) -> Int {
+        guard let number = Int(text), range.contains(number) else {
+            throw invalid(
+                "number",
+                expected: "a whole number from \(range.lowerBound) to \(range.upperBound)",
+                example: "\(example)"
+            )
+        }
+        return number
+    }
+
+    private static let byteUnits: [String: Int] = [
+        "": 1, "b": 1, "kb": 1_000, "mb": 1_000_000, "gb": 1_000_000_000, "tb": 1_000_000_000_000,
+        "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30, "ti": 1 << 40,
+        "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
+    ]
+
+    /// Parses `1048576`, `1MiB` or `1MB`. A bare `M` is rejected because tools disagree on it.
+    func bytes(in range: ClosedRange<Int>?, example: String) throws(CLIError) -> Int {
+        let digits = text.prefix { $0.isNumber || $0 == "-" || $0 == "+" }
+        let name = text.dropFirst(digits.count).trimmed.lowercased()
+        if let number = Int(digits), let unit = Self.byteUnits[name],
+            case (let bytes, false) = number.multipliedReportingOverflow(by: unit),
+            range?.contains(bytes) ?? true
+        {
+            return bytes
+        }
+        let bounds = range.map { ", from \($0.lowerBound) to \($0.upperBound) bytes" } ?? ""
+        throw invalid(
+            "size",
+            expected: "a whole number of bytes, KiB, MiB, GiB, KB, MB or GB" + bounds,
+            example: example
+        )
+    }
+
+    func nanoseconds(atLeast minimum: String, example: String) throws(CLIError) -> UInt64 {
+        guard let nanoseconds = Interval.nanoseconds(in: text),
+            nanoseconds >= Interval.nanoseconds(in: minimum) ?? 0
+        else {
+            throw invalid(
+                "duration",
+                expected: "a value such as 30s or 1h30m, of at least \(minimum)",
+                example: example
+            )
+        }
+        return nanoseconds
+    }
+
+    /// Parses a number of milliseconds, as etcd takes it, or a duration with a unit.
+    func milliseconds(in range: ClosedRange<Int>, example: Int) throws(CLIError) -> Int {
+        let number = Int(text) ?? Interval.nanoseconds(in: text).map { Int($0 / 1_000_000) }
+        guard let number, range.contains(number) else {
+            throw invalid(
+                "duration",
+                expected: "\(range.lowerBound) to \(range.upperBound) milliseconds",
+                example: "\(example)"
+            )
+        }
+        return number
+    }
+}
+
+extension StringProtocol {
+    var trimmed: String {
+        let start = drop { $0.isWhitespace }
+        return String(start.dropLast(start.reversed().prefix { $0.isWhitespace }.count))
+    }
+}

@@ -1,0 +1,78 @@
+import ArgumentParser
+import Configuration
+
+struct Config: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Inspect a node's settings.",
+        discussion:
+            "For the replicated settings of a running cluster, see 'martlet cluster config'.",
+        subcommands: [Show.self]
+    )
+
+    struct Show: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print each setting that 'martlet start' would use, and where it comes from.",
+            usage: "martlet config show [-o <output>] [<settings>]",
+            discussion: """
+                Takes the same flags, variables and file as 'martlet start', and starts nothing. \
+                Exits with 64 if a value is invalid.
+                """
+        )
+
+        @Option(name: .shortAndLong, help: "The output format.")
+        var output = OutputFormat.table
+
+        @OptionGroup var settings: SettingsArguments
+
+        func run() throws {
+            let settings = try Output.usage(settings.load)
+            show(settings.rows)
+            Output.flush()
+            do throws(CLIError) {
+                warn(try settings.nodeConfiguration().warnings)
+            } catch {
+                warn(settings.warnings)
+                // Looking up the defaults needs no complete configuration.
+                guard error.kind != .missingSetting else {
+                    return Output.writeError("note: a node would not start: \(error.failure)\n")
+                }
+                Output.printError(error)
+                throw ExitCode.usage
+            }
+        }
+
+        private func warn(_ warnings: [SettingWarning]) {
+            for warning in warnings {
+                Output.writeError("warning: \(warning.setting): \(warning.message)\n")
+            }
+        }
+
+        private func show(_ rows: [Settings.Row]) {
+            OutputValue.list(rows.map(Self.fields)).show(as: output) {
+                let cells = rows.map { row in
+                    [
+                        row.name, row.value?.text ?? "-",
+                        Self.source(row) + (row.isIgnored ? " (ignored)" : ""),
+                    ]
+                }
+                Table.show([["SETTING", "VALUE", "ORIGIN"]] + cells)
+            }
+        }
+
+        private static func source(_ row: Settings.Row) -> String {
+            guard let value = row.value else { return "default" }
+            return switch value.origin {
+            case .flag, .environment: "\(value.origin) \(value.spelling)"
+            case .file: "file \(value.origin)"
+            case .builtIn: "default"
+            }
+        }
+
+        private static func fields(_ row: Settings.Row) -> OutputValue {
+            [
+                "name": .text(row.name), "value": row.value.map { .text($0.text) } ?? .null,
+                "origin": .text(source(row)), "ignored": .flag(row.isIgnored),
+            ]
+        }
+    }
+}

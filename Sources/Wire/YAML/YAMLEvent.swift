@@ -1,0 +1,84 @@
+internal import CYAML
+
+/// One of libyaml's parser events, copied out of C memory.
+struct YAMLEvent {
+    enum Kind: Equatable {
+        case null
+        case scalar(String)
+        case sequence
+        case mapping
+
+        /// Closes the innermost sequence or mapping.
+        case end
+    }
+
+    var kind: Kind
+    var line: Int
+
+    /// Returns the events of all documents. Sequences and mappings are balanced.
+    static func read(_ text: String, depthMax: Int) throws(YAMLError) -> [YAMLEvent] {
+        // libyaml rejects a null pointer, which an empty array may have.
+        let bytes = Array((text + "\n").utf8)
+        return try bytes.withUnsafeBufferPointer { (input) throws(YAMLError) in
+            // The parser keeps a pointer to itself, so it needs a stable address.
+            let parser = UnsafeMutablePointer<yaml_parser_t>.allocate(capacity: 1)
+            defer { parser.deallocate() }
+            guard yaml_parser_initialize(parser) == 1 else {
+                throw YAMLError(line: 1, reason: "out of memory")
+            }
+            defer { yaml_parser_delete(parser) }
+            yaml_parser_set_input_string(parser, input.baseAddress, input.count)
+            var events: [YAMLEvent] = []
+            var depth = 0
+            while true {
+                var raw = yaml_event_t()
+                guard yaml_parser_parse(parser, &raw) == 1 else {
+                    throw error(of: parser.pointee, in: bytes)
+                }
+                defer { yaml_event_delete(&raw) }
+                guard raw.type != YAML_STREAM_END_EVENT else { return events }
+                guard let event = try YAMLEvent(raw) else { continue }
+                if event.kind == .sequence || event.kind == .mapping { depth += 1 }
+                if event.kind == .end { depth -= 1 }
+                guard depth <= depthMax else {
+                    throw YAMLError(
+                        line: event.line,
+                        reason: "nested deeper than \(depthMax) levels"
+                    )
+                }
+                events.append(event)
+            }
+        }
+    }
+
+    /// Nil for the boundaries of streams and documents.
+    private init?(_ raw: yaml_event_t) throws(YAMLError) {
+        line = raw.start_mark.line + 1
+        switch raw.type {
+        case YAML_SEQUENCE_START_EVENT: kind = .sequence
+        case YAML_MAPPING_START_EVENT: kind = .mapping
+        case YAML_SEQUENCE_END_EVENT, YAML_MAPPING_END_EVENT: kind = .end
+        case YAML_ALIAS_EVENT:
+            throw YAMLError(line: line, reason: "aliases are not supported: write the value out")
+        case YAML_SCALAR_EVENT:
+            let scalar = raw.data.scalar
+            let bytes = UnsafeBufferPointer(start: scalar.value, count: scalar.length)
+            let text = String(decoding: bytes, as: UTF8.self)
+            let isNull =
+                scalar.style == YAML_PLAIN_SCALAR_STYLE
+                && ["", "~", "null", "Null", "NULL"].contains(text)
+            kind = isNull ? .null : .scalar(text)
+        default: return nil
+        }
+    }
+
+    private static func error(of parser: yaml_parser_t, in bytes: [UInt8]) -> YAMLError {
+        // Errors in the encoding have an offset and no line.
+        let line =
+            parser.error == YAML_READER_ERROR
+            ? bytes.prefix(parser.problem_offset).count { $0 == UInt8(ascii: "\n") }
+            : parser.problem_mark.line
+        let parts = [parser.problem, parser.context].compactMap { $0.map { String(cString: $0) } }
+        return YAMLError(line: line + 1, reason: parts.joined(separator: " "))
+    }
+}

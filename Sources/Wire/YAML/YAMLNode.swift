@@ -1,0 +1,79 @@
+/// A value in a YAML document. Scalars stay text, so `no` and `0755` mean what the caller decides.
+public struct YAMLNode: Sendable, Equatable {
+    public enum Content: Sendable, Equatable {
+        /// An absent value, `~` or `null`.
+        case null
+        case scalar(String)
+        case sequence([YAMLNode])
+
+        /// Entries in document order; keys are unique.
+        case mapping([Entry])
+    }
+
+    public struct Entry: Sendable, Equatable {
+        public var key: String
+        public var line: Int
+        public var value: YAMLNode
+    }
+
+    public var content: Content
+
+    /// The line on which the value starts, counted from 1.
+    public var line: Int
+
+    /// Parses a single document. Empty text is `null`.
+    ///
+    /// - Throws: `YAMLError` for invalid syntax, duplicate keys, aliases, several documents, or more
+    ///   than 16 levels of nesting.
+    public static func parse(_ text: String) throws(YAMLError) -> YAMLNode {
+        var events = try YAMLEvent.read(text, depthMax: 16)[...]
+        guard !events.isEmpty else { return YAMLNode(content: .null, line: 1) }
+        let root = try node(from: &events)
+        // A trailing `---` starts an empty document, which is harmless.
+        if let extra = events.first(where: { $0.kind != .null }) {
+            throw YAMLError(line: extra.line, reason: "expected one document, found a second")
+        }
+        return root
+    }
+
+    private static func node(
+        from events: inout ArraySlice<YAMLEvent>
+    ) throws(YAMLError) -> YAMLNode {
+        let event = events.removeFirst()
+        var children: [YAMLNode] = []
+        switch event.kind {
+        case .null: return YAMLNode(content: .null, line: event.line)
+        case .scalar(let text): return YAMLNode(content: .scalar(text), line: event.line)
+        case .end: preconditionFailure("libyaml emits balanced events")
+        case .sequence, .mapping:
+            while events.first?.kind != .end { children.append(try node(from: &events)) }
+            events.removeFirst()
+        }
+        let content: Content =
+            event.kind == .sequence ? .sequence(children) : .mapping(try entries(children))
+        return YAMLNode(content: content, line: event.line)
+    }
+
+    private static func entries(_ children: [YAMLNode]) throws(YAMLError) -> [Entry] {
+        var entries: [Entry] = []
+        var keys: Set<String> = []
+        for index in stride(from: 0, to: children.count, by: 2) {
+            let line = children[index].line
+            guard case .scalar(let key) = children[index].content else {
+                throw YAMLError(line: line, reason: "a key must be plain text")
+            }
+            guard keys.insert(key).inserted else {
+                throw YAMLError(line: line, reason: "duplicate key '\(key)'")
+            }
+            entries.append(Entry(key: key, line: line, value: children[index + 1]))
+        }
+        return entries
+    }
+}
+
+/// Why a text is not an acceptable YAML document.
+public struct YAMLError: Error, Equatable {
+    /// Counted from 1.
+    public var line: Int
+    public var reason: String
+}

@@ -1,1 +1,0 @@
-../../../../Sources/Programs/Martlet/Configuration/NodeConfiguration.swift
