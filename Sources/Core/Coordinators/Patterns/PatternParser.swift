@@ -15,7 +15,7 @@ struct PatternParser {
     static func parse(_ pattern: ByteSlice) throws(PatternFault) -> PatternNode {
         var parser = PatternParser(pattern)
         let node = try parser.choice()
-        guard parser.place == parser.text.count else { throw PatternFault("a ) without its (") }
+        guard parser.place == parser.text.count else { throw PatternFault("unmatched )") }
         return node
     }
 
@@ -31,7 +31,7 @@ struct PatternParser {
     }
 
     private mutating func take() throws(PatternFault) -> Unicode.Scalar {
-        guard let next else { throw PatternFault("it ends too early") }
+        guard let next else { throw PatternFault("unexpected end of pattern") }
         place += 1
         return next
     }
@@ -60,7 +60,7 @@ struct PatternParser {
     private mutating func repeated(_ node: PatternNode) throws(PatternFault) -> PatternNode {
         guard let range = try repetition() else { return node }
         _ = skip("?")
-        guard try repetition() == nil else { throw PatternFault("a repetition of a repetition") }
+        guard try repetition() == nil else { throw PatternFault("nested repetition operator") }
         return .repetition(node, atLeast: range.atLeast, atMost: range.atMost)
     }
 
@@ -81,7 +81,7 @@ struct PatternParser {
             return nil
         }
         guard max(atLeast, atMost ?? 0) <= Limits.patternRepetitionsMax, atMost ?? .max >= atLeast
-        else { throw PatternFault("an impossible count in {}") }
+        else { throw PatternFault("invalid repeat count") }
         return (atLeast, atMost)
     }
 
@@ -124,10 +124,10 @@ struct PatternParser {
         }
         depth += 1
         guard depth <= Limits.patternDepthMax else {
-            throw PatternFault("too many ( in each other")
+            throw PatternFault("groups nested too deeply")
         }
         let node = try choice()
-        guard skip(")") else { throw PatternFault("a ( without its )") }
+        guard skip(")") else { throw PatternFault("missing )") }
         depth -= 1
         ignoresCase = ignoredCase
         return node
@@ -142,7 +142,7 @@ struct PatternParser {
             if flag == "i" { ignoresCase = isSet }
             if flag == "-" { isSet = false }
             guard "imsU-".unicodeScalars.contains(flag) else {
-                throw PatternFault("what is behind (? is not known")
+                throw PatternFault("unsupported syntax after (?")
             }
         }
     }
@@ -161,7 +161,7 @@ struct PatternParser {
         let character = try take()
         if let set = Self.escapedSets[character] { return set }
         guard !CharacterSet.ofWords.contains(character) || character == "_" else {
-            throw PatternFault("\\\(character) is not known")
+            throw PatternFault("invalid escape \\\(character)")
         }
         return literal(character)
     }
@@ -174,7 +174,7 @@ struct PatternParser {
             for _ in 0..<2 { digits.unicodeScalars.append(try take()) }
         }
         guard let value = UInt32(digits, radix: 16), let character = Unicode.Scalar(value) else {
-            throw PatternFault("\\x\(digits) is no character")
+            throw PatternFault("invalid code point \\x\(digits)")
         }
         return character
     }
@@ -187,7 +187,7 @@ struct PatternParser {
             name.unicodeScalars.append(try take())
         }
         guard let set = Self.categories[name] else {
-            throw PatternFault("\\p{\(name)} is not known")
+            throw PatternFault("unknown character class \\p{\(name)}")
         }
         return set
     }
@@ -220,7 +220,7 @@ struct PatternParser {
         place += 1
         let last = try take()
         let upper = last == "\\" ? try escapedCharacter() : last
-        guard lower <= upper else { throw PatternFault("a range that ends before it begins") }
+        guard lower <= upper else { throw PatternFault("invalid character range") }
         let set = CharacterSet(lower...upper)
         return ignoresCase ? set.withBothCases : set
     }
@@ -233,7 +233,9 @@ struct PatternParser {
         let isInverted = skip("^")
         var name = ""
         while !skip(":]") { name.unicodeScalars.append(try take()) }
-        guard let set = Self.classes[name] else { throw PatternFault("[:\(name):] is not known") }
+        guard let set = Self.classes[name] else {
+            throw PatternFault("unknown character class [:\(name):]")
+        }
         return isInverted ? set.inverted : set
     }
 }

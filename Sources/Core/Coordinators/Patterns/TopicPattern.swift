@@ -41,7 +41,9 @@ struct TopicPattern: Sendable {
     private var search = 0
 
     init(_ pattern: ByteSlice) throws(PatternFault) {
-        guard pattern.count <= Limits.patternBytesMax else { throw PatternFault("it is too long") }
+        guard pattern.count <= Limits.patternBytesMax else {
+            throw PatternFault("pattern too long")
+        }
         try emit(try PatternParser.parse(pattern))
         steps.append(.accept)
         searches = [Int](repeating: 0, count: steps.count)
@@ -124,7 +126,7 @@ extension TopicPattern {
     private mutating func emit(_ node: PatternNode) throws(PatternFault) {
         // Counted apart from the steps: nothing, repeated, makes none.
         emitted += 1
-        guard emitted < Limits.patternStepsMax else { throw PatternFault("it is too large") }
+        guard emitted < Limits.patternStepsMax else { throw PatternFault("pattern too complex") }
         switch node {
         case .one(let set): steps.append(.one(set))
         case .claim(let claim): steps.append(.claim(claim))

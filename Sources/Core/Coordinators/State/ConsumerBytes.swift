@@ -59,7 +59,7 @@ extension ByteReader {
     mutating func consumers() throws(DecodeError) -> ConsumerGroupChange {
         let number = try byte()
         guard let kind = ConsumerChangeKind(rawValue: number) else {
-            throw .malformed("a change of members of kind \(number)")
+            throw .malformed("unknown member change \(number)")
         }
         let change = ConsumerGroupChange(
             isWhole: kind == .whole,
@@ -73,7 +73,7 @@ extension ByteReader {
         var whole = change
         whole.changed = try list { (reader) throws(DecodeError) in try reader.consumer() }
         guard change.epoch >= 0, change.assignmentEpoch >= 0 else {
-            throw .malformed("an epoch below zero")
+            throw .malformed("negative epoch")
         }
         return whole
     }

@@ -17,20 +17,22 @@ public struct CoordinatorAssembler: Sendable {
         var reader = ByteReader(chunk)
         let number = try reader.byte()
         guard let kind = CoordinatorChunkKind(rawValue: number) else {
-            throw .malformed("a coordinator's chunk of kind \(number)")
+            throw .malformed("unknown coordinator chunk kind \(number)")
         }
-        guard hasHeader == (kind != .header) else { throw .malformed("header out of place") }
+        guard hasHeader == (kind != .header) else {
+            throw .malformed("missing or duplicate header")
+        }
         switch kind {
         case .header: try readHeader(from: &reader)
         case .group: try readGroup(from: &reader)
         case .offsets:
-            guard let last else { throw .malformed("offsets of no group") }
+            guard let last else { throw .malformed("offsets without a group") }
             try readOffsets(of: last, from: &reader)
         case .pendingOffsets:
-            guard let last else { throw .malformed("offsets of no group") }
+            guard let last else { throw .malformed("offsets without a group") }
             try readPending(of: last, from: &reader)
         case .consumers:
-            guard let last else { throw .malformed("members of no group") }
+            guard let last else { throw .malformed("members without a group") }
             try readConsumers(of: last, from: &reader)
         case .transactions: try readTransactions(from: &reader)
         case .endedProducers: try readProducers(from: &reader)
@@ -42,7 +44,7 @@ public struct CoordinatorAssembler: Sendable {
         assembled.applied = try reader.integer()
         assembled.producersTaken = try reader.milliseconds()
         guard reader.isAtEnd, assembled.applied < 1 << 62 else {
-            throw .malformed("a coordinator's header")
+            throw .malformed("invalid coordinator header")
         }
         hasHeader = true
     }
@@ -85,7 +87,7 @@ public struct CoordinatorAssembler: Sendable {
         from reader: inout ByteReader
     ) throws(DecodeError) {
         let change = try reader.consumers()
-        guard reader.isAtEnd else { throw .malformed("more behind members") }
+        guard reader.isAtEnd else { throw .malformed("trailing bytes after the members") }
         var record = assembled.groups[group]?.consumers ?? ConsumerGroupRecord()
         record.apply(change)
         assembled.groups[group]?.consumers = record
@@ -96,7 +98,7 @@ public struct CoordinatorAssembler: Sendable {
             var one = ByteReader(try reader.lengthPrefixed().compacted)
             let id = try one.name()
             assembled.transactions[id] = try one.transaction()
-            guard one.isAtEnd else { throw .malformed("more behind a transaction") }
+            guard one.isAtEnd else { throw .malformed("trailing bytes after a transaction") }
         }
     }
 
@@ -120,7 +122,7 @@ extension ByteReader {
         if !bytes.isEmpty {
             var reader = ByteReader(bytes)
             state.record = try reader.group()
-            guard reader.isAtEnd else { throw .malformed("more behind a group's record") }
+            guard reader.isAtEnd else { throw .malformed("trailing bytes after a group record") }
         }
         if try flag() { state.emptySince = try time() }
         return state

@@ -69,7 +69,7 @@ extension CoordinatorCommand {
         var reader = ByteReader(bytes)
         let number = try reader.byte()
         guard let kind = CommandNumber(rawValue: number) else {
-            throw .malformed("a coordinator's command of kind \(number)")
+            throw .malformed("unknown coordinator command \(number)")
         }
         switch kind {
         case .commitOffsets:
@@ -104,7 +104,7 @@ extension CoordinatorCommand {
             }
             self = .forgetProducers(producers, retention: try reader.milliseconds())
         }
-        guard reader.isAtEnd else { throw .malformed("more behind a coordinator's command") }
+        guard reader.isAtEnd else { throw .malformed("trailing bytes after a coordinator command") }
     }
 }
 

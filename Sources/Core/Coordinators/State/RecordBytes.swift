@@ -75,7 +75,7 @@ extension ByteReader {
 
     mutating func flag() throws(DecodeError) -> Bool {
         let number = try byte()
-        guard number < 2 else { throw .malformed("a flag of \(number)") }
+        guard number < 2 else { throw .malformed("invalid flag \(number)") }
         return number == 1
     }
 
@@ -132,7 +132,7 @@ extension ByteReader {
             leader: try optionalName(),
             members: try list { (reader) throws(DecodeError) in try reader.member() }
         )
-        guard record.generation >= .zero else { throw .malformed("a generation below zero") }
+        guard record.generation >= .zero else { throw .malformed("negative generation") }
         return record
     }
 

@@ -38,7 +38,7 @@ extension ByteWriter {
 extension ByteReader {
     mutating func transaction() throws(DecodeError) -> TransactionRecord {
         let version: UInt64 = try integer()
-        guard version < 1 << 62 else { throw .malformed("a version of \(version)") }
+        guard version < 1 << 62 else { throw .malformed("invalid transaction version \(version)") }
         let (producer, epoch) = (ProducerID(try integer()), ProducerEpoch(try integer()))
         let (formerProducer, formerEpoch) = (
             ProducerID(try integer()), ProducerEpoch(try integer())
@@ -52,7 +52,7 @@ extension ByteReader {
         record.nextProducer = nextProducer
         let phase = try byte()
         guard let known = TransactionPhase(rawValue: phase) else {
-            throw .malformed("a transaction in phase \(phase)")
+            throw .malformed("invalid transaction phase \(phase)")
         }
         record.phase = known
         record.raisesEpoch = try flag()

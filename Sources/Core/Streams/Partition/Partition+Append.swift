@@ -119,7 +119,7 @@ extension Partition {
         if isNew {
             let state = ProducerState(id: id, epoch: header.producerEpoch, lastUsed: time)
             let isInserted = producers.insert(state)
-            precondition(isInserted, "a new producer is known")
+            precondition(isInserted, "a new producer is already in the table")
         }
         let time = time
         #if MARTLET_MUTANTS

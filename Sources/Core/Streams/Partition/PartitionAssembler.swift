@@ -17,7 +17,7 @@ public struct PartitionAssembler: Sendable {
         var reader = ByteReader(chunk)
         let number = try reader.byte()
         guard let kind = PartitionChunkKind(rawValue: number) else {
-            throw .malformed("a partition's chunk of kind \(number)")
+            throw .malformed("unknown partition chunk kind \(number)")
         }
         guard let header else {
             guard kind == .header else { throw .malformed("a chunk before the header") }
@@ -25,7 +25,7 @@ public struct PartitionAssembler: Sendable {
         }
         while !reader.isAtEnd {
             switch kind {
-            case .header: throw .malformed("a second header")
+            case .header: throw .malformed("duplicate header")
             case .producers: try add(PartitionCodec.producer(from: &reader), header)
             case .leaderEpochs: try add(PartitionCodec.epochStart(from: &reader))
             case .abortedTransactions: try add(PartitionCodec.abortedTransaction(from: &reader))
@@ -52,7 +52,7 @@ public struct PartitionAssembler: Sendable {
 
     private mutating func begin(_ reader: inout ByteReader) throws(DecodeError) {
         let header = try PartitionCodec.header(from: &reader)
-        guard reader.isAtEnd else { throw .malformed("more behind the header") }
+        guard reader.isAtEnd else { throw .malformed("trailing bytes after the header") }
         partition.configuration = header.configuration
         partition.logStartOffset = header.logStartOffset
         partition.highWatermark = header.highWatermark
@@ -67,7 +67,7 @@ public struct PartitionAssembler: Sendable {
     ) throws(DecodeError) {
         if let start = state.transactionStart {
             guard start < header.highWatermark else {
-                throw .malformed("a transaction behind the log's end")
+                throw .malformed("transaction after the log end")
             }
             open.append(OpenTransaction(firstOffset: start, producerID: state.id))
         }
@@ -75,7 +75,7 @@ public struct PartitionAssembler: Sendable {
             throw .tooLarge("more than \(Limits.producersMax) producers")
         }
         guard partition.producers.insert(state) else {
-            throw .malformed("producer \(state.id) twice")
+            throw .malformed("duplicate producer \(state.id)")
         }
     }
 
@@ -85,7 +85,7 @@ public struct PartitionAssembler: Sendable {
     ) throws(DecodeError) {
         guard partition.compactions == CompactionHistory(),
             compactions.compaction.end <= header.highWatermark
-        else { throw .malformed("a log that is compacted behind its end") }
+        else { throw .malformed("compaction offset after the log end") }
         partition.compactions = compactions
     }
 
@@ -117,7 +117,7 @@ public struct PartitionAssembler: Sendable {
             throw .malformed("batches out of order")
         }
         guard batch.lastOffset < header.highWatermark else {
-            throw .malformed("a batch behind the log's end")
+            throw .malformed("batch after the log end")
         }
         partition.log.append(batch)
         end = batch.lastOffset.next

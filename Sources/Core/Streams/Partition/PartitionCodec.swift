@@ -25,7 +25,7 @@ enum PartitionCodec {
         )
         guard header.logStartOffset <= header.highWatermark,
             header.batchesFrom <= header.highWatermark
-        else { throw .malformed("a log that starts behind its end") }
+        else { throw .malformed("log start offset after the log end") }
         return header
     }
 
@@ -51,7 +51,9 @@ enum PartitionCodec {
     static func producer(from reader: inout ByteReader) throws(DecodeError) -> ProducerState {
         let id = ProducerID(try reader.integer())
         let epoch = ProducerEpoch(try reader.integer())
-        guard id.number >= 0, epoch.number >= 0 else { throw .malformed("a producer \(id)") }
+        guard id.number >= 0, epoch.number >= 0 else {
+            throw .malformed("invalid ID or epoch of producer \(id)")
+        }
         var state = ProducerState(id: id, epoch: epoch, lastUsed: try time(from: &reader))
         state.lastTimestamp = try reader.integer()
         state.coordinatorEpoch = try reader.integer()
@@ -62,7 +64,7 @@ enum PartitionCodec {
         state.lastMarker = marker.map { LastMarker(offset: $0, epoch: markerEpoch, stamp: stamp) }
         let count = try reader.byte()
         guard count <= Limits.batchesKeptPerProducer else {
-            throw .malformed("\(count) batches of a producer")
+            throw .malformed("invalid producer batch count \(count)")
         }
         for _ in 0..<count { state.keep(try keptBatch(from: &reader)) }
         return state
@@ -112,7 +114,7 @@ enum PartitionCodec {
             last = mark
         }
         guard last.end == history.compaction.end else {
-            throw .malformed("a compaction before \(history.compaction.end)")
+            throw .malformed("invalid compaction offset \(history.compaction.end)")
         }
         return history
     }
@@ -148,7 +150,7 @@ enum PartitionCodec {
             lastStableOffset: try offset(from: &reader)
         )
         guard aborted.firstOffset < aborted.lastOffset else {
-            throw .malformed("a transaction that ends before it begins")
+            throw .malformed("transaction ends before its first offset")
         }
         return aborted
     }
@@ -162,7 +164,7 @@ enum PartitionCodec {
     static func batch(from reader: inout ByteReader) throws(DecodeError) -> StoredBatch {
         let rest = reader.bytes[reader.position..<reader.bytes.count]
         guard let byteCount = RecordBatch.byteCount(atStartOf: rest) else {
-            throw .malformed("no record batch")
+            throw .malformed("invalid record batch")
         }
         let bytes = try reader.slice(byteCount)
         do throws(BatchError) {
@@ -179,7 +181,7 @@ enum PartitionCodec {
     private static func offset(from reader: inout ByteReader) throws(DecodeError) -> Offset {
         let number = try reader.integer(Int64.self)
         guard (0...Limits.offsetMax).contains(number) else {
-            throw .malformed("an offset \(number)")
+            throw .malformed("invalid offset \(number)")
         }
         return Offset(number)
     }
@@ -189,7 +191,7 @@ enum PartitionCodec {
     ) throws(DecodeError) -> Offset? {
         let number = try reader.integer(Int64.self)
         guard (-1...Limits.offsetMax).contains(number) else {
-            throw .malformed("an offset \(number)")
+            throw .malformed("invalid offset \(number)")
         }
         return number < 0 ? nil : Offset(number)
     }
@@ -197,7 +199,7 @@ enum PartitionCodec {
     private static func time(from reader: inout ByteReader) throws(DecodeError) -> GroupTime {
         let number = try reader.integer(Int64.self)
         guard (0...2 * Limits.groupTimeMax).contains(number) else {
-            throw .malformed("a group time of \(number)")
+            throw .malformed("invalid group time \(number)")
         }
         return GroupTime(number)
     }

@@ -97,7 +97,7 @@ extension PartitionCommand {
         var reader = ByteReader(bytes)
         let number = try reader.byte()
         guard let kind = Kind(rawValue: number) else {
-            throw .malformed("a partition's command of kind \(number)")
+            throw .malformed("unknown partition command \(number)")
         }
         switch kind {
         case .appendGuarded:
@@ -111,11 +111,11 @@ extension PartitionCommand {
             let end = Offset(try reader.integer())
             let milliseconds = try reader.integer(Int64.self)
             guard end >= .zero, milliseconds >= 0 else {
-                throw .malformed("a compaction before \(end)")
+                throw .malformed("invalid compaction offset \(end)")
             }
             self = .compact(before: end, tombstoneMilliseconds: milliseconds)
         }
-        guard reader.isAtEnd else { throw .malformed("more behind a partition's command") }
+        guard reader.isAtEnd else { throw .malformed("trailing bytes after a partition command") }
     }
 }
 
@@ -134,17 +134,17 @@ extension TransactionMarker {
         producerID = ProducerID(try reader.integer())
         producerEpoch = ProducerEpoch(try reader.integer())
         guard producerID.number >= 0, producerEpoch.number >= 0 else {
-            throw .malformed("a marker of no producer")
+            throw .malformed("transaction marker without a producer")
         }
         let number = try reader.integer(Int16.self)
         guard let verdict = TransactionVerdict(rawValue: number) else {
-            throw .malformed("a verdict \(number)")
+            throw .malformed("invalid transaction result \(number)")
         }
         self.verdict = verdict
         coordinatorEpoch = try reader.integer()
         timestamp = try reader.integer()
         let flag = try reader.byte()
-        guard flag <= 1 else { throw .malformed("a flag \(flag)") }
+        guard flag <= 1 else { throw .malformed("invalid flag \(flag)") }
         isEpochOwn = flag == 1
         stamp = try reader.integer()
     }
@@ -154,7 +154,7 @@ extension PartitionConfiguration {
     init(_ reader: inout ByteReader) throws(DecodeError) {
         let expiration = try reader.integer(Int64.self)
         guard (1...Limits.groupTimeMax).contains(expiration) else {
-            throw .malformed("producers that expire after \(expiration) ms")
+            throw .malformed("invalid producer expiration of \(expiration) ms")
         }
         producerExpirationMilliseconds = expiration
     }

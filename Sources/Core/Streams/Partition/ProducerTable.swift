@@ -23,7 +23,7 @@ struct ProducerTable: Sendable {
         let place = place(of: id, in: bucket)
         precondition(
             place < buckets[bucket].count && buckets[bucket][place].id == id,
-            "a producer that is not there is changed"
+            "updating a producer that is not in the table"
         )
         body(&buckets[bucket][place])
     }

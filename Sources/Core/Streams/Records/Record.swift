@@ -45,7 +45,7 @@ public struct RecordHeaders: Sendable, Equatable, Sequence {
             from reader: inout ByteReader
         ) throws(DecodeError) -> (name: ByteSlice, value: ByteSlice?) {
             guard let name = try reader.nullableBytes() else {
-                throw .malformed("a record's header without a name")
+                throw .malformed("record header without a key")
             }
             return (name, try reader.nullableBytes())
         }
@@ -63,7 +63,7 @@ extension ByteReader {
     mutating func nullableBytes() throws(DecodeError) -> ByteSlice? {
         let length = try zigzag()
         guard length >= 0 else {
-            guard length == -1 else { throw .malformed("a length of \(length)") }
+            guard length == -1 else { throw .malformed("invalid length \(length)") }
             return nil
         }
         guard length <= Int64(remaining) else { throw .truncated }

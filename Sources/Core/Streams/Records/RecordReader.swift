@@ -23,7 +23,7 @@ public struct RecordReader: Sendable {
     /// `StoredBatch.records` knows better.
     public mutating func next() throws(DecodeError) -> Record? {
         guard remaining > 0 else {
-            guard reader.isAtEnd else { throw .malformed("more behind the last record") }
+            guard reader.isAtEnd else { throw .malformed("trailing bytes after the last record") }
             return nil
         }
         remaining -= 1
@@ -31,7 +31,7 @@ public struct RecordReader: Sendable {
         guard length >= 0, length <= Int64(reader.remaining) else { throw .truncated }
         var body = ByteReader(try reader.slice(Int(length)))
         let record = try record(from: &body)
-        guard body.isAtEnd else { throw .malformed("more behind a record") }
+        guard body.isAtEnd else { throw .malformed("trailing bytes after a record") }
         return record
     }
 
@@ -40,10 +40,10 @@ public struct RecordReader: Sendable {
         let timestampDelta = try body.zigzag()
         let offsetDelta = try body.zigzag()
         guard (0...Int64(Int32.max)).contains(offsetDelta) else {
-            throw .malformed("an offset delta of \(offsetDelta)")
+            throw .malformed("invalid offset delta \(offsetDelta)")
         }
         let (own, overflow) = header.baseTimestamp.addingReportingOverflow(timestampDelta)
-        guard !overflow else { throw .malformed("a timestamp delta of \(timestampDelta)") }
+        guard !overflow else { throw .malformed("invalid timestamp delta \(timestampDelta)") }
         let isOwn = header.attributes.timestampType == .createTime
         return Record(
             offset: header.baseOffset + offsetDelta,
