@@ -48,6 +48,8 @@ public enum ClusterRecord: Sendable, Equatable {
     /// Resets the consumer group's `removed` settings to their defaults, then applies the given ones.
     case groupConfigured(GroupConfig, removed: [String])
 
+    case clusterConfigured(ClusterConfigChange)
+
     /// Consumers' groups and transactions are to have their groups; a second one changes nothing.
     case coordinatorsFounded
 
@@ -124,8 +126,16 @@ public struct NodeRecord: Sendable, Equatable {
     /// Its disk when it started, as far as it was written then.
     public var life: NodeLife
 
-    /// Where Kafka's clients reach it, `host:port`; empty if nowhere.
+    /// The advertised `host:port` of the node's first Kafka listener; empty if it has none.
     public var kafkaAddress: String
+
+    /// All Kafka listeners of the node, in order; if empty, see `advertisedKafkaEndpoints`.
+    public var kafkaEndpoints: [KafkaEndpoint] = []
+
+    /// Whether a node below feature level 6 wrote this copy of the record and dropped `kafkaEndpoints`.
+    ///
+    /// Replicas can differ in this until the node registers again.
+    public var hasLostKafkaEndpoints = false
 
     /// Where it stands, such as an availability zone, as its operator calls it; empty if nobody said.
     public var rack: String

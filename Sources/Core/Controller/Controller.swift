@@ -52,6 +52,7 @@ public struct Controller: Sendable, Equatable {
             return configureTopic(name, settings, removing: removed)
         case .groupConfigured(let change, let removed):
             return configureGroup(change, removing: removed)
+        case .clusterConfigured(let change): return configureCluster(change)
         case .coordinatorsFounded: return foundCoordinators(down: down)
         case .partitionMoved(let topic, let partition, let replicas):
             return movePartition(partition, of: topic, to: replicas)
@@ -79,6 +80,7 @@ public enum MetadataDelta: Sendable, Equatable {
     case topicDropped(TopicRecord)
     case topicConfigured(TopicRecord)
     case groupConfigured
+    case clusterConfigured
     case coordinators([ReplicatedGroup])
 
     /// Other members are to hold the partition, or no others any longer.

@@ -24,7 +24,8 @@ public struct FeatureLevel: Identifier {
     /// Partitions that are where their creator says, and nodes that are told how fast to send copies.
     public static let placement = FeatureLevel(5)
 
-    /// Group settings, Kafka's full set of topic settings, and replica handover before a node is removed.
+    /// Cluster and group settings, Kafka's full set of topic settings, named Kafka listeners, and replica
+    /// handover before a node is removed.
     public static let lifecycle = FeatureLevel(6)
 
     public static let newest = lifecycle

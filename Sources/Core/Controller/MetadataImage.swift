@@ -34,6 +34,9 @@ public struct MetadataImage: Sendable, Equatable {
     /// Consumer groups that override at least one setting, sorted by group ID.
     public internal(set) var groupConfigs: [GroupConfig] = []
 
+    /// The cluster settings that differ from the built-in defaults, sorted by name.
+    public internal(set) var clusterSettings: [TopicSetting] = []
+
     /// Who may log in to Kafka's port.
     public internal(set) var users: UserTable
 

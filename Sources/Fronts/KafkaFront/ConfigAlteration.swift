@@ -13,6 +13,24 @@ struct ConfigAlteration {
         case append(String)
         case subtract(String)
 
+        /// The new value of a setting whose effective value is `current`, or nil to restore its default.
+        func result(
+            for name: String,
+            _ kind: TopicSettingDefinition.Kind,
+            current: String
+        ) throws(TopicRefusal) -> String? {
+            let present = current.split(separator: ",")
+            switch self {
+            case .append(let value) where kind == .list:
+                let given = kind.canonical(value).split(separator: ",")
+                return (present + given).once.joined(separator: ",")
+            case .subtract(let value) where kind == .list:
+                let given = kind.canonical(value).split(separator: ",")
+                return present.filter { !given.contains($0) }.joined(separator: ",")
+            default: return try scalarValue(of: name)
+            }
+        }
+
         /// The new value of a setting that is not a list, or nil to restore its default.
         func scalarValue(of name: String) throws(TopicRefusal) -> String? {
             switch self {
@@ -69,13 +87,17 @@ struct ConfigAlteration {
         default:
             throw TopicRefusal(
                 .invalidRequest,
-                "operation \(config.configOperation): 0 sets, 1 deletes, 2 appends, 3 subtracts"
+                "invalid operation \(config.configOperation): expected SET (0), DELETE (1), APPEND (2) or SUBTRACT (3)"
             )
         }
     }
 }
 
 extension TopicRefusal {
+    static func invalid(_ name: String, _ value: String, _ reason: String) -> TopicRefusal {
+        TopicRefusal(.invalidConfig, "invalid value '\(value)' for \(name): \(reason)")
+    }
+
     static func duplicate(_ name: String) -> TopicRefusal {
         TopicRefusal(.invalidRequest, "'\(name)' is named more than once")
     }

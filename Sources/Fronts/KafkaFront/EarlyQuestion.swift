@@ -56,7 +56,7 @@ extension KafkaFront {
 
     private func isAnswerable(_ request: EarlyQuestion.Request, _ call: Call) -> Bool {
         switch request {
-        case .metadata: isClusterKnown
+        case .metadata: isClusterKnown(on: listenerName(of: call))
         case .findCoordinator(let request): isEachCoordinatorKnown(request, call)
         case .listOffsets(let request):
             request.topics.allSatisfy { serves($0.name, $0.partitions.map(\.index)) }

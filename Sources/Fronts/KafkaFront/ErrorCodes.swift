@@ -49,22 +49,35 @@ extension BatchError {
 extension BatchError {
     var sentence: String {
         switch self {
-        case .corrupt: "the batch was damaged on its way: send it again"
+        case .corrupt: "the batch is truncated or its checksum is wrong: send it again"
         case .tooLarge(let byteCount, let limit):
-            "the batch has \(byteCount) bytes, and the topic takes \(limit) (max.message.bytes)"
+            "the batch of \(byteCount) bytes exceeds the topic's max.message.bytes of \(limit)"
         case .recordsTooLarge(let limit):
             "the batch decompresses to more than \(limit) bytes: send smaller batches"
         case .magicUnsupported(let magic):
-            "batches of format \(magic) are not taken: the client is older than Kafka 0.11"
-        case .notOneBatch: "a request has one batch for each partition"
-        case .invalid(let fault): "the batch contradicts itself: \(fault)"
+            "message format v\(magic) is not supported: use a client for Kafka 0.11 or later"
+        case .notOneBatch: "a Produce request must contain exactly one batch per partition"
+        case .invalid(let fault): "invalid batch: \(fault.sentence)"
         case .recordsInvalid(let records):
             records.prefix(3).map { "record \($0.index) of the batch: \($0.fault.sentence)" }
                 .joined(separator: "; ")
         case .decompressionFailed(let codec): "the batch's \(codec) data is truncated or corrupt"
         case .compressionFailed(let codec): "out of memory while compressing with \(codec): retry"
         case .codecUnsupported(let number):
-            "compression \(number) is not taken of this client: none, gzip, snappy or lz4 is"
+            "compression type \(number) is not supported for this client: use gzip, snappy, lz4 or none"
+        }
+    }
+}
+
+extension BatchFault {
+    fileprivate var sentence: String {
+        switch self {
+        case .recordCount: "the record count is zero or does not match the offsets"
+        case .baseOffset: "the base offset must be 0"
+        case .control: "clients cannot write control batches"
+        case .deleteHorizon: "clients cannot set a delete horizon"
+        case .producer: "the producer ID, epoch or sequence is invalid"
+        case .transaction: "a transactional batch requires a producer ID"
         }
     }
 }
@@ -79,11 +92,11 @@ extension RecordFault {
 
     var sentence: String {
         switch self {
-        case .malformed: "it is truncated or malformed"
+        case .malformed: "the record is truncated or malformed"
         case .timestampOutOfRange(let timestamp, let allowed):
             "timestamp \(timestamp) is outside the allowed range \(allowed)"
         case .timestampType: "a producer must not set the timestamp type to LogAppendTime"
-        case .keyMissing: "it has no key, which a compacted topic needs"
+        case .keyMissing: "a compacted topic requires a key"
         }
     }
 }
@@ -116,68 +129,106 @@ struct TopicRefusal: Error {
         self.message = message
     }
 
+    /// Not NOT_CONTROLLER, which clients would retry until they time out without showing the reason.
+    static let olderNodes = TopicRefusal(
+        .unsupportedVersion,
+        "some nodes are too old for this change: upgrade all nodes first"
+    )
+
+    /// The error for a control record that was not committed.
+    init(proposal refusal: Refusal) {
+        switch refusal {
+        case .olderNodes: self = .olderNodes
+        case .timedOut:
+            self.init(.requestTimedOut, "the request timed out: the change may still be applied")
+        case .noLeader:
+            self.init(.notController, "the cluster has no leader: check that most nodes are up")
+        case .storageFull: self.init(.notController, "the leader's disk is full: free some space")
+        case .groupDamaged:
+            self.init(.notController, "this node's cluster metadata is damaged: use another node")
+        case .tooManyRequests: self.init(.notController, "too many pending requests: retry later")
+        default: self.init(.notController, "the change was rejected: \(refusal)")
+        }
+    }
+
     init(_ refusal: MetadataRefusal) {
         switch refusal {
         case .topicNameMalformed(let name):
             self.init(
                 .invalidTopicException,
-                "'\(name)' is no topic's name: 1 to 249 of a-z A-Z 0-9 . _ -, and not . or .. alone"
+                "invalid topic name '\(name)': use 1 to 249 characters from a-z A-Z 0-9 . _ - (not '.' or '..')"
             )
         case .topicExists(let name):
             self.init(.topicAlreadyExists, "topic '\(name)' already exists")
         case .topicNotFound(let name):
-            self.init(.unknownTopicOrPartition, "there is no topic '\(name)'")
+            self.init(.unknownTopicOrPartition, "topic '\(name)' does not exist")
         case .tooManyTopics(let limit):
-            self.init(.policyViolation, "the cluster has \(limit) topics, its limit: delete some")
+            self.init(
+                .policyViolation,
+                "the limit of \(limit) topics is reached: delete unused topics"
+            )
         case .tooManyTopicSettings(let limit):
-            self.init(.invalidConfig, "a topic has at most \(limit) settings")
+            self.init(.invalidConfig, "at most \(limit) settings can be set")
         case .tooManyGroupConfigs(let limit):
             self.init(
                 .policyViolation,
                 "at most \(limit) groups can have settings: delete those of unused groups"
             )
         case .partitionCountOutOfRange(let limit):
-            self.init(.invalidPartitions, "a topic has 1 to \(limit) partitions")
+            self.init(.invalidPartitions, "the partition count must be from 1 to \(limit)")
         case .tooManyPartitions(let limit):
             self.init(
                 .invalidPartitions,
-                "the cluster would have more than \(limit) partitions, its limit"
+                "the cluster would exceed its limit of \(limit) partitions"
             )
         case .partitionsNotMore(let count):
             self.init(
                 .invalidPartitions,
-                "the topic has \(count) partitions, and they can only become more"
+                "the topic has \(count) partitions: the partition count can only be increased"
             )
         case .tooFewMembers(let count, let wanted):
             self.init(
                 .invalidReplicationFactor,
-                "\(wanted) replicas are wanted, and 1 to \(count) are possible, the voting members"
+                "invalid replication factor \(wanted): expected 1 to \(count), the number of voting members"
             )
         case .partitionNotFound(let topic, let partition):
-            self.init(.unknownTopicOrPartition, "there is no partition \(partition) of '\(topic)'")
+            self.init(
+                .unknownTopicOrPartition,
+                "partition \(partition) of topic '\(topic)' does not exist"
+            )
         case .placementUnsound:
             self.init(
                 .invalidReplicaAssignment,
-                "replicas are on voting members, each on another; new partitions are all assigned, with "
-                    + "as many replicas as the topic has"
+                "invalid replica assignment: replicas must be distinct voting members, and every new "
+                    + "partition must be assigned with the topic's replication factor"
             )
-        case .notMoving: self.init(.noReassignmentInProgress, "the partition is not moving")
+        case .notMoving:
+            self.init(.noReassignmentInProgress, "the partition has no reassignment in progress")
+        case .notFounded:
+            self.init(.notController, "the cluster is still starting: retry")
+        default: self.init(userChange: refusal)
+        }
+    }
+
+    private init(userChange refusal: MetadataRefusal) {
+        switch refusal {
         case .userNameMalformed(let name):
             self.init(
                 .unacceptableCredential,
-                "'\(name)' is no user's name: 1 to 255 bytes without control characters"
+                "invalid user name '\(name)': expected 1 to 255 bytes without control characters"
             )
         case .credentialMalformed:
             self.init(
                 .unacceptableCredential,
-                "a credential has a salt, a salted password and 4096 to 16384 iterations"
+                "invalid credential: expected a salt, a salted password and 4096 to 16384 iterations"
             )
         case .userNotFound(let name), .credentialNotFound(let name):
-            self.init(.resourceNotFound, "'\(name)' has no such credential")
+            self.init(.resourceNotFound, "user '\(name)' has no credential for this mechanism")
         case .tooManyUsers(let limit):
-            self.init(.policyViolation, "the cluster has \(limit) users, its limit: delete some")
-        case .notFounded:
-            self.init(.notController, "the cluster has just begun: try again")
+            self.init(
+                .policyViolation,
+                "the limit of \(limit) users is reached: delete unused users"
+            )
         default: self.init(.unknownServerError, "\(refusal)")
         }
     }

@@ -47,8 +47,7 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
     private var isTurnWanted = false
     private var isReadHeldBack = false
 
-    /// What is to be encrypted cannot go from a file to the socket by itself.
-    let isEncrypted: Bool
+    let listener: KafkaListener
 
     /// Its client has sent records: it has to wait when they come faster than the disk takes them.
     var isProducer = false
@@ -84,10 +83,10 @@ public final class KafkaConnection: ChannelInboundHandler, ChannelOutboundHandle
     /// What it takes of the memory that all share.
     var heldBytes: Int { gatheredBytes + unsentBytes }
 
-    public init(_ front: KafkaFront, isEncrypted: Bool = false) {
+    public init(_ front: KafkaFront, listener: KafkaListener) {
         self.front = front
-        isPrivate = isEncrypted
-        self.isEncrypted = isEncrypted
+        self.listener = listener
+        isPrivate = listener.isEncrypted
     }
 
     private(set) var eventLoop: (any EventLoop)?

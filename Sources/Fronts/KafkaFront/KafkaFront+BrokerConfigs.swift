@@ -5,205 +5,163 @@ internal import KafkaWire
 internal import Model
 internal import Streams
 
-// Settings of nodes. They have theirs from `martlet start`; clients say how fast they send copies, and
-// change nothing else.
+// Broker config resources: "" holds the cluster settings, and a broker ID shows what is in effect there.
 extension KafkaFront {
-    /// Those that mean the same in Kafka; each node tells its own.
     func describeBroker(
         _ wanted: DescribeConfigsRequest.Resource,
         _ request: DescribeConfigsRequest,
         _ answer: inout DescribeConfigsResponse.Resource
     ) {
-        // What was set for all brokers together has no broker's name.
-        let isOfAll = wanted.resourceName.isEmpty
-        guard isOfAll || wanted.resourceName == "\(brokers.number(of: node))" else {
+        let (name, own) = (wanted.resourceName, brokers.number(of: node))
+        guard name.isEmpty || name == "\(own)" else {
             answer.errorCode = .invalidRequest
-            answer.errorMessage = "ask broker '\(wanted.resourceName)' itself: this is another"
+            answer.errorMessage = "this is broker \(own): send the request to broker '\(name)'"
             return
         }
-        let settings =
-            isOfAll
-            ? [copyRate(of: NodeID(0))].filter { $0.source == .throttledNodes } : brokerSettings
-        answer.configs = settings.filter { wanted.includes($0.name) }.map { describe($0, request) }
+        answer.configs = (name.isEmpty ? storedClusterEntries : brokerEntries)
+            .filter { wanted.includes($0.name) }
+            .sorted { $0.name < $1.name }
+            .map { $0.response(to: request) }
     }
 
-    private func describe(
-        _ setting: BrokerSetting,
-        _ request: DescribeConfigsRequest
-    ) -> DescribeConfigsResponse.Config {
-        let synonym = DescribeConfigsResponse.Synonym(
-            name: setting.name,
-            value: setting.value,
-            source: setting.source.rawValue
-        )
-        return DescribeConfigsResponse.Config(
-            name: setting.name,
-            value: setting.value,
-            readOnly: BrokerThrottle(rawValue: setting.name) == nil,
-            configSource: setting.source.rawValue,
-            synonyms: request.includeSynonyms ? [synonym] : [],
-            configType: setting.kind.rawValue,
-            documentation: nil
-        )
+    /// The number of members that can receive new replicas.
+    var voterCount: Int { shard.metadata?.stayingVoters.count ?? 1 }
+
+    /// As in Kafka, the cluster resource lists only what was set.
+    private var storedClusterEntries: [ConfigEntry] {
+        let stored = ClusterSetting.all.filter { clusterSettings.storedValue(of: $0) != nil }
+        return stored.map { clusterSettings.describe($0, voters: voterCount) }
+            + [copyRate(of: NodeID(0))].filter { $0.source == .cluster }
     }
 
-    /// Bytes a second at which a node sends copies of partitions, and who said so.
-    private func copyRate(of node: NodeID) -> BrokerSetting {
+    private var brokerEntries: [ConfigEntry] {
+        let number = "\(brokers.number(of: node))"
+        let own = [
+            ConfigEntry("broker.id", .int, number, .node),
+            ConfigEntry("broker.rack", .string, brokers.broker(of: node)?.rack, .node),
+            ConfigEntry("log.dirs", .string, settings.dataDirectory, .node),
+            ConfigEntry("node.id", .int, number, .node), copyRate(of: node),
+        ]
+        let voters = voterCount
+        let shared = ClusterSetting.all.map { clusterSettings.describe($0, voters: voters) }
+        return own + shared + FixedBrokerSettings.all
+    }
+
+    /// The replication throttle of a node in bytes per second; node 0 stands for the cluster default.
+    private func copyRate(of node: NodeID) -> ConfigEntry {
         let throttles = shard.metadata?.throttles ?? []
         let own = throttles.contains { $0.node == node && node != NodeID(0) }
         let rate = shard.metadata?.throttle(of: node)
-        return BrokerSetting(
+        return ConfigEntry(
             BrokerThrottle.leaders.rawValue,
             .long,
             "\(rate ?? UInt64(shard.copyBytesPerSecond))",
-            rate == nil ? .byDefault : own ? .throttledNode : .throttledNodes
+            rate == nil ? .byDefault : own ? .broker : .cluster
         )
     }
 
-    private var brokerSettings: [BrokerSetting] {
-        let number = "\(brokers.number(of: node))"
-        let members = shard.metadata?.votingMembers.count ?? 1
-        let own = [
-            BrokerSetting("broker.id", .int, number, .node),
-            BrokerSetting("broker.rack", .string, brokers.broker(of: node)?.rack, .node),
-            BrokerSetting("log.dirs", .string, settings.dataDirectory, .node),
-            BrokerSetting("node.id", .int, number, .node), copyRate(of: node),
-        ]
-        let replicas = min(Limits.replicasByDefault, members)
-        let ofCluster = [BrokerSetting("default.replication.factor", .int, "\(replicas)")]
-        return (own + ofCluster + BrokerSetting.alwaysAlike).sorted { $0.name < $1.name }
-    }
-
-    /// The control record for an alteration of a broker's settings, or nil if nothing is stored.
+    /// The control record for an alteration of a broker resource, or nil if nothing is stored.
     func brokerRecord(for alteration: ConfigAlteration) throws(TopicRefusal) -> ClusterRecord? {
         let broker = alteration.resource.name
-        // All brokers together have no name.
         let node =
             broker.isEmpty
             ? NodeID(0) : brokers.brokers.first { "\($0.id.number)" == broker }?.node
         guard let node else {
-            throw TopicRefusal(.brokerIDNotRegistered, "there is no broker '\(broker)'")
+            throw TopicRefusal(.brokerIDNotRegistered, "broker '\(broker)' does not exist")
         }
-        var change = alteration.replacesAll ? CopyThrottle(node: node, bytesPerSecond: nil) : nil
+        var change = ClusterConfigChange()
+        if alteration.replacesAll {
+            change.throttle = CopyThrottle(node: node, bytesPerSecond: nil)
+            if broker.isEmpty { change.removed = clusterSettings.stored.map(\.name) }
+        }
         for (name, operation) in try alteration.operations() {
-            guard let throttle = BrokerThrottle(rawValue: name) else {
-                throw TopicRefusal(
-                    .invalidRequest,
-                    "'\(name)': nodes have their settings from 'martlet start' alone"
-                )
+            if let throttle = BrokerThrottle(rawValue: name) {
+                let rate = try throttle.rate(after: operation)
+                guard throttle == .leaders else { continue }
+                change.throttle = CopyThrottle(node: node, bytesPerSecond: rate)
+            } else if broker.isEmpty, let setting = ClusterSetting.named(name) {
+                try clusterSettings.add(operation, on: setting, to: &change)
+            } else {
+                throw rejection(ofBrokerSetting: name)
             }
-            let value = try operation.scalarValue(of: name)
-            if let value, let objection = TopicSettingDefinition.number(0...Int64.max)(value) {
-                throw TopicRefusal(.invalidConfig, "\(name)=\(value): \(objection)")
-            }
-            guard throttle == .leaders else { continue }
-            change = CopyThrottle(node: node, bytesPerSecond: value.flatMap { UInt64($0) })
         }
-        return change.map { .copiesThrottled($0) }
+        // A throttle alone keeps its own record, which nodes below feature level 6 can apply.
+        guard !change.settings.isEmpty || !change.removed.isEmpty else {
+            return change.throttle.map { .copiesThrottled($0) }
+        }
+        if let level = shard.metadata?.level, level < .lifecycle { throw TopicRefusal.olderNodes }
+        try clusterSettings.validate(change, voters: voterCount)
+        return .clusterConfigured(change)
+    }
+
+    private func rejection(ofBrokerSetting name: String) -> TopicRefusal {
+        let reason =
+            if ClusterSetting.named(name) != nil {
+                "'\(name)' cannot be set for a single broker: use an empty broker name "
+                    + "(--entity-default) or 'martlet cluster config set'"
+            } else if let setting = ClusterSetting.defaults(of: name).first {
+                "'\(name)' is a topic setting: its cluster default is '\(setting.name)'"
+            } else {
+                "'\(name)' is not a cluster setting: see 'martlet cluster config list'"
+            }
+        return TopicRefusal(.invalidRequest, reason)
     }
 }
 
-/// A setting that brokers have in Kafka, too.
-struct BrokerSetting {
-    let name: String
-    let kind: TopicSettingDefinition.Kind
-    let value: String?
-
-    let source: ConfigSource
-
-    init(
-        _ name: String,
-        _ kind: TopicSettingDefinition.Kind,
-        _ value: String?,
-        _ source: ConfigSource = .byDefault
-    ) {
-        self.name = name
-        self.kind = kind
-        self.value = value
-        self.source = source
-    }
-
-    static let alwaysAlike =
-        limits + ofTopics + ofGroups + [
-            BrokerSetting("auto.create.topics.enable", .boolean, "true"),
-            BrokerSetting("delete.topic.enable", .boolean, "true"),
-            BrokerSetting("num.partitions", .int, "\(Limits.partitionsByDefault)"),
-        ]
+/// Kafka's broker settings that have a fixed value in Martlet.
+private enum FixedBrokerSettings {
+    static let all = limits + ofGroups + [ConfigEntry("delete.topic.enable", .boolean, "true")]
 
     private static let limits = [
-        BrokerSetting(
+        ConfigEntry(
             "connections.max.idle.ms",
             .long,
             "\(Limits.idleNanosecondsMax / 1_000_000)"
         ),
-        BrokerSetting("fetch.max.bytes", .int, "\(Limits.fetchBytesMax)"),
-        BrokerSetting(
+        ConfigEntry("fetch.max.bytes", .int, "\(Limits.fetchBytesMax)"),
+        ConfigEntry(
             "group.max.session.timeout.ms",
             .int,
             "\(Coordinators.Limits.sessionTimeoutMax)"
         ),
-        BrokerSetting(
+        ConfigEntry(
             "group.min.session.timeout.ms",
             .int,
             "\(Coordinators.Limits.sessionTimeoutMin)"
         ),
-        BrokerSetting(
+        ConfigEntry(
             "offset.metadata.max.bytes",
             .int,
             "\(Coordinators.Limits.offsetMetadataBytesMax)"
         ),
-        BrokerSetting(
+        ConfigEntry(
             "producer.id.expiration.ms",
             .int,
             "\(Streams.Limits.producerExpirationMillisecondsDefault)"
         ),
-        BrokerSetting("socket.request.max.bytes", .int, "\(Limits.requestBytesMax)"),
-        BrokerSetting(
+        ConfigEntry("socket.request.max.bytes", .int, "\(Limits.requestBytesMax)"),
+        ConfigEntry(
             "transaction.max.timeout.ms",
             .int,
             "\(Coordinators.Limits.transactionTimeoutMax)"
         ),
     ]
 
-    private static var ofGroups: [BrokerSetting] {
+    private static var ofGroups: [ConfigEntry] {
         let defaults = GroupSettings()
-        return GroupSetting.allCases.map { BrokerSetting($0.brokerName, $0.kind, $0.defaultValue) }
+        return GroupSetting.allCases.map { ConfigEntry($0.brokerName, $0.kind, $0.defaultValue) }
             + [
-                BrokerSetting(
+                ConfigEntry(
                     "group.initial.rebalance.delay.ms",
                     .int,
                     "\(defaults.initialRebalanceDelay)"
                 ),
-                BrokerSetting(
+                ConfigEntry(
                     "offsets.retention.minutes",
                     .int,
                     "\(defaults.offsetsRetention / 60_000)"
                 ),
             ]
-    }
-
-    private static let ofTopics: [BrokerSetting] = TopicSettingDefinition.all.compactMap { topic in
-        BrokerSetting.name(ofTopicSetting: topic.name).map {
-            BrokerSetting($0, topic.kind, topic.initial)
-        }
-    }
-
-    /// The broker setting that holds a topic setting's default in Kafka (`ServerTopicConfigSynonyms`).
-    static func name(ofTopicSetting name: String) -> String? {
-        switch name {
-        case "compression.type", "min.insync.replicas", "unclean.leader.election.enable": name
-        case "cleanup.policy", "index.interval.bytes", "message.timestamp.after.max.ms",
-            "message.timestamp.before.max.ms", "message.timestamp.type", "preallocate",
-            "retention.bytes", "retention.ms", "segment.bytes":
-            "log." + name
-        case "delete.retention.ms", "max.compaction.lag.ms", "min.compaction.lag.ms":
-            "log.cleaner." + name
-        case "max.message.bytes": "message.max.bytes"
-        case "min.cleanable.dirty.ratio": "log.cleaner.min.cleanable.ratio"
-        case "segment.jitter.ms": "log.roll.jitter.ms"
-        case "segment.ms": "log.roll.ms"
-        default: nil
-        }
     }
 }
 
@@ -215,4 +173,13 @@ enum BrokerThrottle: String {
     case leaders = "leader.replication.throttled.rate"
     case followers = "follower.replication.throttled.rate"
     case directories = "replica.alter.log.dirs.io.max.bytes.per.second"
+
+    /// The rate in bytes per second that an operation sets, or nil if it removes the throttle.
+    func rate(after operation: ConfigAlteration.Operation) throws(TopicRefusal) -> UInt64? {
+        guard let value = try operation.scalarValue(of: rawValue) else { return nil }
+        if let reason = TopicSettingDefinition.number(0...Int64.max)(value) {
+            throw TopicRefusal.invalid(rawValue, value, reason)
+        }
+        return UInt64(value)
+    }
 }

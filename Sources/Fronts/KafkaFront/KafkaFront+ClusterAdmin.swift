@@ -47,7 +47,7 @@ extension KafkaFront {
                     topicID: KafkaUUID(entry.topic.id),
                     partitions: page.map { index, partition in
                         DescribeTopicPartitionsResponse.Partition(
-                            describe(partition, Int32(index))
+                            describe(partition, Int32(index), on: listenerName(of: call))
                         )
                     },
                     topicAuthorizedOperations: AuthorizedOperations.topic

@@ -3,24 +3,6 @@ internal import Controller
 internal import Groups
 internal import KafkaWire
 
-/// Kafka's numbers for where a setting comes from.
-enum ConfigSource: Int8 {
-    case topic = 1
-
-    /// Said to the cluster, of one node or of all.
-    case throttledNode = 2
-    case throttledNodes = 3
-
-    /// Said to the node when it started.
-    case node = 4
-    case byDefault = 5
-    case group = 8
-
-    static func of(_ definition: TopicSettingDefinition, in topic: TopicRecord) -> ConfigSource {
-        topic.setting(definition.name) == nil ? .byDefault : .topic
-    }
-}
-
 /// Kafka's numbers for what has settings.
 enum ConfigResource: Int8 {
     case topic = 2
@@ -59,19 +41,20 @@ extension KafkaFront {
         case .topic:
             guard let entry = topics[ByteSlice(wanted.resourceName)] else {
                 answer.errorCode = missing(ByteSlice(wanted.resourceName))
-                answer.errorMessage = "there is no topic '\(wanted.resourceName)'"
+                answer.errorMessage = "topic '\(wanted.resourceName)' does not exist"
                 break
             }
             answer.configs = TopicSettingDefinition.all
                 .filter { wanted.includes($0.name) }
-                .map { describe($0, of: entry.topic, request) }
+                .map { clusterSettings.describe($0, override: entry.topic.setting($0.name)) }
+                .map { $0.response(to: request) }
         case .broker: describeBroker(wanted, request, &answer)
         case .group:
             do throws(TopicRefusal) {
                 let group = try GroupSetting.groupID(wanted.resourceName)
                 let overrides = shard.metadata?.settings(ofGroup: group) ?? []
                 answer.configs = GroupSetting.allCases.filter { wanted.includes($0.rawValue) }
-                    .map { describe($0, overrides, request) }
+                    .map { describe($0, overrides).response(to: request) }
             } catch {
                 answer.errorCode = error.code
                 answer.errorMessage = error.message
@@ -85,65 +68,23 @@ extension KafkaFront {
 
     private static let unsupportedResource = TopicRefusal(
         .invalidRequest,
-        "only topics (2), brokers (4) and groups (32) have settings"
+        "unsupported resource type: expected topic (2), broker (4) or group (32)"
     )
 
-    private func describe(
-        _ setting: GroupSetting,
-        _ overrides: [TopicSetting],
-        _ request: DescribeConfigsRequest
-    ) -> DescribeConfigsResponse.Config {
-        let inherited = DescribeConfigsResponse.Synonym(
-            name: setting.brokerName,
-            value: setting.defaultValue,
-            source: ConfigSource.byDefault.rawValue
-        )
-        let own = overrides.filter { $0.name == setting.rawValue }.map {
-            DescribeConfigsResponse.Synonym(
-                name: $0.name,
-                value: $0.value,
-                source: ConfigSource.group.rawValue
-            )
+    private func describe(_ setting: GroupSetting, _ overrides: [TopicSetting]) -> ConfigEntry {
+        var synonyms = overrides.filter { $0.name == setting.rawValue }.map {
+            ConfigEntry.Synonym(name: $0.name, value: $0.value, source: .group)
         }
-        let effective = own.first ?? inherited
-        return DescribeConfigsResponse.Config(
+        synonyms.append(
+            .init(name: setting.brokerName, value: setting.defaultValue, source: .byDefault)
+        )
+        return ConfigEntry(
             name: setting.rawValue,
-            value: effective.value,
-            configSource: effective.source,
-            synonyms: request.includeSynonyms ? own + [inherited] : [],
-            configType: setting.kind.rawValue,
-            documentation: request.includeDocumentation ? setting.documentation : nil
-        )
-    }
-
-    private func describe(
-        _ definition: TopicSettingDefinition,
-        of topic: TopicRecord,
-        _ request: DescribeConfigsRequest
-    ) -> DescribeConfigsResponse.Config {
-        let own = topic.setting(definition.name)
-        let initial = DescribeConfigsResponse.Synonym(
-            name: BrokerSetting.name(ofTopicSetting: definition.name) ?? definition.name,
-            value: definition.initial,
-            source: ConfigSource.byDefault.rawValue
-        )
-        let synonyms =
-            own.map {
-                [
-                    DescribeConfigsResponse.Synonym(
-                        name: definition.name,
-                        value: $0,
-                        source: ConfigSource.topic.rawValue
-                    ), initial,
-                ]
-            } ?? [initial]
-        return DescribeConfigsResponse.Config(
-            name: definition.name,
-            value: own ?? definition.initial,
-            configSource: ConfigSource.of(definition, in: topic).rawValue,
-            synonyms: request.includeSynonyms ? synonyms : [],
-            configType: definition.kind.rawValue,
-            documentation: request.includeDocumentation ? definition.documentation : nil
+            kind: setting.kind,
+            value: synonyms[0].value,
+            source: synonyms[0].source,
+            synonyms: synonyms,
+            documentation: setting.documentation
         )
     }
 
@@ -238,19 +179,10 @@ extension KafkaFront {
         in topic: TopicRecord,
         after operation: ConfigAlteration.Operation
     ) throws(TopicRefusal) -> String? {
-        guard let definition = TopicSettingDefinition.named(name), definition.kind == .list else {
+        guard let definition = TopicSettingDefinition.named(name) else {
             return try operation.scalarValue(of: name)
         }
-        let present = (topic.setting(name) ?? definition.initial).split(separator: ",")
-        switch operation {
-        case .set(let value): return value
-        case .delete: return nil
-        case .append(let value):
-            let given = definition.canonical(value).split(separator: ",")
-            return (present + given).once.joined(separator: ",")
-        case .subtract(let value):
-            let given = definition.canonical(value).split(separator: ",")
-            return present.filter { !given.contains($0) }.joined(separator: ",")
-        }
+        let current = clusterSettings.describe(definition, override: topic.setting(name)).value
+        return try operation.result(for: name, definition.kind, current: current ?? "")
     }
 }

@@ -189,15 +189,15 @@ extension CoordinatorError {
     /// What a member's owner can do about it; for the others the code says it all.
     fileprivate var advice: String? {
         switch self {
-        case .groupIDNotFound: "there is no such group of the consumer protocol"
+        case .groupIDNotFound: "the group does not exist or does not use the consumer protocol"
         case .inconsistentGroupProtocol:
-            "the group has members of another protocol: stop them first, or join as they do"
+            "the group's members use another protocol: stop them, or use the same protocol"
         case .invalidRegularExpression:
-            "the topics' expression is not of RE2's syntax, or too large"
-        case .unsupportedAssignor: "the assignors are uniform and range"
-        case .unreleasedInstanceID: "a living member has that group.instance.id"
-        case .groupMaxSizeReached: "the group has as many members as it may have"
-        case .policyViolation: "there are as many groups as there may be: delete some"
+            "the subscription pattern is not a valid RE2 expression, or is too large"
+        case .unsupportedAssignor: "unsupported assignor: use uniform or range"
+        case .unreleasedInstanceID: "an active member already uses this group.instance.id"
+        case .groupMaxSizeReached: "the group has reached its maximum size"
+        case .policyViolation: "the limit on the number of groups is reached: delete unused groups"
         default: nil
         }
     }

@@ -78,10 +78,10 @@ extension KafkaFront {
             let leader = shard.leader(of: group.group)?.node
             if leader == planned || !isClean && leader != nil {
                 answer.errorCode = .electionNotNeeded
-                answer.errorMessage = "it has the leader that it should have"
+                answer.errorMessage = "the partition does not need an election"
             } else if !isClean {
                 answer.errorCode = .eligibleLeadersNotAvailable
-                answer.errorMessage = "a majority of its replicas is needed"
+                answer.errorMessage = "electing a leader requires a majority of the replicas"
             } else {
                 pending.open.append(
                     PendingElections.Election(
@@ -94,7 +94,7 @@ extension KafkaFront {
             }
         } else {
             answer.errorCode = .unknownTopicOrPartition
-            answer.errorMessage = "there is no such partition"
+            answer.errorMessage = "the partition does not exist"
         }
         pending.response.topics[place].partitions.append(answer)
     }
@@ -171,7 +171,7 @@ extension KafkaFront {
                 }
             )
         }
-        response.nodes = brokers.brokers.map { broker in
+        response.nodes = brokers.endpoints(on: listenerName(of: call)).map { broker in
             let listener = DescribeQuorumResponse.Listener(
                 name: "CONTROLLER",
                 host: broker.host,
@@ -188,7 +188,7 @@ extension KafkaFront {
         else {
             return DescribeQuorumResponse.Partition(
                 errorCode: .leaderNotAvailable,
-                errorMessage: "the nodes are electing: try again"
+                errorMessage: "a leader election is in progress: retry"
             )
         }
         return DescribeQuorumResponse.Partition(
@@ -218,7 +218,7 @@ extension KafkaFront {
 extension ElectLeadersResponse.Partition {
     fileprivate mutating func fail() {
         errorCode = .preferredLeaderNotAvailable
-        errorMessage = "its first replica is down, or behind: see which by DescribeTopics"
+        errorMessage = "the preferred replica is down or lagging: describe the topic to check"
     }
 }
 

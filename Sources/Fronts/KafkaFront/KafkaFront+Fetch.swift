@@ -128,7 +128,7 @@ extension KafkaFront {
             isolation: request.isolationLevel == 1 ? .readCommitted : .readUncommitted,
             cold: cold,
             inquiries: fetch.inquiries,
-            isEncrypted: connection(call.key.connection)?.isEncrypted ?? false,
+            isEncrypted: connection(call.key.connection)?.listener.isEncrypted ?? false,
             rack: request.rackID,
             isInRack: !request.rackID.isEmpty && brokers.broker(of: node)?.rack == request.rackID
         )
@@ -166,7 +166,7 @@ extension KafkaFront {
             answer.highWatermark = partition.highWatermark.number
             answer.lastStableOffset = partition.lastStableOffset.number
             answer.logStartOffset = partition.logStartOffset.number
-            if let near = replicaInRack(of: entry, wanted.index, found) {
+            if let near = replicaInRack(of: entry, wanted.index, found, call) {
                 answer.preferredReadReplica = near.id.number
                 found.mustAnswer = true
                 return answer
@@ -181,7 +181,12 @@ extension KafkaFront {
             if error.code == .notLeaderOrFollower || error.code == .fencedLeaderEpoch,
                 let group = entry?.group(of: wanted.index)?.group
             {
-                tellLeader(of: group, in: &answer.currentLeader, &found.response.nodeEndpoints)
+                tellLeader(
+                    of: group,
+                    to: call,
+                    in: &answer.currentLeader,
+                    &found.response.nodeEndpoints
+                )
             }
         }
         return answer
@@ -191,10 +196,13 @@ extension KafkaFront {
     private func replicaInRack(
         of entry: TopicIndex.Entry?,
         _ index: Int32,
-        _ found: FetchFindings
+        _ found: FetchFindings,
+        _ call: Call
     ) -> BrokerIndex.Broker? {
         guard !found.rack.isEmpty, !found.isInRack else { return nil }
-        return entry?.group(of: index).flatMap { nearestReplica(to: found.rack, of: $0) }
+        return entry?.group(of: index).flatMap {
+            nearestReplica(to: found.rack, of: $0, on: listenerName(of: call))
+        }
     }
 
     private func read(

@@ -29,7 +29,7 @@ extension KafkaFront {
         // From version 6 on a group that is not there is an error, and before a dead one (KIP-1043).
         if let error = found.error, call.version >= 6 {
             answer.errorCode = error.code
-            answer.errorMessage = "there is no group '\(group)'"
+            answer.errorMessage = "group '\(group)' does not exist"
         }
         answer.groupState = found.phase.rawValue
         answer.protocolType = found.protocolType

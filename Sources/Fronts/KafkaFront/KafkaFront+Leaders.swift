@@ -24,11 +24,14 @@ extension KafkaFront {
     /// Who leads instead, so that the client need not ask.
     func tellLeader<Leader: LeaderField, Endpoint: EndpointField>(
         of group: GroupID,
+        to call: Call,
         in leader: inout Leader,
         _ endpoints: inout [Endpoint]
     ) {
         let known = shard.leader(of: group)
-        guard let broker = brokers.broker(of: known?.node) else { return }
+        guard let broker = brokers.endpoint(of: known?.node, on: listenerName(of: call)) else {
+            return
+        }
         let id = broker.id.number
         leader = Leader(leaderID: id, leaderEpoch: Int32(clamping: known?.term.number ?? 0))
         guard !endpoints.contains(where: { $0.nodeID == id }) else { return }
@@ -41,8 +44,14 @@ extension KafkaFront {
     ///
     /// A follower knows that of its leader only. Nobody is sent to and fro (KAFKA-13778), as a replica
     /// in the consumer's rack names no other.
-    func nearestReplica(to rack: String, of partition: ReplicatedGroup) -> BrokerIndex.Broker? {
-        let near = partition.replicas.filter { brokers.broker(of: $0)?.rack == rack }
+    func nearestReplica(
+        to rack: String,
+        of partition: ReplicatedGroup,
+        on listener: String
+    ) -> BrokerIndex.Broker? {
+        let near = partition.replicas.filter {
+            brokers.endpoint(of: $0, on: listener)?.rack == rack
+        }
         if let leader = shard.leader(of: partition.group)?.node, near.contains(leader) {
             return brokers.broker(of: leader)
         }

@@ -16,23 +16,35 @@ extension KafkaFront {
     ///
     /// A client that is told of no controller may not ask again for minutes; one that hears of a
     /// controller asks it for topics at once, which a cluster without members refuses.
-    var isClusterKnown: Bool {
-        controllerNumber >= 0 && shard.metadata?.isFounded ?? false
+    func isClusterKnown(on listener: String) -> Bool {
+        controllerNumber(on: listener) >= 0 && shard.metadata?.isFounded ?? false
     }
 
     func answer(_ request: MetadataRequest, _ call: Call) {
         // No list means all topics; in version 0 an empty one does.
         guard let all = request.topics, call.version > 0 || !all.isEmpty else {
-            return reply(describe(topics.entries.map { describe($0) }, request), to: call)
+            let listener = listenerName(of: call)
+            let described = topics.entries.map { describe($0, on: listener, call) }
+            return reply(describe(described, request, on: listener), to: call)
         }
-        let wanted = all.once { TopicKey($0) }
-        let missing = wanted.filter { entry($0) == nil && !($0.name?.isEmpty ?? true) }
-        guard !missing.isEmpty else { return replyMetadata(request, to: call) }
-        guard request.allowAutoTopicCreation else {
-            // Somebody may have created it by way of another node, whom this one has yet to hear.
-            return catchUpWithControl { front, _ in front.replyMetadata(request, to: call) }
+        guard !missingNames(in: request).isEmpty else { return replyMetadata(request, to: call) }
+        // This node may not have applied the topic's creation yet, or a change of the cluster settings.
+        catchUpWithControl { front, isCurrent in
+            guard isCurrent, front.mayCreateTopics(for: request) else {
+                return front.replyMetadata(request, to: call)
+            }
+            front.createTopics(named: front.missingNames(in: request), for: request, call)
+            front.requestTurn()
         }
-        createTopics(named: missing.compactMap(\.name), for: request, call)
+    }
+
+    private func missingNames(in request: MetadataRequest) -> [ByteSlice] {
+        (request.topics ?? []).once { TopicKey($0) }
+            .filter { entry($0) == nil }.compactMap(\.name).filter { !$0.isEmpty }
+    }
+
+    private func mayCreateTopics(for request: MetadataRequest) -> Bool {
+        request.allowAutoTopicCreation && clusterSettings.createsTopicsAutomatically
     }
 
     /// Runs `body` once this node knows of all topics that there are, or cannot be sure of that.
@@ -50,8 +62,12 @@ extension KafkaFront {
     func replyMetadata(_ request: MetadataRequest, to call: Call) {
         refreshIndexes()
         let wanted = (request.topics ?? []).once { TopicKey($0) }
-        let answers = wanted.map { answer($0, mayCreate: request.allowAutoTopicCreation) }
-        reply(describe(answers, request), to: call)
+        let listener = listenerName(of: call)
+        let answers = wanted.map { topic in
+            entry(topic).map { describe($0, on: listener, call) }
+                ?? describe(missing: topic, mayCreate: mayCreateTopics(for: request))
+        }
+        reply(describe(answers, request, on: listener), to: call)
     }
 
     private func entry(_ wanted: MetadataRequest.Topic) -> TopicIndex.Entry? {
@@ -61,9 +77,10 @@ extension KafkaFront {
         }
     }
 
-    private func answer(_ wanted: MetadataRequest.Topic, mayCreate: Bool) -> MetadataResponse.Topic
-    {
-        if let entry = entry(wanted) { return describe(entry) }
+    private func describe(
+        missing wanted: MetadataRequest.Topic,
+        mayCreate: Bool
+    ) -> MetadataResponse.Topic {
         guard case .name(let name) = TopicKey(wanted) else {
             return MetadataResponse.Topic(
                 errorCode: .unknownTopicID,
@@ -86,10 +103,11 @@ extension KafkaFront {
 
     private func describe(
         _ topics: [MetadataResponse.Topic],
-        _ request: MetadataRequest
+        _ request: MetadataRequest,
+        on listener: String
     ) -> MetadataResponse {
         var response = MetadataResponse(
-            brokers: liveBrokers.map {
+            brokers: liveBrokers(on: listener).map {
                 MetadataResponse.Broker(
                     nodeID: $0.id.number,
                     host: $0.host,
@@ -98,7 +116,7 @@ extension KafkaFront {
                 )
             },
             clusterID: clusterName,
-            controllerID: controllerNumber,
+            controllerID: controllerNumber(on: listener),
             topics: topics
         )
         if request.includeClusterAuthorizedOperations {
@@ -110,34 +128,51 @@ extension KafkaFront {
         return response
     }
 
-    private func describe(_ entry: TopicIndex.Entry) -> MetadataResponse.Topic {
-        MetadataResponse.Topic(
+    private func describe(
+        _ entry: TopicIndex.Entry,
+        on listener: String,
+        _ call: Call
+    ) -> MetadataResponse.Topic {
+        var partitions = entry.topic.partitions.enumerated().map { index, partition in
+            describe(partition, Int32(index), on: listener)
+        }
+        // Clients before version 6 do not know LISTENER_NOT_FOUND.
+        for index in partitions.indices
+        where call.version < 6 && partitions[index].errorCode == .listenerNotFound {
+            partitions[index].errorCode = .leaderNotAvailable
+        }
+        return MetadataResponse.Topic(
             name: entry.name,
             topicID: KafkaUUID(entry.topic.id),
-            partitions: entry.topic.partitions.enumerated().map { index, partition in
-                describe(partition, Int32(index))
-            }
+            partitions: partitions
         )
     }
 
+    /// As in Kafka, a broker without the listener counts as an offline replica, and not as the leader.
     func describe(
         _ partition: ReplicatedGroup,
-        _ index: Int32
+        _ index: Int32,
+        on listener: String
     ) -> MetadataResponse.Partition {
         let known = shard.leader(of: partition.group)
-        let leader = brokers.number(of: known?.node)
+        let broker = brokers.broker(of: known?.node)
+        let leader = broker?.endpoint(on: listener)
+        let offline = partition.holders.filter {
+            shard.isDown($0) || brokers.endpoint(of: $0, on: listener) == nil
+        }
         // Without an epoch clients would take a node that is cut off at its word, and forget the leader
         // that others have named (KIP-320).
         let term = known?.term ?? shard.lastTerm(of: partition.group)
         let replicas = numbers(of: partition.holders)
         return MetadataResponse.Partition(
-            errorCode: leader < 0 ? .leaderNotAvailable : .none,
+            errorCode: broker == nil
+                ? .leaderNotAvailable : leader == nil ? .listenerNotFound : .none,
             index: index,
-            leaderID: leader,
+            leaderID: leader?.id.number ?? BrokerID.none.number,
             leaderEpoch: Int32(clamping: term.number),
             replicaNodes: replicas,
             isrNodes: numbers(of: shard.inSyncReplicas(of: partition)),
-            offlineReplicas: numbers(of: partition.holders.filter(shard.isDown))
+            offlineReplicas: numbers(of: offline)
         )
     }
 
@@ -148,15 +183,19 @@ extension KafkaFront {
                 DescribeClusterResponse(
                     errorCode: request.endpointType == 2
                         ? .mismatchedEndpointType : .unsupportedEndpointType,
-                    errorMessage: "brokers are controllers here: ask for endpoint type 1"
+                    errorMessage:
+                        "there are no separate controller endpoints: use endpoint type 1 (brokers)"
                 ),
                 to: call
             )
         }
-        let listed = request.includeFencedBrokers ? brokers.brokers : liveBrokers
+        let listener = listenerName(of: call)
+        let listed =
+            request.includeFencedBrokers
+            ? brokers.endpoints(on: listener) : liveBrokers(on: listener)
         var response = DescribeClusterResponse(
             clusterID: clusterName,
-            controllerID: controllerNumber,
+            controllerID: controllerNumber(on: listener),
             brokers: listed.map {
                 DescribeClusterResponse.Broker(
                     brokerID: $0.id.number,
@@ -177,17 +216,19 @@ extension KafkaFront {
     ///
     /// A node without a majority lists all of them. It may be the one that is cut off, and clients
     /// forget the brokers that an answer omits.
-    private var liveBrokers: [BrokerIndex.Broker] {
-        shard.reachesMajority ? brokers.brokers.filter { !shard.isDown($0.node) } : brokers.brokers
+    private func liveBrokers(on listener: String) -> [BrokerIndex.Endpoint] {
+        let all = brokers.endpoints(on: listener)
+        return shard.reachesMajority ? all.filter { !shard.isDown($0.node) } : all
     }
 
     /// As etcd's clients see it, in hexadecimal.
     private var clusterName: String { String(cluster.number, radix: 16) }
 
-    /// Who is to be asked for changes; every node can, so this one if nobody leads.
-    private var controllerNumber: Int32 {
-        let leader = brokers.number(of: shard.leader(of: .control)?.node)
-        return leader < 0 ? brokers.number(of: node) : leader
+    /// The control leader, or this node if the client cannot reach one: every node serves admin requests.
+    private func controllerNumber(on listener: String) -> Int32 {
+        let leader = brokers.endpoint(of: shard.leader(of: .control)?.node, on: listener)
+        return (leader ?? brokers.endpoint(of: node, on: listener))?.id.number
+            ?? BrokerID.none.number
     }
 
     /// While a coordinator's next leader is elected, who asks for it waits here: librdkafka may forget a
@@ -204,11 +245,19 @@ extension KafkaFront {
     }
 
     func isEachCoordinatorKnown(_ request: FindCoordinatorRequest, _ call: Call) -> Bool {
-        request.keys(call.version).allSatisfy { coordinatingBroker(of: $0) != nil }
+        request.keys(call.version).allSatisfy { coordinatingBroker(of: $0, call) != nil }
     }
 
-    private func coordinatingBroker(of key: ByteSlice) -> BrokerIndex.Broker? {
-        brokers.broker(of: coordinator(of: key))
+    private func coordinatingBroker(of key: ByteSlice, _ call: Call) -> BrokerIndex.Endpoint? {
+        brokers.endpoint(of: coordinator(of: key), on: listenerName(of: call))
+    }
+
+    private func unavailability(ofCoordinatorFor key: ByteSlice, _ call: Call) -> String {
+        guard let broker = brokers.broker(of: coordinator(of: key)) else {
+            return "the coordinator has no leader yet: retry"
+        }
+        return "the coordinator, broker \(broker.id.number), has no listener named "
+            + "'\(listenerName(of: call))': configure this listener on every node"
     }
 
     func answer(_ request: FindCoordinatorRequest, _ call: Call) {
@@ -219,17 +268,17 @@ extension KafkaFront {
                     nodeID: -1,
                     port: -1,
                     errorCode: .invalidRequest,
-                    errorMessage: "only groups (0) and transactions (1) have coordinators"
+                    errorMessage: "unsupported key type: expected group (0) or transaction (1)"
                 )
             }
-            let broker = coordinatingBroker(of: key)
+            let broker = coordinatingBroker(of: key, call)
             return FindCoordinatorResponse.Coordinator(
                 key: key,
                 nodeID: broker?.id.number ?? -1,
                 host: broker?.host ?? "",
                 port: broker?.port ?? -1,
                 errorCode: broker == nil ? .coordinatorNotAvailable : .none,
-                errorMessage: broker == nil ? "no coordinator leads yet: try again" : nil
+                errorMessage: broker == nil ? unavailability(ofCoordinatorFor: key, call) : nil
             )
         }
         guard call.version < 4, let only = found.first else {

@@ -58,7 +58,7 @@ extension KafkaFront {
             return .failure(
                 TopicRefusal(
                     .invalidReplicationFactor,
-                    "the partition has \(group.replicas.count) replicas, which are to stay as many"
+                    "the request does not allow changing the replication factor of \(group.replicas.count)"
                 )
             )
         }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import Coordinators
 public import Groups
 internal import KafkaWire
@@ -82,6 +83,7 @@ extension KafkaFront {
     }
 
     private func hear(_ note: PeerNote) {
+        if note.bytes == EndpointRecovery.request { return registerAgain() }
         do {
             if let message = try QuorumMessage.decode(note.bytes) {
                 return receive(message, from: note.node)
@@ -98,6 +100,26 @@ extension KafkaFront {
         } catch {
             // Of a node with another version: whoever asked hears nothing, and asks again.
             counters.badRequests &+= 1
+        }
+    }
+
+    func requestLostEndpoints() {
+        for peer in endpointRecovery.nodesToAsk(in: shard.metadata, now: now)
+        where peer != node && !shard.isDown(peer) {
+            shard.send(EndpointRecovery.request, to: peer)
+            requestTurn()
+        }
+    }
+
+    /// Repeats this node's current registration; the read keeps it from repeating an outdated one.
+    private func registerAgain() {
+        guard endpointRecovery.shouldRegister(now: now) else { return }
+        catchUpWithControl { front, isCurrent in
+            guard isCurrent, let record = front.shard.metadata?.node(front.node),
+                !record.hasLostKafkaEndpoints
+            else { return }
+            front.shard.propose(.nodeRegistered(record))
+            front.requestTurn()
         }
     }
 

@@ -62,7 +62,7 @@ extension KafkaFront {
                     )
                     pending.openCount += 1
                 } catch {
-                    describe(error, in: &answer, &pending.response)
+                    describe(error, to: call, in: &answer, &pending.response)
                 }
                 answers.partitions.append(answer)
             }
@@ -246,14 +246,14 @@ extension KafkaFront {
             }
         case .success(.streams(.replicated)): break
         case .success(.refused) where place.isAppended:
-            describe(.code(.notEnoughReplicasAfterAppend), in: &answer, &pending.response)
+            describe(.code(.notEnoughReplicasAfterAppend), to: call, in: &answer, &pending.response)
         case .success(.streams(.partition(.failure(let refusal)))):
             answer.errorCode = refusal.code
             answer.baseOffset = -1
         case .success(.refused(let refusal)):
-            describe(.code(refusal.code), in: &answer, &pending.response)
+            describe(.code(refusal.code), to: call, in: &answer, &pending.response)
         case .failure(let fault):
-            describe(fault, in: &answer, &pending.response)
+            describe(fault, to: call, in: &answer, &pending.response)
         default:
             answer.errorCode = .unknownServerError
             answer.baseOffset = -1
@@ -266,6 +266,7 @@ extension KafkaFront {
 
     private func describe(
         _ fault: ProduceFault,
+        to call: Call,
         in answer: inout ProduceResponse.Partition,
         _ response: inout ProduceResponse
     ) {
@@ -286,7 +287,7 @@ extension KafkaFront {
                 + "delete topics, shorten their retention or add space"
         case .notLeader(let group):
             answer.errorCode = .notLeaderOrFollower
-            tellLeader(of: group, in: &answer.currentLeader, &response.nodeEndpoints)
+            tellLeader(of: group, to: call, in: &answer.currentLeader, &response.nodeEndpoints)
         }
     }
 }

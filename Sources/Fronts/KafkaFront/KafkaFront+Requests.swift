@@ -77,7 +77,7 @@ extension KafkaFront {
         case .metadata: metadata(try message(&reader, call), call)
         case .findCoordinator: findCoordinator(try message(&reader, call), call)
         case .apiVersions: replyVersions(try message(&reader, call), to: call)
-        case .createTopics: try serveAdmin(&reader, call, KafkaFront.createTopics)
+        case .createTopics: createTopics(try message(&reader, call), call)
         case .deleteTopics: try serveAdmin(&reader, call, KafkaFront.deleteTopics)
         case .deleteRecords: deleteRecords(try message(&reader, call), call)
         case .initProducerID: initProducerID(try message(&reader, call), call)

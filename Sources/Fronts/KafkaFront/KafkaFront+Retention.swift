@@ -17,6 +17,12 @@ struct RetentionSchedule {
     fileprivate var queued: Set<GroupID> = []
     fileprivate var running: Scan?
 
+    /// Partitions that need cleaning according to this node's metadata, which may be stale.
+    fileprivate var due: [GroupID: TopicID] = [:]
+
+    /// Whether a read of the control group is under way for partitions taken from `due`.
+    fileprivate var isConfirming = false
+
     /// The metadata version and the number of groups when roll policies were last handed to the shard.
     fileprivate var configured: (version: UInt64, groupCount: Int) = (0, 0)
 
@@ -25,13 +31,26 @@ struct RetentionSchedule {
     }
 }
 
+/// The retention and compaction work that a partition needs.
+private struct LogCleanup {
+    var commands: [PartitionCommand] = []
+    var advancesLogStart = false
+
+    /// Whether only a scan of the oldest segment can tell if more records have expired.
+    var needsScan = false
+}
+
 // What topics let go: each leader looks from time to time how old and how large its partitions are, and
 // proposes a new start of the log. That is a command, so all replicas let go the same.
 extension KafkaFront {
     func passTimeForRetention() {
         configureNewReplicas()
         advanceRetentionScans()
-        guard now >= retention.nextCheck else { return }
+        if now >= retention.nextCheck { checkAllPartitions() }
+        confirmDueCleanups()
+    }
+
+    private func checkAllPartitions() {
         refreshIndexes()
         let count = topics.entries.reduce(0) { $0 + $1.topic.partitions.count }
         retention.nextCheck = now + Self.retentionPause(partitionCount: count)
@@ -70,36 +89,63 @@ extension KafkaFront {
     }
 
     private func checkRetention(of group: GroupID, _ entry: TopicIndex.Entry, _ wallTime: Int64) {
-        let settings = entry.settings
-        shard.setRollPolicy(settings.rollPolicy, of: group)
+        shard.setRollPolicy(entry.settings.rollPolicy, of: group)
         shard.maintainRecords(of: group, now: wallTime)
-        guard shard.servingTerm(group) != nil else { return }
+        let cleanup = cleanup(of: group, entry.settings, wallTime)
+        if !cleanup.commands.isEmpty { retention.due[group] = entry.topic.id }
+        if cleanup.needsScan { retention.enqueue((group, entry.topic.id)) }
+    }
+
+    /// What the settings call for in a partition; nothing unless this node leads it.
+    private func cleanup(
+        of group: GroupID,
+        _ settings: TopicSettings,
+        _ wallTime: Int64
+    ) -> LogCleanup {
+        var cleanup = LogCleanup()
+        guard shard.servingTerm(group) != nil else { return cleanup }
         if settings.isCompacted,
             let end = shard.compactionEnd(of: group, settings.compaction, now: wallTime)
         {
             let milliseconds = settings.compaction.tombstoneMilliseconds
-            change(group, .compact(before: end, tombstoneMilliseconds: milliseconds))
+            cleanup.commands.append(.compact(before: end, tombstoneMilliseconds: milliseconds))
         }
-        if deleteExpired(of: group, settings, wallTime).needsScan {
-            retention.enqueue((group, entry.topic.id))
-        }
-    }
-
-    private func deleteExpired(
-        of group: GroupID,
-        _ settings: TopicSettings,
-        _ wallTime: Int64
-    ) -> RetentionDecision {
-        guard settings.isTrimmed, shard.servingTerm(group) != nil else {
-            return RetentionDecision()
-        }
+        guard settings.isTrimmed else { return cleanup }
         let rules = RetentionRules(
             oldest: settings.retentionMilliseconds.map { wallTime - $0 },
             bytesMax: settings.retentionBytes.map { Int(clamping: $0) }
         )
         let decision = shard.retention(of: group, rules)
-        if let start = decision.logStart { change(group, .deleteRecords(before: start)) }
-        return decision
+        if let start = decision.logStart { cleanup.commands.append(.deleteRecords(before: start)) }
+        cleanup.needsScan = decision.needsScan
+        cleanup.advancesLogStart = decision.logStart != nil
+        return cleanup
+    }
+
+    /// Cleans the due partitions after a linearizable read of the cluster metadata.
+    ///
+    /// A node can lead a partition while its metadata is behind, after a restart for example, and must not
+    /// delete by settings that have been changed since. If the read fails, the next check tries again.
+    private func confirmDueCleanups() {
+        guard !retention.due.isEmpty, !retention.isConfirming else { return }
+        let due = retention.due.sorted { $0.key < $1.key }
+        // Taken before the read, so that a delayed result deletes only what had already expired.
+        let wallTime = wallTime
+        retention.due = [:]
+        retention.isConfirming = true
+        catchUpWithControl { front, isCurrent in
+            front.retention.isConfirming = false
+            guard isCurrent else { return }
+            for (group, topic) in due { front.clean(group, of: topic, wallTime) }
+        }
+    }
+
+    private func clean(_ group: GroupID, of topic: TopicID, _ wallTime: Int64) {
+        guard let settings = topics[topic]?.settings else { return }
+        shard.setRollPolicy(settings.rollPolicy, of: group)
+        let cleanup = cleanup(of: group, settings, wallTime)
+        for command in cleanup.commands { change(group, command) }
+        if cleanup.needsScan, cleanup.advancesLogStart { retention.enqueue((group, topic)) }
     }
 
     /// Finishes or starts one scan per tick.
@@ -116,8 +162,9 @@ extension KafkaFront {
         retention.running = nil
         retention.queued.remove(scan.group)
         guard let entry = topics[scan.topic] else { return }
-        let decision = deleteExpired(of: scan.group, entry.settings, wallTime)
-        if decision.needsScan, decision.logStart != nil { retention.enqueue(scan) }
+        if cleanup(of: scan.group, entry.settings, wallTime).advancesLogStart {
+            retention.due[scan.group] = scan.topic
+        }
     }
 
     private func change(_ group: GroupID, _ command: PartitionCommand) {

@@ -45,18 +45,8 @@ extension KafkaFront {
             part.part < pending.refusals.count
         else { return }
         switch result {
-        // Clients would retry NOT_CONTROLLER until they time out, and never show the reason.
-        case .refused(.olderNodes):
-            pending.refusals[part.part] = TopicRefusal(
-                .unsupportedVersion,
-                "some nodes are too old for this change: upgrade all nodes first"
-            )
         case .metadataChanged(let delta): pending.refusals[part.part] = delta.topicRefusal
-        case .refused(let refusal):
-            pending.refusals[part.part] = TopicRefusal(
-                refusal == .timedOut ? .requestTimedOut : .notController,
-                "\(refusal)"
-            )
+        case .refused(let refusal): pending.refusals[part.part] = TopicRefusal(proposal: refusal)
         default: break
         }
         pending.openCount -= 1
@@ -64,8 +54,17 @@ extension KafkaFront {
         pending.finish(self, pending.refusals)
     }
 
+    /// Waits for current metadata even without a control leader: a proposal made from stale cluster
+    /// settings could be committed later.
     func createTopics(_ request: CreateTopicsRequest, _ call: Call) {
-        refreshIndexes()
+        catchUpWithControl { front, isCurrent in
+            front.createTopics(request, call, isMetadataCurrent: isCurrent)
+            front.requestTurn()
+        }
+    }
+
+    private func createTopics(_ request: CreateTopicsRequest, _ call: Call, isMetadataCurrent: Bool)
+    {
         var parts = request.topics.map { creation(of: $0) }
         // Two of one name in one request: neither can be the one that was meant.
         let repeated = request.topics.map(\.name).repeated
@@ -74,7 +73,11 @@ extension KafkaFront {
         }
         let records = parts.map { part in
             part.flatMap { creation -> Result<ClusterRecord?, TopicRefusal> in
-                guard request.validateOnly else { return .success(.topicCreated(creation)) }
+                guard request.validateOnly else {
+                    return isMetadataCurrent
+                        ? .success(.topicCreated(creation))
+                        : .failure(TopicRefusal(proposal: .noLeader))
+                }
                 return objection(to: creation).map { .failure($0) } ?? .success(nil)
             }
         }
@@ -148,14 +151,17 @@ extension KafkaFront {
             return .failure(
                 TopicRefusal(
                     .invalidRequest,
-                    "whoever assigns replicas leaves the counts of partitions and replicas at -1"
+                    "with a replica assignment, the partition count and replication factor must be -1"
                 )
             )
         }
         let assignments = topic.assignments.sorted { $0.partitionIndex < $1.partitionIndex }
         guard assignments.map(\.partitionIndex) == assignments.indices.map(Int32.init) else {
             return .failure(
-                TopicRefusal(.invalidReplicaAssignment, "each partition from 0 on is assigned once")
+                TopicRefusal(
+                    .invalidReplicaAssignment,
+                    "assigned partitions must be numbered consecutively from 0"
+                )
             )
         }
         return placement(assignments.map(\.brokerIDs))
@@ -169,7 +175,10 @@ extension KafkaFront {
         }
         guard Set(placement.map(\.count)).count <= 1 else {
             return .failure(
-                TopicRefusal(.invalidReplicaAssignment, "all partitions have as many replicas")
+                TopicRefusal(
+                    .invalidReplicaAssignment,
+                    "all partitions must have the same number of replicas"
+                )
             )
         }
         return .success(placement)
@@ -183,13 +192,12 @@ extension KafkaFront {
         at placement: [[NodeID]] = [],
         _ settings: [TopicSetting] = []
     ) -> TopicCreation {
-        let members = shard.metadata?.stayingVoters.count ?? 1
-        return TopicCreation(
+        TopicCreation(
             name: name.text,
             id: TopicID(high: random.next(), low: random.next()),
-            partitionCount: partitions == -1 ? Limits.partitionsByDefault : max(0, partitions),
+            partitionCount: partitions == -1 ? clusterSettings.partitionCount : max(0, partitions),
             replicationFactor: replicas == -1
-                ? min(Limits.replicasByDefault, members) : max(0, replicas),
+                ? clusterSettings.replicationFactor(voters: voterCount) : max(0, replicas),
             placement: placement,
             settings: settings
         )
@@ -214,10 +222,11 @@ extension KafkaFront {
                 answer.replicationFactor = Int16(clamping: creation.replicationFactor)
                 answer.configs = TopicSettingDefinition.all.map { definition in
                     let own = creation.settings.last { $0.name == definition.name }
+                    let entry = clusterSettings.describe(definition, override: own?.value)
                     return CreateTopicsResponse.Config(
-                        name: definition.name,
-                        value: own?.value ?? definition.initial,
-                        configSource: (own == nil ? ConfigSource.byDefault : .topic).rawValue
+                        name: entry.name,
+                        value: entry.value,
+                        configSource: entry.source.rawValue
                     )
                 }
             }
@@ -256,7 +265,7 @@ extension KafkaFront {
             guard let entry else {
                 return .failure(
                     topic.name == nil
-                        ? TopicRefusal(.unknownTopicID, "there is no topic of that ID")
+                        ? TopicRefusal(.unknownTopicID, "no topic has this ID")
                         : TopicRefusal(.topicNotFound(topic.name?.text ?? ""))
                 )
             }

@@ -21,7 +21,7 @@ extension KafkaFront {
                     return failed(name, .duplicateResource, "'\(name)' is named more than once")
                 }
                 guard let user = table[name] else {
-                    return failed(name, .resourceNotFound, "there is no user '\(name)'")
+                    return failed(name, .resourceNotFound, "user '\(name)' does not exist")
                 }
                 return describe(user)
             }
@@ -77,7 +77,7 @@ extension KafkaFront {
         AlterUserSCRAMCredentialsResponse.User(
             name: name,
             errorCode: .policyViolation,
-            errorMessage: "one request changes at most \(Limits.usersAlteredAtOnceMax) users"
+            errorMessage: "a request can change at most \(Limits.usersAlteredAtOnceMax) users"
         )
     }
 
@@ -92,7 +92,7 @@ extension KafkaFront {
             return .failure(
                 TopicRefusal(
                     .unsupportedSASLMechanism,
-                    "there are SCRAM-SHA-256 (1) and SCRAM-SHA-512 (2)"
+                    "unsupported mechanism: expected SCRAM-SHA-256 (1) or SCRAM-SHA-512 (2)"
                 )
             )
         }

@@ -36,6 +36,7 @@ internal import Streams
 //   Login/                who a client is
 //   +Users                who may log in
 //   TopicSettings         what a topic's settings mean
+//   ClusterSettings       cluster-wide defaults
 //
 // The front keeps nothing that must last. What it holds per call is in `Limits`.
 
@@ -78,6 +79,7 @@ public final class KafkaFront {
     var earlyQuestions: [EarlyQuestion] = []
 
     var retention = RetentionSchedule()
+    var endpointRecovery = EndpointRecovery()
 
     private(set) var now = Instant.zero
     private(set) var isStopped = false
@@ -85,6 +87,7 @@ public final class KafkaFront {
     /// As of `indexedVersion` of the cluster's metadata.
     private(set) var topics = TopicIndex()
     private(set) var brokers = BrokerIndex()
+    private(set) var clusterSettings = ClusterSettings()
     private var indexedVersion: UInt64?
 
     /// The topics for coordinators, as of `catalogVersion` of the cluster's metadata.
@@ -171,6 +174,7 @@ public final class KafkaFront {
         answerOverdueFetches()
         passTimeForCoordinators()
         passTimeForQuestions()
+        requestLostEndpoints()
         passTimeForDecisions()
         passTimeForConsultations()
         passTimeForRetention()
@@ -197,7 +201,8 @@ public final class KafkaFront {
         guard version != indexedVersion, let image = shard.metadata else { return }
         indexedVersion = version
         let former = topics
-        topics = TopicIndex(image.topics)
+        clusterSettings = ClusterSettings(image.clusterSettings)
+        topics = TopicIndex(image.topics, defaults: clusterSettings.topicDefaults)
         brokers = BrokerIndex(image.nodes)
         forgetOffsets(of: topics.gone(since: former))
     }
@@ -244,6 +249,11 @@ extension KafkaFront {
 
     func connection(_ number: UInt32) -> KafkaConnection? {
         Int(number) < connections.count ? connections[Int(number)] : nil
+    }
+
+    /// The name of the listener that received a request.
+    func listenerName(of call: Call) -> String {
+        connection(call.key.connection)?.listener.name ?? KafkaEndpoint.defaultName
     }
 
     /// To be flushed at the end of the delivery, if one is under way.

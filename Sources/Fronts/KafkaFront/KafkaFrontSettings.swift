@@ -1,8 +1,5 @@
 /// What an operator decides about Kafka's port.
 public struct KafkaFrontSettings: Sendable, Equatable {
-    /// Whether a client must log in before it is told anything; if not, it may.
-    public var demandsPassword = false
-
     /// How long a login holds, after which the client is to log in again (KIP-368); nil: for as long as
     /// it is connected.
     public var sessionNanoseconds: UInt64?

@@ -25,11 +25,15 @@ struct TopicIndex {
     /// Of the names with periods or underscores, by how they read with underscores alone.
     private var lookalikes: [ByteSlice: Int] = [:]
 
-    init(_ topics: [TopicRecord] = []) {
+    init(_ topics: [TopicRecord] = [], defaults: TopicSettings = TopicSettings()) {
         let entries =
             topics
             .map {
-                Entry(name: ByteSlice($0.name), topic: $0, settings: TopicSettings($0))
+                Entry(
+                    name: ByteSlice($0.name),
+                    topic: $0,
+                    settings: TopicSettings($0.settings, defaults: defaults)
+                )
             }
             .sorted { $0.name < $1.name }
         self.entries = entries
@@ -75,45 +79,4 @@ extension ByteSlice {
         let bytes = array.map { $0 == UInt8(ascii: ".") ? underscore : $0 }
         return bytes.contains(underscore) ? ByteSlice(bytes) : nil
     }
-}
-
-/// The nodes as Kafka's clients know them.
-struct BrokerIndex {
-    struct Broker {
-        let id: BrokerID
-        let node: NodeID
-        let host: String
-        let port: Int32
-
-        /// Where it stands; nil if nobody said.
-        let rack: String?
-    }
-
-    /// Sorted by number; those that Kafka's clients can reach.
-    let brokers: [Broker]
-
-    init(_ nodes: [NodeRecord] = []) {
-        brokers =
-            nodes
-            .compactMap { node in
-                guard node.broker != .none, let address = HostAndPort(node.kafkaAddress) else {
-                    return nil
-                }
-                return Broker(
-                    id: node.broker,
-                    node: node.id,
-                    host: address.host,
-                    port: Int32(address.port),
-                    rack: node.rack.isEmpty ? nil : node.rack
-                )
-            }
-            .sorted { $0.id < $1.id }
-    }
-
-    func broker(of node: NodeID?) -> Broker? {
-        node.flatMap { node in brokers.first { $0.node == node } }
-    }
-
-    /// What the wire says of a node: −1 if nobody is known.
-    func number(of node: NodeID?) -> Int32 { broker(of: node)?.id.number ?? BrokerID.none.number }
 }

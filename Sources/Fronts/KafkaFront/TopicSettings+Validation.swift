@@ -11,18 +11,20 @@ extension KafkaFront {
             return .failure(
                 TopicRefusal(
                     .invalidConfig,
-                    "'\(name)' is no setting of topics here; these are: "
+                    "'\(name)' is not a topic setting: expected one of "
                         + TopicSettingDefinition.all.map(\.name).joined(separator: ", ")
                 )
             )
         }
-        let value = definition.canonical(value ?? definition.initial)
+        let value = definition.kind.canonical(value ?? definition.initial)
         guard value.utf8.count <= Limits.settingBytesMax else {
             let limit = Limits.settingBytesMax
-            return .failure(TopicRefusal(.invalidConfig, "\(name) has at most \(limit) bytes"))
+            return .failure(
+                TopicRefusal(.invalidConfig, "the value of \(name) is longer than \(limit) bytes")
+            )
         }
         if let objection = definition.objection(value) {
-            return .failure(TopicRefusal(.invalidConfig, "\(name)=\(value): \(objection)"))
+            return .failure(.invalid(name, value, objection))
         }
         return .success(TopicSetting(name: name, value: value))
     }
@@ -33,16 +35,12 @@ extension KafkaFront {
         on replicas: Int,
         keeping kept: [TopicSetting] = []
     ) -> TopicRefusal? {
-        let rules = TopicSettings(kept + settings).compaction
+        let result = TopicSettings(kept + settings, defaults: clusterSettings.topicDefaults)
         // A conflict that is already stored must not block unrelated changes.
-        if rules.lagMillisecondsMin > rules.lagMillisecondsMax,
-            settings.contains(where: { $0.name.hasSuffix(".compaction.lag.ms") })
+        if settings.contains(where: { $0.name.hasSuffix(".compaction.lag.ms") }),
+            let conflict = result.compactionLagConflict()
         {
-            return TopicRefusal(
-                .invalidConfig,
-                "min.compaction.lag.ms (\(rules.lagMillisecondsMin)) must not be greater than "
-                    + "max.compaction.lag.ms (\(rules.lagMillisecondsMax))"
-            )
+            return conflict
         }
         guard let level = shard.metadata?.level, level < .lifecycle,
             let setting = settings.first(where: { $0.isIgnoredByOlderNodes(replicas: replicas) })
@@ -50,6 +48,18 @@ extension KafkaFront {
         return TopicRefusal(
             .invalidConfig,
             "\(setting.name)=\(setting.value) is not supported by every node: upgrade all nodes first"
+        )
+    }
+}
+
+extension TopicSettings {
+    /// The error if the minimum compaction lag exceeds the maximum; `prefix` precedes both names in it.
+    func compactionLagConflict(prefix: String = "") -> TopicRefusal? {
+        guard compaction.lagMillisecondsMin > compaction.lagMillisecondsMax else { return nil }
+        return TopicRefusal(
+            .invalidConfig,
+            "\(prefix)min.compaction.lag.ms (\(compaction.lagMillisecondsMin)) must not be greater "
+                + "than \(prefix)max.compaction.lag.ms (\(compaction.lagMillisecondsMax))"
         )
     }
 }

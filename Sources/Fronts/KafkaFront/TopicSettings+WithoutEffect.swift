@@ -22,7 +22,7 @@ extension TopicSettingDefinition {
     }
 
     private static let ofFiles: [TopicSettingDefinition] = {
-        let reason = "how records lie in files is decided by the nodes."
+        let reason = "Martlet has its own file layout."
         let int32Max = Int64(Int32.max)
         return [
             .init(
@@ -100,7 +100,7 @@ extension TopicSettingDefinition {
     }
 
     private static let ofDurability: [TopicSettingDefinition] = {
-        let reason = "'durability' says when records are on disk."
+        let reason = "'durability' determines when records are synced."
         let never = "9223372036854775807"
         return [
             .init(withoutEffect: "flush.messages", .long, never, reason, number(0...Int64.max)),
@@ -109,7 +109,7 @@ extension TopicSettingDefinition {
                 withoutEffect: "unclean.leader.election.enable",
                 .boolean,
                 "false",
-                "who leads has every record that was acknowledged.",
+                "a leader always has every acknowledged record.",
                 unsupported("unclean leader election")
             ),
         ]
@@ -120,11 +120,11 @@ extension TopicSettingDefinition {
             withoutEffect: "\($0).replication.throttled.replicas",
             .list,
             "",
-            "each node limits by itself how fast it sends copies.",
+            "replication is throttled per node.",
             { text in
                 let replicas = text.split(separator: ",", omittingEmptySubsequences: false)
                 return ["", "*"].contains(text) || replicas.allSatisfy(isReplica)
-                    ? nil : "PARTITION:BROKER,PARTITION:BROKER,… or * is wanted"
+                    ? nil : "expected a list of PARTITION:BROKER pairs, or *"
             }
         )
     }

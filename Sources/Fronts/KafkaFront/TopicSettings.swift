@@ -60,9 +60,8 @@ struct TopicSettings: Equatable {
 
     init() {}
 
-    init(_ topic: TopicRecord) { self.init(topic.settings) }
-
-    init(_ settings: [TopicSetting]) {
+    init(_ settings: [TopicSetting], defaults: TopicSettings) {
+        self = defaults
         // Applied first, so that the two newer settings override it.
         let difference = settings.last { $0.name == Self.timestampDifference }
         if let limit = difference.flatMap({ Int64($0.value) }) {
@@ -86,6 +85,17 @@ struct TopicSettingDefinition: Sendable {
         case long = 5
         case double = 6
         case list = 7
+
+        /// The form in which a value is stored: Kafka ignores whitespace around values and list items.
+        func canonical(_ value: String) -> String {
+            switch self {
+            case .boolean: value.withoutOuterBlanks.lowercased()
+            case .list:
+                value.split(separator: ",", omittingEmptySubsequences: false)
+                    .map(\.withoutOuterBlanks).joined(separator: ",")
+            case .string, .int, .long, .double: value.withoutOuterBlanks
+            }
+        }
     }
 
     let name: String
@@ -104,25 +114,14 @@ struct TopicSettingDefinition: Sendable {
     /// Sorted by name.
     static let all = (effective + ofCompression + withoutEffect).sorted { $0.name < $1.name }
 
-    /// A value as it is kept: Kafka takes blanks around it, and around what a list holds.
-    func canonical(_ value: String) -> String {
-        switch kind {
-        case .boolean: value.withoutOuterBlanks.lowercased()
-        case .list:
-            value.split(separator: ",", omittingEmptySubsequences: false)
-                .map(\.withoutOuterBlanks).joined(separator: ",")
-        case .string, .int, .long, .double: value.withoutOuterBlanks
-        }
-    }
-
     private static let effective: [TopicSettingDefinition] = [
         TopicSettingDefinition(
             name: "cleanup.policy",
             kind: .list,
             initial: "delete",
             documentation:
-                "What becomes of old records: 'delete' lets them go by time and size, 'compact' keeps "
-                + "the last one of each key, 'compact,delete' does both.",
+                "'delete' removes old records by age and size, 'compact' keeps "
+                + "the last record of each key, and 'compact,delete' does both.",
             objection: { text in
                 let policies = text.split(separator: ",", omittingEmptySubsequences: false)
                 return text.isEmpty || policies.allSatisfy { ["compact", "delete"].contains($0) }
@@ -138,7 +137,7 @@ struct TopicSettingDefinition: Sendable {
             name: "delete.retention.ms",
             kind: .long,
             initial: "86400000",
-            documentation: "How long a compacted topic still shows that a key was deleted.",
+            documentation: "How long a compacted topic retains tombstones.",
             objection: number(0...Int64.max),
             apply: { $1.compaction.tombstoneMilliseconds = Int64($0) ?? 0 }
         ),
@@ -147,7 +146,7 @@ struct TopicSettingDefinition: Sendable {
             kind: .string,
             initial: "synced",
             documentation:
-                "When a producer hears that its records are taken: 'synced' once a majority has them on "
+                "When records are acknowledged: 'synced' once a majority has them on "
                 + "disk, 'replicated' once a majority has them in memory.",
             objection: oneOf("synced", "replicated"),
             apply: { $1.durability = $0 == "replicated" ? .replicated : .synced }
@@ -156,7 +155,7 @@ struct TopicSettingDefinition: Sendable {
             name: "max.compaction.lag.ms",
             kind: .long,
             initial: "9223372036854775807",
-            documentation: "Older records are compacted however few they are.",
+            documentation: "The age at which records are compacted regardless of the dirty ratio.",
             objection: number(1...Int64.max),
             apply: { $1.compaction.lagMillisecondsMax = Int64($0) ?? .max }
         ),
@@ -172,7 +171,7 @@ struct TopicSettingDefinition: Sendable {
             name: "message.timestamp.after.max.ms",
             kind: .long,
             initial: "3600000",
-            documentation: "How far ahead of this node's clock a record's time may be.",
+            documentation: "How far a record's timestamp may be ahead of the leader's clock.",
             objection: number(0...Int64.max),
             apply: { $1.timestampAfterMax = Int64($0) ?? $1.timestampAfterMax }
         ),
@@ -180,7 +179,7 @@ struct TopicSettingDefinition: Sendable {
             name: "message.timestamp.before.max.ms",
             kind: .long,
             initial: "9223372036854775807",
-            documentation: "How far behind this node's clock a record's time may be.",
+            documentation: "How far a record's timestamp may be behind the leader's clock.",
             objection: number(0...Int64.max),
             apply: { $1.timestampBeforeMax = Int64($0) ?? $1.timestampBeforeMax }
         ),
@@ -198,7 +197,8 @@ struct TopicSettingDefinition: Sendable {
             name: "message.timestamp.type",
             kind: .string,
             initial: "CreateTime",
-            documentation: "CreateTime keeps the producer's time, LogAppendTime is when it came.",
+            documentation:
+                "CreateTime keeps the producer's timestamp; LogAppendTime uses the leader's clock.",
             objection: oneOf("CreateTime", "LogAppendTime"),
             apply: { $1.stampsAppendTime = $0 == "LogAppendTime" }
         ),
@@ -206,7 +206,8 @@ struct TopicSettingDefinition: Sendable {
             name: "min.cleanable.dirty.ratio",
             kind: .double,
             initial: "0.5",
-            documentation: "How much of a log must be new before it is compacted.",
+            documentation:
+                "The fraction of a log that must be uncompacted before compaction starts.",
             objection: { text in
                 Double(text).map { (0...1).contains($0) } ?? false
                     ? nil : "expected a number from 0 to 1"
@@ -217,7 +218,7 @@ struct TopicSettingDefinition: Sendable {
             name: "min.compaction.lag.ms",
             kind: .long,
             initial: "0",
-            documentation: "Younger records are not compacted.",
+            documentation: "The minimum age of a record before it can be compacted.",
             objection: number(0...Int64.max),
             apply: { $1.compaction.lagMillisecondsMin = Int64($0) ?? 0 }
         ),
@@ -235,7 +236,8 @@ struct TopicSettingDefinition: Sendable {
             name: "retention.bytes",
             kind: .long,
             initial: "-1",
-            documentation: "A partition that holds more lets the oldest go; -1: never.",
+            documentation:
+                "The partition size above which the oldest records are deleted; -1 is no limit.",
             objection: number(Int64.min...Int64.max),
             apply: { $1.retentionBytes = Int64($0).flatMap { $0 < 0 ? nil : $0 } }
         ),
@@ -243,7 +245,7 @@ struct TopicSettingDefinition: Sendable {
             name: "retention.ms",
             kind: .long,
             initial: "604800000",
-            documentation: "Records older than this go; -1: never.",
+            documentation: "The age after which records are deleted; -1 is no limit.",
             objection: number(-1...Int64.max),
             apply: { $1.retentionMilliseconds = Int64($0).flatMap { $0 < 0 ? nil : $0 } }
         ),

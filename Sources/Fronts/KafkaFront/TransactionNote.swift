@@ -94,11 +94,11 @@ extension TransactionNote {
             self = .answer(number, TransactionReply(codes, stamp: stamp))
         } else {
             guard let verb = TransactionQuestion.Verb(rawValue: kind) else {
-                throw .malformed("a note of kind \(kind)")
+                throw .malformed("unknown peer message kind \(kind)")
             }
             self = .question(number, try TransactionQuestion(verb, &reader))
         }
-        guard reader.isAtEnd else { throw .malformed("more behind a note") }
+        guard reader.isAtEnd else { throw .malformed("trailing bytes after a peer message") }
     }
 }
 

@@ -72,6 +72,9 @@ public enum CommandKind: UInt8, Sendable, CaseIterable {
     /// Control group only: settings of a consumer group.
     case configureGroup = 61
 
+    /// Control group only: cluster settings.
+    case configureCluster = 62
+
     /// Partitions only: a batch of records, as its producer sent it.
     case append = 64
 

@@ -36,7 +36,7 @@ extension ControlRecordCodec {
         for _ in 0..<(try count(from: &reader, limit: Controller.partitionsOfTopicMax)) {
             placement.append(try founders(from: &reader))
         }
-        guard !placement.isEmpty else { throw .malformed("a placement of nothing") }
+        guard !placement.isEmpty else { throw .malformed("empty replica assignment") }
         return placement
     }
 

@@ -23,6 +23,7 @@ enum ControlRecordCodec {
             placement.isEmpty ? .addPartitions : .addPlacedPartitions
         case .topicConfigured: .configureTopic
         case .groupConfigured: .configureGroup
+        case .clusterConfigured: .configureCluster
         case .coordinatorsFounded: .foundCoordinators
         case .partitionMoved: .movePartition
         case .moveConcluded: .concludeMove
@@ -36,12 +37,7 @@ enum ControlRecordCodec {
     static func encode(_ record: ClusterRecord) -> ByteSlice {
         var writer = ByteWriter()
         switch record {
-        case .nodeRegistered(let node):
-            encode(node, into: &writer)
-            encode(node.life, into: &writer)
-            writer.lengthPrefixed(ByteSlice(node.kafkaAddress))
-            writer.byte(node.level.number)
-            writer.lengthPrefixed(ByteSlice(node.rack))
+        case .nodeRegistered(let node): encode(registration: node, into: &writer)
         case .keyspaceCreated(let name), .keyspaceDropped(let name), .topicDropped(let name),
             .userDropped(let name):
             writer.lengthPrefixed(ByteSlice(name))
@@ -72,6 +68,7 @@ enum ControlRecordCodec {
         case .groupConfigured(let change, let removed):
             GroupConfigCodec.encode(change, into: &writer)
             encode(removed, into: &writer)
+        case .clusterConfigured(let change): ClusterConfigCodec.encode(change, into: &writer)
         case .coordinatorsFounded: break
         case .partitionMoved(let topic, let partition, let replicas):
             writer.lengthPrefixed(ByteSlice(topic))
@@ -91,14 +88,7 @@ enum ControlRecordCodec {
     {
         var reader = ByteReader(body)
         switch kind {
-        case .registerNode:
-            var node = try node(from: &reader)
-            // Records of before disks were known end here, others before topics, levels or racks.
-            if !reader.isAtEnd { node.life = try life(from: &reader) }
-            if !reader.isAtEnd { node.kafkaAddress = try reader.lengthPrefixed().text }
-            if !reader.isAtEnd { node.level = FeatureLevel(try reader.byte()) }
-            if !reader.isAtEnd { node.rack = try reader.lengthPrefixed().text }
-            return .nodeRegistered(node)
+        case .registerNode: return .nodeRegistered(try registration(from: &reader))
         // Records of before groups were given at apply have one behind the name: the default's.
         case .createKeyspace: return .keyspaceCreated(try reader.lengthPrefixed().text)
         case .dropKeyspace: return .keyspaceDropped(try reader.lengthPrefixed().text)
@@ -131,6 +121,7 @@ enum ControlRecordCodec {
                 removed: try names(from: &reader)
             )
         case .configureGroup: return try GroupConfigCodec.record(from: &reader)
+        case .configureCluster: return try ClusterConfigCodec.record(from: &reader)
         case .foundCoordinators: return .coordinatorsFounded
         case .movePartition:
             return .partitionMoved(
@@ -148,7 +139,7 @@ enum ControlRecordCodec {
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
             .expireLeases, .expireHistory, .advanceTime, .alarm, .changeAccess, .append,
             .changePartition, .coordinate:
-            throw .malformed("another group's command in the control group")
+            throw .malformed("unexpected command kind in the control group")
         }
     }
 
@@ -174,6 +165,8 @@ enum ControlRecordCodec {
         for throttle in image.throttles { encode(throttle, into: &writer) }
         GroupConfigCodec.encode(image.groupConfigs, into: &writer)
         encode(image.leavingMembers, into: &writer)
+        encode(image.clusterSettings, into: &writer)
+        for node in image.nodes { KafkaEndpointCodec.encode(endpointsOf: node, into: &writer) }
         return writer.slice
     }
 
@@ -236,12 +229,52 @@ enum ControlRecordCodec {
         for _ in 0..<(try count(from: &reader, limit: Controller.nodesMax + 1)) {
             throttles.append(try throttle(from: &reader))
         }
-        // Snapshots below feature level 6 have no group settings or leaving members.
-        if !reader.isAtEnd {
-            image = image.with(groupConfigs: try GroupConfigCodec.configs(from: &reader))
-            image = image.with(leaving: try leavingMembers(from: &reader))
+        image = image.with(removed: removed, throttles: throttles)
+        return try decodeLevel6Fields(of: image, from: &reader)
+    }
+
+    /// Adds the fields that snapshots below feature level 6 do not have.
+    private static func decodeLevel6Fields(
+        of image: MetadataImage,
+        from reader: inout ByteReader
+    ) throws(DecodeError) -> MetadataImage {
+        guard !reader.isAtEnd else {
+            return try image.withNodes { (node) throws(DecodeError) in
+                KafkaEndpointCodec.noteOmitted(from: &node)
+            }
         }
-        return image.with(removed: removed, throttles: throttles)
+        var image = image.with(groupConfigs: try GroupConfigCodec.configs(from: &reader))
+        image = image.with(leaving: try leavingMembers(from: &reader))
+        image = image.with(clusterSettings: try settings(from: &reader))
+        return try image.withNodes { (node) throws(DecodeError) in
+            try KafkaEndpointCodec.decode(endpointsOf: &node, from: &reader)
+        }
+    }
+
+    private static func encode(registration node: NodeRecord, into writer: inout ByteWriter) {
+        encode(node, into: &writer)
+        encode(node.life, into: &writer)
+        writer.lengthPrefixed(ByteSlice(node.kafkaAddress))
+        writer.byte(node.level.number)
+        writer.lengthPrefixed(ByteSlice(node.rack))
+        KafkaEndpointCodec.encode(endpointsOf: node, into: &writer)
+    }
+
+    private static func registration(
+        from reader: inout ByteReader
+    ) throws(DecodeError) -> NodeRecord {
+        var node = try node(from: &reader)
+        // A registration written by an older version can end before any of these fields.
+        if !reader.isAtEnd { node.life = try life(from: &reader) }
+        if !reader.isAtEnd { node.kafkaAddress = try reader.lengthPrefixed().text }
+        if !reader.isAtEnd { node.level = FeatureLevel(try reader.byte()) }
+        if !reader.isAtEnd { node.rack = try reader.lengthPrefixed().text }
+        if reader.isAtEnd {
+            KafkaEndpointCodec.noteOmitted(from: &node)
+        } else {
+            try KafkaEndpointCodec.decode(endpointsOf: &node, from: &reader)
+        }
+        return node
     }
 
     private static func encode(_ node: NodeRecord, into writer: inout ByteWriter) {
@@ -303,7 +336,9 @@ enum ControlRecordCodec {
         limit: Int
     ) throws(DecodeError) -> Int {
         let count = try reader.varint()
-        guard count <= UInt64(limit) else { throw .tooLarge("a list of \(count)") }
+        guard count <= UInt64(limit) else {
+            throw .tooLarge("list length \(count) exceeds the limit of \(limit)")
+        }
         return Int(count)
     }
 }

@@ -122,7 +122,7 @@ struct GroupChanges {
             create(groups.map { WantedGroup(coordinator: $0) }, at: index)
         case .members: compareImage(from: index)
         case .unchanged, .node, .topicConfigured, .user, .userDropped, .copiesThrottled,
-            .groupConfigured,
+            .groupConfigured, .clusterConfigured,
             .leadersWanted, .refused,
             nil:
             return

@@ -150,7 +150,7 @@ public final class KeyspaceMachine {
             .promoteMember, .removeMember, .updateMember, .createTopic, .dropTopic,
             .createPlacedTopic, .addPartitions, .addPlacedPartitions, .throttleCopies,
             .configureTopic, .configureGroup, .foundCoordinators, .movePartition, .concludeMove,
-            .wantLeaders, .changeUser, .dropUser,
+            .wantLeaders, .changeUser, .dropUser, .configureCluster,
             .append, .changePartition, .coordinate:
             throw .malformed("another group's command in a keyspace's")
         }

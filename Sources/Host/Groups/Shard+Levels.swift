@@ -70,7 +70,7 @@ extension CommandKind {
         case .changeAccess: .access
         case .expireHistory: .history
         case .createPlacedTopic, .addPlacedPartitions, .throttleCopies: .placement
-        case .advanceRemoval, .withLiveness, .configureGroup: .lifecycle
+        case .advanceRemoval, .withLiveness, .configureGroup, .configureCluster: .lifecycle
         default: rawValue < Self.createTopic.rawValue ? .first : .streams
         }
     }

@@ -43,12 +43,17 @@ extension FuzzTarget {
         run.expect(again == input, "\(header) is encoded in two ways")
     }
 
-    private static let node = NodeRecord(
-        id: NodeID(1),
-        name: "n1",
-        peerAddress: "127.0.0.1:2380",
-        clientURLs: ["http://127.0.0.1:2379"]
-    )
+    private static let node: NodeRecord = {
+        var node = NodeRecord(
+            id: NodeID(1),
+            name: "n1",
+            peerAddress: "127.0.0.1:2380",
+            clientURLs: ["http://127.0.0.1:2379"]
+        )
+        node.kafkaEndpoints = [KafkaEndpoint(name: "external", address: "127.0.0.1:9092")]
+        return node
+    }()
+
     private static let keyspace = KeyspaceRecord(
         name: "orders",
         group: GroupID(1024),
@@ -67,7 +72,7 @@ extension FuzzTarget {
         .updateMember, .dropKeyspace, .createTopic, .createPlacedTopic, .dropTopic, .addPartitions,
         .addPlacedPartitions, .configureTopic, .foundCoordinators, .movePartition, .concludeMove,
         .throttleCopies, .wantLeaders, .changeUser, .dropUser, .configureGroup, .advanceRemoval,
-        .withLiveness,
+        .withLiveness, .configureCluster,
     ]
 
     private static let topic = TopicCreation(
@@ -101,6 +106,7 @@ extension FuzzTarget {
             .groupConfigured(GroupConfig(group: "g", settings: topic.settings), removed: ["a"]),
             .memberRemoval(NodeID(1), .begin),
             .withLiveness(down: [NodeID(2)], .coordinatorsFounded),
+            .clusterConfigured(ClusterConfigChange(settings: topic.settings, removed: ["a"])),
         ]
     }()
 

@@ -115,6 +115,13 @@ import Testing
             removed: ["b"]
         ),
         .copiesThrottled(CopyThrottle(node: NodeID(1), bytesPerSecond: 1 << 40)),
+        .clusterConfigured(
+            ClusterConfigChange(
+                settings: [TopicSetting(name: "num.partitions", value: "3")],
+                removed: ["log.retention.ms"],
+                throttle: CopyThrottle(node: NodeID(0), bytesPerSecond: nil)
+            )
+        ),
         .topicConfigured(
             topic: "orders",
             settings: [TopicSetting(name: "retention.bytes", value: "1")],
@@ -138,9 +145,9 @@ import Testing
         let bytes = ControlRecordCodec.encode(record)
         #expect(try ControlRecordCodec.decode(ControlRecordCodec.kind(of: record), bytes) == record)
         // Earlier versions' records of nodes end before the life of the disk, the address for Kafka's
-        // clients, the level, or the rack.
+        // clients, the level, the rack, or the Kafka listeners.
         var whole: [Int] = []
-        if case .nodeRegistered = record { whole = [12, 3, 2, 1].map { bytes.count - $0 } }
+        if case .nodeRegistered = record { whole = [14, 5, 4, 3, 2].map { bytes.count - $0 } }
         for length in 0..<bytes.count where !whole.contains(length) {
             #expect(throws: DecodeError.self) {
                 try ControlRecordCodec.decode(
@@ -159,7 +166,7 @@ import Testing
         _ = controller.apply(.membersFounded(members))
         _ = controller.apply(.memberAdded(MemberRecord(id: NodeID(4), peerURLs: ["http://a:4"])))
         for id in 1...4 as ClosedRange<UInt64> {
-            let node = NodeRecord(
+            var node = NodeRecord(
                 id: NodeID(id),
                 name: "n\(id)",
                 peerAddress: "a:\(id)",
@@ -168,8 +175,11 @@ import Testing
                 rack: id == 1 ? "" : "zone-\(id)",
                 level: id == 4 ? .streams : .newest
             )
+            if id == 2 { node.kafkaEndpoints = [KafkaEndpoint(name: "a", address: "a:9092")] }
             _ = controller.apply(.nodeRegistered(node))
         }
+        let partitions = TopicSetting(name: "num.partitions", value: "3")
+        _ = controller.apply(.clusterConfigured(ClusterConfigChange(settings: [partitions])))
         _ = controller.apply(.memberRemoved(NodeID(4)))
         let throttle = CopyThrottle(node: NodeID(2), bytesPerSecond: 1_000_000)
         _ = controller.apply(.copiesThrottled(throttle))
@@ -204,6 +214,18 @@ import Testing
         #expect(image.leavingMembers == [LeavingMember(id: NodeID(1), isForced: true)])
         #expect(image.removed == [FormerMember(id: NodeID(4), level: .streams)])
         #expect(try ControlRecordCodec.decodeImage(ControlRecordCodec.encode(image)) == image)
+    }
+
+    @Test func listenersFollowTheFieldsThatOlderNodesRead() throws {
+        var node = try #require(image().node(NodeID(2)))
+        node.broker = .none
+        let bytes = ControlRecordCodec.encode(.nodeRegistered(node))
+        #expect(try ControlRecordCodec.decode(.registerNode, bytes) == .nodeRegistered(node))
+        // A flag, a count, and the length-prefixed "a" and "a:9092".
+        let older = bytes[0..<bytes.count - 11]
+        node.kafkaEndpoints = []
+        node.hasLostKafkaEndpoints = true
+        #expect(try ControlRecordCodec.decode(.registerNode, older) == .nodeRegistered(node))
     }
 
     @Test func anImageThatIsCutOffWithinItsTopicsIsRefused() throws {

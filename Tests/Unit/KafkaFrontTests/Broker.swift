@@ -89,20 +89,23 @@ final class Broker {
     /// Each node is in another.
     var rack: String { "zone-\(shard.node)" }
 
-    /// The node tells of itself.
-    func register() {
-        shard.propose(
-            .nodeRegistered(
-                NodeRecord(
-                    id: shard.node,
-                    name: "n\(shard.node)",
-                    peerAddress: "",
-                    clientURLs: [],
-                    kafkaAddress: "127.0.0.1:\(9_092 + (shard.node.number - 1) % 3)",
-                    rack: rack
-                )
-            )
+    /// Whether the listener that clients connect to requires a password.
+    var requiresPassword = false
+
+    /// Registers the node with the default listener, followed by `endpoints`.
+    func register(also endpoints: [KafkaEndpoint] = []) {
+        var record = NodeRecord(
+            id: shard.node,
+            name: "n\(shard.node)",
+            peerAddress: "",
+            clientURLs: [],
+            kafkaAddress: "127.0.0.1:\(9_092 + (shard.node.number - 1) % 3)",
+            rack: rack
         )
+        if !endpoints.isEmpty {
+            record.kafkaEndpoints = record.advertisedKafkaEndpoints + endpoints
+        }
+        shard.propose(.nodeRegistered(record))
         turn()
     }
 
@@ -185,12 +188,22 @@ final class Client {
     private var received: [UInt8] = []
 
     /// An address counts for one machine; without one it is nobody's.
-    init(_ broker: Broker, isEncrypted: Bool = false, from address: String? = nil) {
+    init(
+        _ broker: Broker,
+        listener name: String = KafkaEndpoint.defaultName,
+        isEncrypted: Bool = false,
+        from address: String? = nil
+    ) {
+        let listener = KafkaListener(
+            name: name,
+            isEncrypted: isEncrypted,
+            requiresPassword: broker.requiresPassword
+        )
         self.broker = broker
         channel.remoteAddress = address.flatMap { try? SocketAddress(ipAddress: $0, port: 50_000) }
         try? channel.pipeline.syncOperations.addHandlers(
             system,
-            KafkaConnection(broker.front, isEncrypted: isEncrypted)
+            KafkaConnection(broker.front, listener: listener)
         )
         try? channel.connect(to: SocketAddress(ipAddress: "127.0.0.1", port: 9092)).wait()
         broker.front.requestTurn = { broker.turn() }

@@ -115,9 +115,10 @@ final class BrokerCluster {
         _ broker: Broker,
         _ request: some KafkaMessage,
         version: Int16,
+        on listener: String = KafkaEndpoint.defaultName,
         within milliseconds: Int = 10_000
     ) throws -> Response {
-        let client = Client(broker)
+        let client = Client(broker, listener: listener)
         let correlation = try client.send(request, version: version)
         for _ in 0..<milliseconds / 50 {
             settle()

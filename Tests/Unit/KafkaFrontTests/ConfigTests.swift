@@ -148,7 +148,8 @@ import Testing
         #expect(found["num.partitions"]?.value == "1")
         #expect(found["log.retention.ms"]?.value == "604800000")
         let changeable = found.values.filter { !$0.readOnly }.map(\.name)
-        #expect(changeable == ["leader.replication.throttled.rate"])
+        let expected = ClusterSetting.all.map(\.name) + ["leader.replication.throttled.rate"]
+        #expect(changeable.sorted() == expected.sorted())
         #expect(try described("", .broker).isEmpty)
         #expect(try described("2", .broker).isEmpty)
     }

@@ -13,9 +13,9 @@ import Testing
 @Suite struct LoginTests {
     private static func demanding(sessionNanoseconds: UInt64? = nil) -> Broker {
         var settings = KafkaFrontSettings()
-        settings.demandsPassword = true
         settings.sessionNanoseconds = sessionNanoseconds
         let broker = Broker(settings: settings)
+        broker.requiresPassword = true
         broker.put("alice", "pencil")
         return broker
     }
@@ -195,6 +195,14 @@ import Testing
         let client = Client(Self.demanding())
         try client.send([0, 2, 0, 0, 1])
         #expect(!client.isOpen)
+    }
+
+    @Test func eachListenerHasItsOwnPasswordRequirement() throws {
+        let broker = Self.demanding()
+        let external = Client(broker)
+        broker.requiresPassword = false
+        #expect(try Self.isServed(Client(broker)))
+        #expect(try !Self.isServed(external))
     }
 
     @Test func wherePasswordsAreNotDemandedAWrongOneIsRefusedAllTheSame() throws {

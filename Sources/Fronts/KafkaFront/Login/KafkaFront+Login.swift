@@ -24,7 +24,7 @@ extension KafkaFront {
 
     /// Whether the client must log in before it is told anything else.
     func isStranger(_ connection: KafkaConnection) -> Bool {
-        settings.demandsPassword && !connection.login.isValid(at: now)
+        connection.listener.requiresPassword && !connection.login.isValid(at: now)
     }
 
     func handshake(_ request: SASLHandshakeRequest, _ call: Call) {
@@ -67,7 +67,7 @@ extension KafkaFront {
         case .none, .decided:
             let response = SASLAuthenticateResponse(
                 errorCode: .illegalSASLState,
-                errorMessage: "a login begins with SaslHandshake"
+                errorMessage: "SaslHandshake must be sent before SaslAuthenticate"
             )
             reply(response, to: call)
             connection.leave()

@@ -43,9 +43,12 @@ enum Listeners {
                         }
                     )
                 case .kafka:
-                    try pipeline.addHandler(
-                        KafkaConnection(shard.value.kafka, isEncrypted: tls != nil)
+                    let kafka = KafkaListener(
+                        name: listener.name,
+                        isEncrypted: tls != nil,
+                        requiresPassword: listener.requiresPassword
                     )
+                    try pipeline.addHandler(KafkaConnection(shard.value.kafka, listener: kafka))
                 case .http:
                     try pipeline.addHandler(PlainHTTPConnection(shard.value.front))
                 }

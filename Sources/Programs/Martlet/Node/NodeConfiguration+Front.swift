@@ -12,7 +12,6 @@ extension NodeConfiguration {
 
     var kafkaSettings: KafkaFrontSettings {
         var settings = KafkaFrontSettings()
-        settings.demandsPassword = listeners.contains(where: \.requiresPassword)
         settings.sessionNanoseconds = kafkaSessionNanoseconds
         settings.dataDirectory = dataDirectory
         return settings

@@ -179,6 +179,14 @@ public class AdminCalls extends ClientTest {
             fails(InvalidRequestException.class, alter(broker, OpType.SET, "node.id", "9"));
             check(isListed(broker), broker);
         }
+        var cluster = new ConfigResource(ConfigResource.Type.BROKER, "");
+        alter(cluster, OpType.SET, "log.retention.hours", "720").get();
+        expect(setting(cluster, "log.retention.hours"), "720", ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG);
+        for (int id : brokers) {
+            var broker = new ConfigResource(ConfigResource.Type.BROKER, "" + id);
+            expect(setting(broker, "log.retention.ms"), "2592000000", ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG);
+        }
+        alter(cluster, OpType.DELETE, "log.retention.hours", null).get();
     }
 
     private void groupSettings() throws Exception {

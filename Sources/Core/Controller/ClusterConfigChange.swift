@@ -1,0 +1,55 @@
+internal import Model
+
+/// An atomic change of the cluster settings, Kafka's cluster-wide broker defaults (KIP-226).
+///
+/// The controller stores names and values as given; the proposer validates them.
+public struct ClusterConfigChange: Sendable, Equatable {
+    /// Settings to store, applied after `removed`.
+    public var settings: [TopicSetting]
+
+    /// Names of the settings that return to their defaults.
+    public var removed: [String]
+
+    /// A change of the replication throttle that came in the same request.
+    public var throttle: CopyThrottle?
+
+    public init(
+        settings: [TopicSetting] = [],
+        removed: [String] = [],
+        throttle: CopyThrottle? = nil
+    ) {
+        self.settings = settings
+        self.removed = removed
+        self.throttle = throttle
+    }
+
+    /// The settings that result from applying this change to `current`; both are sorted by name.
+    public func applied(to current: [TopicSetting]) -> [TopicSetting] {
+        var result = current.filter { !removed.contains($0.name) }
+        for setting in settings { result.put(setting, by: \.name) }
+        return result
+    }
+}
+
+extension MetadataImage {
+    /// A copy of the image with the cluster settings read from a snapshot.
+    public func with(clusterSettings: [TopicSetting]) -> MetadataImage {
+        var image = self
+        image.clusterSettings = clusterSettings
+        return image
+    }
+}
+
+extension Controller {
+    mutating func configureCluster(_ change: ClusterConfigChange) -> MetadataDelta {
+        let settings = change.applied(to: image.clusterSettings)
+        guard settings.count <= Limits.topicSettingsMax else {
+            return .refused(.tooManyTopicSettings(limit: Limits.topicSettingsMax))
+        }
+        if let throttle = change.throttle, case .refused(let refusal) = throttleCopies(throttle) {
+            return .refused(refusal)
+        }
+        image.clusterSettings = settings
+        return .clusterConfigured
+    }
+}

@@ -1,0 +1,32 @@
+import Bytes
+import Controller
+import KafkaFront
+import KafkaWire
+import Model
+import Testing
+
+@testable import Groups
+
+@Suite struct EndpointRecoveryTests {
+    @Test func listenersDroppedByAnOlderNodesSnapshotAreRegisteredAgain() throws {
+        let cluster = BrokerCluster()
+        let (owner, restored) = (cluster.brokers[0], cluster.brokers[1])
+        owner.register(also: [KafkaEndpoint(name: "external", address: "host:19092")])
+        cluster.pass(milliseconds: 500)
+        let complete = try #require(restored.shard.metadata)
+
+        // What a level 5 node writes: the same bytes without the fields of level 6.
+        let stripped = complete.withNodes { $0.kafkaEndpoints = [] }
+        let bytes = ControlRecordCodec.encode(stripped)
+        let level5 = bytes[0..<bytes.count - 3 - 2 * complete.nodes.count]
+        let image = try ControlRecordCodec.decodeImage(level5)
+        restored.shard.controlMachine?.replace(Controller(image: image))
+        #expect(restored.shard.metadata?.node(owner.shard.node)?.kafkaEndpoints == [])
+
+        cluster.pass(milliseconds: 3_000)
+        #expect(restored.shard.metadata?.node(owner.shard.node) == complete.node(owner.shard.node))
+        let version = owner.shard.metadataVersion
+        cluster.pass(milliseconds: 10_000)
+        #expect(owner.shard.metadataVersion == version, "registrations stop after the recovery")
+    }
+}
