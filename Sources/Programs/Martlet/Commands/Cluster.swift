@@ -9,6 +9,7 @@ struct Cluster: AsyncParsableCommand {
         abstract: "See the cluster, and change who belongs to it.",
         subcommands: [
             Status.self, Add.self, Promote.self, Remove.self, Replace.self, TransferLeader.self,
+            ClusterConfig.self,
         ]
     )
 

@@ -261,7 +261,7 @@ class Cluster:
         return flags
 
     def cli_command(self, *words, node=None, login=True):
-        if words[0] in KAFKA_COMMANDS or words[:2] == ("bench", "stream"):
+        if words[0] in KAFKA_COMMANDS or words[:2] in (("bench", "stream"), ("cluster", "config")):
             flags = ["--endpoints", node.kafka if node else self.bootstrap]
             flags += ["--cacert", self.ca.cert] if self.secured else []
             needs_user = self.secured
