@@ -11,7 +11,6 @@ internal import Synchronization
 final class PeerLink: Sendable {
     let peer: PeerAddress
     private let settings: PeerTransportSettings
-    private let tls: NIOSSLContext?
     private let loop: any EventLoop
     private let tell: @Sendable (PeerFact) -> Void
     private let queue = Mutex(FrameQueue())
@@ -34,13 +33,11 @@ final class PeerLink: Sendable {
     init(
         to peer: PeerAddress,
         from settings: PeerTransportSettings,
-        tls: NIOSSLContext?,
         on loop: any EventLoop,
         tell: @escaping @Sendable (PeerFact) -> Void
     ) {
         self.peer = peer
         self.settings = settings
-        self.tls = tls
         self.loop = loop
         self.tell = tell
         state = NIOLoopBoundBox.makeBoxSendingValue(
@@ -103,9 +100,9 @@ final class PeerLink: Sendable {
     private func prepare(_ channel: any Channel) throws {
         try Keepalive.enable(on: channel)
         channel.stopPacing(ifLoopback: try? SocketAddress(ipAddress: peer.host, port: peer.port))
-        if let tls {
+        if let tls = settings.tls {
             try channel.pipeline.syncOperations.addHandler(
-                NIOSSLClientHandler(context: tls, serverHostname: peer.hostname)
+                NIOSSLClientHandler(context: tls.client, serverHostname: peer.hostname)
             )
         }
         let hello = PeerHello(cluster: settings.cluster, source: settings.own, target: peer.node)

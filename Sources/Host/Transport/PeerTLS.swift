@@ -1,23 +1,43 @@
 public import NIOSSL
+internal import Synchronization
 
-/// Mutual TLS between nodes: both sides show a certificate that the cluster's authority has signed.
-public enum PeerTLS {
-    /// Reads PEM files.
-    ///
-    /// The peers' names or addresses must be in their certificates, as those who dial check them.
-    public static func configuration(
-        certificateFile: String,
-        keyFile: String,
-        authoritiesFile: String
-    ) throws -> TLSConfiguration {
-        let chain = try NIOSSLCertificate.fromPEMFile(certificateFile)
-        let key = try NIOSSLPrivateKey(file: keyFile, format: .pem)
-        let authorities = try NIOSSLCertificate.fromPEMFile(authoritiesFile)
-        return try configuration(chain: chain, key: key, authorities: authorities)
+/// Mutual TLS between nodes: both sides present a certificate signed by the cluster's CA.
+///
+/// An update applies to the connections opened after it.
+public final class PeerTLS: Sendable {
+    private let contexts: Mutex<Contexts>
+
+    private struct Contexts: Sendable {
+        let client: NIOSSLContext
+        let server: NIOSSLContext
+
+        init(_ dialling: TLSConfiguration) throws {
+            client = try NIOSSLContext(configuration: dialling)
+            // With full verification NIOSSL would require the source IP address in the certificate.
+            // Instead, `PeerReceiver` checks the names once the hello says which node is connecting.
+            var accepting = dialling
+            accepting.certificateVerification = .noHostnameVerification
+            server = try NIOSSLContext(configuration: accepting)
+        }
     }
 
+    /// Takes the result of `configuration(chain:key:authorities:)`.
+    public init(_ configuration: TLSConfiguration) throws {
+        contexts = Mutex(try Contexts(configuration))
+    }
+
+    public func update(_ configuration: TLSConfiguration) throws {
+        let fresh = try Contexts(configuration)
+        contexts.withLock { $0 = fresh }
+    }
+
+    /// The context for dialling a peer, whose certificate must name the host that was dialled.
+    public var client: NIOSSLContext { contexts.withLock { $0.client } }
+
+    var server: NIOSSLContext { contexts.withLock { $0.server } }
+
     /// The configuration for dialling a peer.
-    static func configuration(
+    public static func configuration(
         chain: [NIOSSLCertificate],
         key: NIOSSLPrivateKey,
         authorities: [NIOSSLCertificate]
@@ -30,15 +50,5 @@ public enum PeerTLS {
         TLSPolicy.enableKeyTypes(in: &configuration)
         configuration.certificateVerification = .fullVerification
         return configuration
-    }
-
-    /// The context for accepting peers, with the identity that the node dials with.
-    ///
-    /// With full verification NIOSSL would require the source IP address in the certificate. Instead,
-    /// `PeerReceiver` checks the names once the hello says which node is connecting.
-    static func serverContext(_ dialling: TLSConfiguration) throws -> NIOSSLContext {
-        var configuration = dialling
-        configuration.certificateVerification = .noHostnameVerification
-        return try NIOSSLContext(configuration: configuration)
     }
 }

@@ -23,8 +23,6 @@ public final class PeerTransport: Network, Sendable {
     private let links = Mutex(Links())
     private let tell: @Sendable (PeerFact) -> Void
     private let office: PeerOffice
-    private let clientTLS: NIOSSLContext?
-    private let serverTLS: NIOSSLContext?
     private let listener = Mutex<(any Channel)?>(nil)
 
     /// One a peer; they dial once the transport has started.
@@ -41,12 +39,10 @@ public final class PeerTransport: Network, Sendable {
         on group: any EventLoopGroup,
         deliver: @escaping @Sendable (NodeID, ByteSlice) -> Void,
         tell: @escaping @Sendable (PeerFact) -> Void
-    ) throws {
-        clientTLS = try settings.tls.map { try NIOSSLContext(configuration: $0) }
+    ) {
         self.settings = settings
         self.group = group
         office = PeerOffice(settings, deliver: deliver, tell: tell)
-        serverTLS = try settings.tls.map(PeerTLS.serverContext)
         self.tell = tell
         let peers = settings.peers.filter { $0.node != settings.own }
         links.withLock { links in
@@ -55,7 +51,7 @@ public final class PeerTransport: Network, Sendable {
     }
 
     private func link(to peer: PeerAddress) -> PeerLink {
-        PeerLink(to: peer, from: settings, tls: clientTLS, on: group.next(), tell: tell)
+        PeerLink(to: peer, from: settings, on: group.next(), tell: tell)
     }
 
     /// These are the peers from now on, at these addresses; the node itself is none, whatever is said.
@@ -133,7 +129,7 @@ public final class PeerTransport: Network, Sendable {
             office.refused("too many connections on the peer port", from: channel.remoteAddress)
             throw TooManyConnections()
         }
-        let tls = serverTLS.map { NIOSSLServerHandler(context: $0) }
+        let tls = settings.tls.map { NIOSSLServerHandler(context: $0.server) }
         if let tls { try channel.pipeline.syncOperations.addHandler(tls) }
         try channel.pipeline.syncOperations.addHandler(PeerReceiver(office, tls: tls))
     }

@@ -1,5 +1,4 @@
 public import Model
-public import NIOSSL
 
 /// Whom a node's transport talks to, and as whom.
 public struct PeerTransportSettings: Sendable {
@@ -13,8 +12,8 @@ public struct PeerTransportSettings: Sendable {
     /// The other nodes.
     public var peers: [PeerAddress]
 
-    /// As `PeerTLS` makes it; nil: the nodes talk in plain text and trust the network.
-    public var tls: TLSConfiguration?
+    /// Nil if nodes connect in plain text and trust the network.
+    public var tls: PeerTLS?
 
     /// The number of accepted connections that may be open at once.
     public var connectionsMax = Limits.acceptedConnectionsMax
@@ -27,7 +26,7 @@ public struct PeerTransportSettings: Sendable {
         host: String,
         port: Int,
         peers: [PeerAddress],
-        tls: TLSConfiguration? = nil
+        tls: PeerTLS? = nil
     ) {
         self.cluster = cluster
         self.own = own

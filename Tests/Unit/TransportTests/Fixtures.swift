@@ -67,10 +67,10 @@ struct Station {
             host: "127.0.0.1",
             port: port,
             peers: [PeerAddress(node: peer, host: "127.0.0.1", port: peerPort ?? 1)],
-            tls: try tls?.configuration()
+            tls: try tls.map { try PeerTLS($0.configuration()) }
         )
         settings.timings = timings
-        transport = try PeerTransport(
+        transport = PeerTransport(
             settings,
             on: MultiThreadedEventLoopGroup.singleton,
             deliver: { inbox.post(.frame($0, $1)) },

@@ -25,7 +25,7 @@ struct Demo: AsyncParsableCommand {
             let planned = try Output.usage { () throws(CLIError) -> [NodeConfiguration] in
                 try configurations(in: directory.path)
             }
-            try await Server.run(planned) { running in
+            try await Server.run(planned, stopsOnHangup: true) { running in
                 print(banner(running))
             }
         } catch let complaint as CLIError {

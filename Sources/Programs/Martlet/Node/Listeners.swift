@@ -8,56 +8,86 @@ import SystemEnvironment
 import Telemetry
 import Transport
 
-/// The ports that clients connect to.
-enum Listeners {
-    static func open(
-        for configuration: NodeConfiguration,
-        on group: MultiThreadedEventLoopGroup,
-        shard: NIOLoopBound<ShardLoop>,
-        log: Log
-    ) async throws -> [any Channel] {
-        let clients = gate(log) { Descriptors.budget.clientConnections }
-        // Health checks and metrics keep working when clients have used up their share.
-        let monitoring = gate(log) { Descriptors.budget.httpConnections }
+/// Opens the ports that clients connect to, and sets up each accepted connection.
+struct Listeners: Sendable {
+    private let shard: NIOLoopBound<ShardLoop>
+    private let clients: ConnectionGate
+
+    /// A separate limit, so that health checks and metrics work when clients have used up theirs.
+    private let monitoring: ConnectionGate
+
+    /// The most that is read from a client at once: a typical 64 KiB produce batch with its framing.
+    private static let readBytesMax = 128 << 10
+
+    init(shard: NIOLoopBound<ShardLoop>, log: Log) {
+        self.shard = shard
+        clients = Self.gate(log) { Descriptors.budget.clientConnections }
+        monitoring = Self.gate(log) { Descriptors.budget.httpConnections }
+    }
+
+    func open(
+        _ listeners: [(configuration: ListenerConfiguration, tls: ServerTLS?)],
+        on group: MultiThreadedEventLoopGroup
+    ) async throws(CLIError) -> [any Channel] {
         var channels: [any Channel] = []
-        for listener in configuration.listeners {
-            let tls = try listener.tls.map(ServerTLS.context)
-            let service = listener.service
-            let channel = try await bootstrap(group) { channel in
-                let gate = service == .http && !monitoring.isFull ? monitoring : clients
-                try gate.admit(channel, on: service.rawValue)
-                let encryption = try tls.map {
-                    try gate.secure(channel, on: service.rawValue, with: $0)
-                }
-                let pipeline = channel.pipeline.syncOperations
-                switch service {
-                case .etcd:
-                    guard let encryption, listener.identifiesUserByCertificate else {
-                        return try pipeline.addHandler(EtcdConnection(shard.value.front))
-                    }
-                    try pipeline.addHandler(
-                        EtcdConnection(shard.value.front) {
-                            encryption.peerCertificate?.subjectName.first {
-                                $0.type == .commonName
-                            }?.value
-                        }
-                    )
-                case .kafka:
-                    let kafka = KafkaListener(
-                        name: listener.name,
-                        isEncrypted: tls != nil,
-                        requiresPassword: listener.requiresPassword
-                    )
-                    try pipeline.addHandler(KafkaConnection(shard.value.kafka, listener: kafka))
-                case .http:
-                    try pipeline.addHandler(PlainHTTPConnection(shard.value.front))
-                }
-            }
-            .bind(at: listener.address)
-            if service == .kafka { channel.stopPacing(ifLoopback: channel.localAddress) }
-            channels.append(channel)
+        for (listener, tls) in listeners {
+            channels.append(try await open(listener, tls: tls, on: group))
         }
         return channels
+    }
+
+    private func open(
+        _ listener: ListenerConfiguration,
+        tls: ServerTLS?,
+        on group: MultiThreadedEventLoopGroup
+    ) async throws(CLIError) -> any Channel {
+        let bootstrap = ServerBootstrap.connections(on: group, readBytesMax: Self.readBytesMax) {
+            try accept($0, on: listener, tls: tls)
+        }
+        let address = listener.address
+        do {
+            let channel = try await bootstrap.bind(host: address.host, port: address.port).get()
+            if listener.service == .kafka { channel.stopPacing(ifLoopback: channel.localAddress) }
+            return channel
+        } catch {
+            throw .cannotListen(on: address, for: listener.service.rawValue, error)
+        }
+    }
+
+    private func accept(
+        _ channel: any Channel,
+        on listener: ListenerConfiguration,
+        tls: ServerTLS?
+    ) throws {
+        let service = listener.service
+        let gate = service == .http && !monitoring.isFull ? monitoring : clients
+        try gate.admit(channel, on: service.rawValue)
+        let session = try tls.map {
+            try gate.secure(channel, on: service.rawValue, with: $0.context)
+        }
+        let pipeline = channel.pipeline.syncOperations
+        switch service {
+        case .etcd:
+            let identifying = listener.identifiesUserByCertificate ? session : nil
+            try pipeline.addHandler(etcdConnection(identifiedBy: identifying))
+        case .kafka:
+            let kafka = KafkaListener(
+                name: listener.name,
+                isEncrypted: tls != nil,
+                requiresPassword: listener.requiresPassword
+            )
+            try pipeline.addHandler(KafkaConnection(shard.value.kafka, listener: kafka))
+        case .http:
+            try pipeline.addHandler(PlainHTTPConnection(shard.value.front))
+        }
+    }
+
+    /// With a session, the common name of the client's certificate is its user name.
+    private func etcdConnection(identifiedBy session: NIOSSLServerHandler?) -> EtcdConnection {
+        guard let session else { return EtcdConnection(shard.value.front) }
+        return EtcdConnection(shard.value.front) {
+            session.peerCertificate?.subjectName.first { $0.type == .commonName }?.value
+        }
     }
 
     private static func gate(_ log: Log, limit: @escaping @Sendable () -> Int) -> ConnectionGate {
@@ -68,50 +98,6 @@ enum Listeners {
                 .text("reason", rejection.reason),
             ]
             log.tell(LogRecord(.warn, "rejected a connection", fields))
-        }
-    }
-
-    /// Bytes read from a client at once: a batch of 64 KiB, as many producers send it, with what stands
-    /// around it.
-    private static let readBytesMax = 128 << 10
-
-    private static func bootstrap(
-        _ group: MultiThreadedEventLoopGroup,
-        _ prepare: @escaping @Sendable (any Channel) throws -> Void
-    ) -> ServerBootstrap {
-        .connections(on: group, readBytesMax: readBytesMax, prepare)
-    }
-
-    /// Why a node cannot listen, in three lines.
-    static func complaint(_ error: any Error, _ configuration: NodeConfiguration) -> CLIError {
-        if let complaint = error as? CLIError { return complaint }
-        guard let failure = error as? ListenFailure else {
-            return CLIError(
-                failure: "node \(configuration.name) cannot start",
-                cause: "\(error)",
-                fix: "martlet start --help"
-            )
-        }
-        return CLIError(
-            failure: "cannot listen on \(failure.address)",
-            cause: failure.reason,
-            fix: "choose another address (--etcd, --kafka, --http, --peer), or see: ss -ltnp",
-            kind: .addressInUse
-        )
-    }
-}
-
-struct ListenFailure: Error {
-    var address: Address
-    var reason: String
-}
-
-extension ServerBootstrap {
-    fileprivate func bind(at address: Address) async throws -> any Channel {
-        do {
-            return try await bind(host: address.host, port: address.port).get()
-        } catch {
-            throw ListenFailure(address: address, reason: ConnectionFailure.sentence(of: error))
         }
     }
 }

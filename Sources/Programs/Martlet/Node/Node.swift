@@ -9,62 +9,40 @@ import Keyspace
 import Model
 import NIOCore
 import NIOPosix
-import NIOSSL
 import RaftCore
 import SystemEnvironment
 import Telemetry
 import Transport
 
-/// Why a node ends by itself.
+/// Why a node stops by itself.
 enum NodeEnding: Sendable, Equatable {
-    /// Its storage cannot be trusted any longer.
+    /// A write or sync failed, so its storage cannot be trusted.
     case storageFailed(String)
 
-    /// Its disk was wiped or put back to an older copy.
+    /// Its disk was wiped or rolled back to an older copy.
     case diskRefused(String)
 
-    /// A newer version has written what this one does not understand.
+    /// A newer version has written data that this one does not understand.
     case outdated
 
     /// It was removed from the cluster.
     case removed
 }
 
-/// One node, assembled and running: a shard on an event loop, its storage threads, its listeners.
+/// A running node: a shard on an event loop, its storage threads and its listeners.
 final class Node: Sendable {
     let configuration: NodeConfiguration
+    let certificates: CertificateStore
+    let log: Log
     private let directory: DataDirectory
+    private let storage: ShardStorage
     private let group: MultiThreadedEventLoopGroup
     private let shard: NIOLoopBound<ShardLoop>
-    private let storage: ShardStorage
     private let pools: [WorkerPool]
     private let transport: PeerTransport?
     private let listeners: [any Channel]
-    private let log: Log
 
-    private init(
-        configuration: NodeConfiguration,
-        directory: DataDirectory,
-        group: MultiThreadedEventLoopGroup,
-        shard: NIOLoopBound<ShardLoop>,
-        storage: ShardStorage,
-        pools: [WorkerPool],
-        transport: PeerTransport?,
-        listeners: [any Channel],
-        log: Log
-    ) {
-        self.configuration = configuration
-        self.directory = directory
-        self.group = group
-        self.shard = shard
-        self.storage = storage
-        self.pools = pools
-        self.transport = transport
-        self.listeners = listeners
-        self.log = log
-    }
-
-    /// Recovers from disk, listens, and begins to take part.
+    /// Checks the TLS files, joins a cluster if needed, recovers from disk and starts to listen.
     static func start(
         _ given: NodeConfiguration,
         onEnd: @escaping @Sendable (NodeEnding) -> Void
@@ -73,7 +51,8 @@ final class Node: Sendable {
         for warning in given.warnings {
             log.tell(LogRecord(.warn, warning.message, [.text("setting", warning.setting)]))
         }
-        let given = try await given.admitted()
+        let certificates = try CertificateStore(given, log: log)
+        let given = try await given.admitted(tls: certificates.peer)
         let directory = try DataDirectory.open(for: given)
         let configuration = given.completed(origin: directory.origin, joiners: directory.others)
         let recovered = try await RecoveredStorage.recover(
@@ -81,58 +60,77 @@ final class Node: Sendable {
             boots: directory.boots,
             incarnation: directory.incarnation
         )
+        do {
+            let node = try await Node(configuration, certificates, directory, recovered, log, onEnd)
+            beginLogging(to: log, configuration, damages: recovered.damages)
+            return node
+        } catch {
+            throw error as? CLIError
+                ?? CLIError(
+                    failure: "node \(given.name) cannot start",
+                    cause: "\(error)",
+                    fix: "see 'martlet start --help'"
+                )
+        }
+    }
+
+    private init(
+        _ configuration: NodeConfiguration,
+        _ certificates: CertificateStore,
+        _ directory: DataDirectory,
+        _ recovered: RecoveredStorage,
+        _ log: Log,
+        _ onEnd: @escaping @Sendable (NodeEnding) -> Void
+    ) async throws {
         let watch = LoopWatch()
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1, metricsDelegate: watch)
         let loop = group.next()
         let mailbox = ShardMailbox(on: loop)
         let workers = WorkerPool(name: "work")
         let codecWorkers = WorkerPool(name: "codec", isBackground: false)
-        do {
-            let transport = try PeerTransport.make(for: configuration, on: group, mailbox)
-            let shard = try await loop.submit {
-                Scheduler.hasten()
-                let shard = ShardLoop(
-                    recovered.shard(of: configuration),
-                    configuration: configuration,
-                    loop: loop,
-                    storage: recovered.storage,
-                    transport: transport,
-                    workers: workers,
-                    codecWorkers: codecWorkers,
-                    noteJoiners: { directory.note($0, on: workers) },
-                    telemetry: NodeTelemetry(
-                        configuration,
-                        log: log,
-                        loop: watch,
-                        transport: transport,
-                        onEnd: directory.noting(onEnd)
-                    )
-                )
-                shard.start(mailbox: mailbox)
-                return NIOLoopBound(shard, eventLoop: loop)
-            }.get()
-            let listeners = try await Listeners.open(
-                for: configuration,
-                on: group,
-                shard: shard,
-                log: log
-            )
-            if let transport { try await transport.listen(on: configuration) }
-            beginLogging(to: log, configuration, damages: recovered.damages)
-            return Node(
+        let transport = PeerTransport.make(
+            for: configuration,
+            tls: certificates.peer,
+            on: group,
+            mailbox
+        )
+        let shard = try await loop.submit {
+            Scheduler.hasten()
+            let shard = ShardLoop(
+                recovered.shard(of: configuration),
                 configuration: configuration,
-                directory: directory,
-                group: group,
-                shard: shard,
+                loop: loop,
                 storage: recovered.storage,
-                pools: [workers, codecWorkers],
                 transport: transport,
-                listeners: listeners,
-                log: log
+                workers: workers,
+                codecWorkers: codecWorkers,
+                noteJoiners: { directory.note($0, on: workers) },
+                telemetry: NodeTelemetry(
+                    configuration,
+                    log: log,
+                    loop: watch,
+                    transport: transport,
+                    onEnd: directory.noting(onEnd)
+                )
             )
-        } catch {
-            throw Listeners.complaint(error, configuration)
-        }
+            shard.start(mailbox: mailbox)
+            return NIOLoopBound(shard, eventLoop: loop)
+        }.get()
+        let listeners = try await Listeners(shard: shard, log: log).open(
+            certificates.listeners,
+            on: group
+        )
+        if let peer = configuration.peer { try await transport?.listen(on: peer) }
+        self.configuration = configuration
+        self.certificates = certificates
+        self.log = log
+        self.directory = directory
+        self.group = group
+        self.shard = shard
+        self.transport = transport
+        self.listeners = listeners
+        storage = recovered.storage
+        pools = [workers, codecWorkers]
     }
 
     private static func beginLogging(
@@ -155,11 +153,10 @@ final class Node: Sendable {
         }
     }
 
-    /// Takes no more requests, hands over what it leads, answers what is under way, makes all
-    /// durable, and closes.
+    /// Stops accepting connections, transfers leadership, finishes requests, syncs and closes.
     func stop(handsOver: Bool) async {
         for listener in listeners {
-            // A listener that is closed already is as good.
+            // It may be closed already.
             _ = try? await listener.close()
         }
         let shard = shard
@@ -170,33 +167,23 @@ final class Node: Sendable {
         _ = try? await group.shutdownGracefully()
         log.tell(LogRecord(.info, "stopped"))
     }
-
-    /// The summary printed once the node listens.
-    func banner(dev isDevelopment: Bool) -> String {
-        let kind = isDevelopment ? "single node" : Count.of(configuration.members.count, "node")
-        let listeners = configuration.listeners.map { "  \($0.service)  \($0.address)" }
-        return """
-            Martlet \(Version.number)  node \(configuration.name)  data \(configuration.dataDirectory)  (\(kind))
-            \(listeners.joined(separator: "\n"))
-            Ready.
-            """
-    }
 }
 
 extension DataDirectory {
-    /// The same, but that a refusal of the disk is written down before.
+    /// Wraps `onEnd` so that a rejection of the disk is recorded first.
     fileprivate func noting(
         _ onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) -> @Sendable (NodeEnding) -> Void {
         { ending in
-            // If it cannot be, the others are asked again.
+            // If this write fails, the next start asks the peers again.
             if case .diskRefused(let reason) = ending { try? self.refuse(reason) }
             onEnd(ending)
         }
     }
 
-    /// It is tried again when they change; until then damage to this disk may keep the node from
-    /// starting, as it would without them.
+    /// A failed write is retried when the peers change.
+    ///
+    /// Until then, a node with a damaged disk may not find peers to repair from.
     fileprivate func note(_ joiners: String, on workers: WorkerPool) {
         _ = workers.submit(.fresh) { try? self.note(others: joiners) }
     }

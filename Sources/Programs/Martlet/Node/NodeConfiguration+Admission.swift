@@ -4,12 +4,13 @@ import Controller
 import EtcdWire
 import KeyspaceModel
 import Model
+import NIOSSL
 import SystemEnvironment
 import Transport
 
 extension NodeConfiguration {
     /// With what the data directory says of a cluster that was joined, or what the cluster says now.
-    func admitted() async throws(CLIError) -> NodeConfiguration {
+    func admitted(tls: PeerTLS?) async throws(CLIError) -> NodeConfiguration {
         var configuration = self
         do throws(DataDirectoryError) {
             if let joined = try DataDirectory.joined(in: dataDirectory) {
@@ -27,17 +28,18 @@ extension NodeConfiguration {
         } catch {
             throw error.complaint
         }
-        configuration.admission = try await askForAdmission()
+        configuration.admission = try await askForAdmission(tls: joinsByTLS ? tls : nil)
         return configuration
     }
 
-    private func askForAdmission() async throws(CLIError) -> Admission {
+    private func askForAdmission(tls: PeerTLS?) async throws(CLIError) -> Admission {
         let response: MemberListResponse
-        let tls = joinsByTLS ? try peerTLS.map(PeerTransport.clientContext) : nil
         do {
+            var client = tls?.client.configuration
+            client?.applicationProtocols = ["h2"]
             response = try await EtcdClient.withConnection(
                 to: join.map { Endpoint(host: $0.host, port: $0.port) },
-                ClientAccess(tls: tls)
+                ClientAccess(tls: try client.map { try NIOSSLContext(configuration: $0) })
             ) { try await $0.memberList() }
         } catch {
             throw CLIError(

@@ -24,15 +24,19 @@ final class NodeRegistration {
     init(_ configuration: NodeConfiguration, onOutdated: @escaping () -> Void) {
         self.configuration = configuration
         self.onOutdated = onOutdated
+        let endpoints = configuration.listeners(of: .kafka).map {
+            KafkaEndpoint(name: $0.name, address: "\($0.advertisedAddress)")
+        }
         record = NodeRecord(
             id: configuration.id,
             name: configuration.name,
             peerAddress: configuration.peer.map { "\($0)" } ?? "",
             clientURLs: configuration.clientURLs,
-            kafkaAddress: configuration.listeners(of: .kafka).first?.advertisedAddress.description
-                ?? "",
+            kafkaAddress: endpoints.first?.address ?? "",
             rack: configuration.rack
         )
+        // `kafkaAddress` alone describes a single default listener, in a form that every version reads.
+        if record.advertisedKafkaEndpoints != endpoints { record.kafkaEndpoints = endpoints }
     }
 
     /// Proposes the members of a new cluster, first when no client is heard yet.

@@ -1,5 +1,5 @@
-import Configuration
 import ArgumentParser
+import Configuration
 import Dispatch
 import Synchronization
 import SystemEnvironment
@@ -8,95 +8,104 @@ import SystemEnvironment
 import Glibc
 #endif
 
-/// Runs nodes until the process is told to end.
+/// Runs nodes until the process is told to stop.
 enum Server {
-    /// `announce` is called once all nodes listen.
+    private enum Event: Sendable {
+        case stop
+        case reload
+        case node(NodeEnding)
+    }
+
+    /// Returns after SIGINT or SIGTERM, and throws if a node stops by itself.
     ///
-    /// Ends with SIGINT or SIGTERM, or, with an error, once a node can no longer trust its storage.
+    /// SIGHUP reloads the TLS files, unless `stopsOnHangup`. `announce` is called once all nodes listen.
     static func run(
         _ configurations: [NodeConfiguration],
+        stopsOnHangup: Bool = false,
         announce: ([Node]) -> Void
     ) async throws {
+        let (events, continuation) = AsyncStream.makeStream(of: Event.self)
+        let hangup = SignalTrap([SIGHUP]) { _ in continuation.yield(stopsOnHangup ? .stop : .reload)
+        }
+        let trap = SignalTrap { isFirst in
+            // A second signal skips the graceful shutdown; recovery does not need one.
+            guard isFirst else { _exit(130) }
+            continuation.yield(.stop)
+        }
+        defer { withExtendedLifetime((trap, hangup)) {} }
         Heap.keepFreedMemory()
         Descriptors.raiseLimit()
         Descriptors.share(amongNodes: configurations.count)
-        let (endings, continuation) = AsyncStream.makeStream(of: Ending.self)
-        let trap = SignalTrap { isFirst in
-            // Who asks twice does not want to wait for an orderly end; recovery does without one.
-            guard isFirst else { _exit(130) }
-            continuation.yield(.signal)
-        }
         var nodes: [Node] = []
         for configuration in configurations {
-            nodes.append(
-                try await Node.start(configuration) { continuation.yield(.node($0)) }
-            )
+            nodes.append(try await Node.start(configuration) { continuation.yield(.node($0)) })
         }
         announce(nodes)
         Output.flush()
-        for await ending in endings {
-            switch ending {
-            case .signal:
-                // Where the whole cluster ends, nobody is left to take over.
-                for node in nodes { await node.stop(handsOver: nodes.count == 1) }
-                withExtendedLifetime(trap) {}
-                return
-            case .node(.removed):
-                for node in nodes { await node.stop(handsOver: false) }
-                Output.printError(
-                    CLIError(
-                        failure: "this node was removed from the cluster, and stops",
-                        cause: "its number is never used again, and its data is of no more use",
-                        fix: "to come back as a new member: martlet cluster add HOST:PORT, then "
-                            + "martlet start --join HOST:PORT with an empty --data-dir"
-                    )
-                )
-                throw ExitCode.removed
-            case .node(.diskRefused(let reason)):
-                for node in nodes { await node.stop(handsOver: false) }
-                Output.printError(.refusedDisk(reason))
-                throw ExitCode.removed
-            case .node(.outdated):
-                for node in nodes { await node.stop(handsOver: false) }
-                Output.printError(
-                    CLIError(
-                        failure: "version \(Version.number) is too old for its cluster, and stops",
-                        cause:
-                            "the others write, or may write, what this version does not understand",
-                        fix: "start the newer version on the same --data-dir; see "
-                            + "docs/design/upgrades.md"
-                    )
-                )
-                throw ExitCode.failure
+        ServiceManager.notify(.ready, log: nodes.first?.log)
+        for await event in events {
+            switch event {
+            case .reload:
+                for node in nodes { node.certificates.reload() }
+            case .stop:
+                // When a whole cluster stops, no node is left to take over leadership.
+                return await stop(nodes, handsOver: nodes.count == 1)
             case .node(.storageFailed(let reason)):
-                // No orderly end: what memory holds and the disk does not must not be served.
-                Output.printError(
-                    CLIError(
-                        failure: "the node stops, as its storage failed",
-                        cause: reason,
-                        fix: "check the disk (dmesg), then start the node again: it recovers"
-                    )
-                )
+                // No graceful shutdown: data that is in memory but not on disk must not be served.
+                Output.printError(NodeEnding.storageFailed(reason).error)
                 exit(1)
+            case .node(let ending):
+                await stop(nodes, handsOver: false)
+                Output.printError(ending.error)
+                throw ending == .outdated ? ExitCode.failure : ExitCode.removed
             }
         }
     }
 
-    private enum Ending: Sendable {
-        case signal
-        case node(NodeEnding)
+    private static func stop(_ nodes: [Node], handsOver: Bool) async {
+        ServiceManager.notify(.stopping, log: nodes.first?.log)
+        for node in nodes { await node.stop(handsOver: handsOver) }
     }
 }
 
-/// Catches the signals that end the process.
+extension NodeEnding {
+    fileprivate var error: CLIError {
+        switch self {
+        case .removed:
+            CLIError(
+                failure: "this node was removed from the cluster",
+                cause: "a removed member's ID and data cannot be used again",
+                fix: "to rejoin as a new member: martlet cluster add HOST:PORT, then "
+                    + "martlet start --join HOST:PORT with an empty --data-dir"
+            )
+        case .diskRefused(let reason): .refusedDisk(reason)
+        case .outdated:
+            CLIError(
+                failure: "version \(Version.number) is too old for its cluster",
+                cause: "the other nodes use features that this version does not support",
+                fix: "start a newer version on the same --data-dir; see docs/design/upgrades.md"
+            )
+        case .storageFailed(let reason):
+            CLIError(
+                failure: "the node stopped because its storage failed",
+                cause: reason,
+                fix: "check the disk (dmesg), then restart the node to recover"
+            )
+        }
+    }
+}
+
+/// Handles signals for as long as it exists; by default the ones that stop a process.
 final class SignalTrap {
     private let sources: [any DispatchSourceSignal]
 
-    /// `body` is told whether it was the first.
-    init(_ body: @escaping @Sendable (_ isFirst: Bool) -> Void) {
+    init(
+        _ signals: [Int32] = [SIGINT, SIGTERM],
+        _ body: @escaping @Sendable (_ isFirst: Bool) -> Void
+    ) {
         signal(SIGPIPE, SIG_IGN)
         let first = FirstOnce()
-        sources = [SIGINT, SIGTERM].map { number in
+        sources = signals.map { number in
             signal(number, SIG_IGN)
             let source = DispatchSource.makeSignalSource(signal: number)
             source.setEventHandler { body(first.take()) }
@@ -106,7 +115,7 @@ final class SignalTrap {
     }
 }
 
-/// True for the first who takes it, on whatever thread.
+/// True for the first caller, on any thread.
 private final class FirstOnce: Sendable {
     private let isTaken = Atomic(false)
 

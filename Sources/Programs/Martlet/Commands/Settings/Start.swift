@@ -28,7 +28,7 @@ struct Start: AsyncParsableCommand {
         }
         do {
             try await Server.run([configuration]) { nodes in
-                for node in nodes { print(node.banner(dev: configuration.peer == nil)) }
+                for node in nodes { print(Banner(node: node.configuration)) }
             }
         } catch let error as CLIError {
             Output.printError(error)
