@@ -109,7 +109,7 @@ extension Raft {
         let lastIndex = log.lastIndex
         leadership?.update(follower) {
             $0.isRecentlyActive = true
-            $0.heard(lastIndex: lastIndex)
+            $0.answeredHeartbeat(lastIndex: lastIndex)
             if let round = reply.round, round.number <= lastRound { $0.confirmed(round.number) }
         }
         if reply.round != nil { confirmReads() }

@@ -224,6 +224,27 @@ import Testing
         #expect(raft.commitIndex == LogIndex(6))
     }
 
+    @Test func anIdleLeaderAsksAgainWhenTheFinalAcknowledgementIsLost() {
+        var raft = leader(of: [one], learners: [two])
+        _ = raft.settle()
+        raft.hear(repairing(0), from: two)
+        _ = raft.settle()
+        let end = raft.lastIndex.number
+        raft.hear(repairing(0), from: two)
+        _ = raft.settle()
+        raft.hear(repairing(end), from: two)
+        #expect(raft.settle().to(two).contains(point(end)))
+        #expect(!raft.isCaughtUp(two))
+
+        let reply = Message.Body.heartbeatReply(HeartbeatReply(round: nil))
+        raft.hear(reply, from: two)
+        #expect(raft.settle().appends.map(\.previousIndex.number) == [end])
+        raft.hear(.accepted(end), from: two)
+        #expect(raft.isCaughtUp(two))
+        raft.hear(reply, from: two)
+        #expect(raft.settle().appends.isEmpty)
+    }
+
     @Test func anEarlierLifesRepairIsIgnored() {
         var raft = leaderOfDamaged()
         raft.hear(repairing(0, repair: 6), from: two)

@@ -135,6 +135,15 @@ extension Progress {
         }
     }
 
+    /// The follower answered a heartbeat with an ordinary reply, which a damaged replica never sends.
+    ///
+    /// If a repair is still recorded, the acknowledgement that ended it was lost. An empty append asks
+    /// for another; without one, an idle group would never count or promote the follower.
+    mutating func answeredHeartbeat(lastIndex: LogIndex) {
+        heard(lastIndex: lastIndex)
+        if repair != nil, mode == .replicate { isOwedAppend = true }
+    }
+
     /// The leader has counted its majority.
     mutating func forgetActivity() {
         wasRecentlyActive = isRecentlyActive
