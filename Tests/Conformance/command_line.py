@@ -97,14 +97,13 @@ def _words(checks):
         "a mistyped command below": (["kv", "gte", "a"], "'martlet kv gte'", 64, "martlet kv get"),
         "nothing given": (["start"], "--name, --data-dir, --cluster are missing", 64, "--dev"),
         "a contradiction": ([*start, "--name", "n1"], "--name contradicts --dev", 64, None),
-        "a flag of etcd's":
-            (["start", "--listen-client-urls=http://127.0.0.1:2379"],
-             "--listen-client-urls is a flag of etcd's", 64, "--etcd HOST:PORT"),
+        "an unsupported security flag":
+            (["start", "--auto-tls"], "unsupported etcd setting --auto-tls", 64, "certificates"),
         "no address": ([*start, "--etcd", "2379"], "'2379' is not an address", 64, None),
         "a port of 0": ([*start, "--http", "127.0.0.1:0"], "is not an address", 64, None),
         "one port twice":
             ([*start, "--etcd", none, "--http", none], "--etcd and --http are both", 64, None),
-        "an unknown level": ([*start, "--log-level", "inof"], "--log-level inof", 64, "info"),
+        "an unknown level": ([*start, "--log-level", "inof"], "'inof' for --log-level", 64, "info"),
         "a folder as file": ([*start, "--config", "/"], "cannot read /", 64, None),
         "a missing file": ([*start, "--config", "/no/file"], "cannot read /no/file", 64, None),
         "a folder that cannot be":

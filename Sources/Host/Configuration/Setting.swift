@@ -1,6 +1,8 @@
 internal import Groups
 
-/// One node setting. Its name is the flag, the file key and, in upper case, the variable.
+/// One node setting.
+///
+/// Its name is the flag, the file key and, in upper case, the variable.
 public struct Setting: Sendable, Hashable {
     public enum Arity: Sendable {
         /// A flag that needs no value.

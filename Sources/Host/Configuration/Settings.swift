@@ -17,8 +17,9 @@ public struct Settings {
     private let layer: SettingsLayer
     private let home: String?
 
-    /// - Parameter readFile: Returns the text of the settings file, if a source names one.
-    /// - Throws: `CLIError` for an unknown flag or key, invalid file syntax, or an unsupported setting.
+    /// Merges the sources; `readFile` is called if one of them names a settings file.
+    ///
+    /// An unknown flag or key, invalid file syntax and an unsupported etcd setting are errors.
     public init(
         flags words: [String],
         environment: [String: String] = [:],
@@ -138,7 +139,9 @@ public struct Settings {
         public var isIgnored = false
     }
 
-    /// Every Martlet setting, then the etcd settings that were given. A repeated one has a row per value.
+    /// Every Martlet setting, then the etcd settings that were given.
+    ///
+    /// A repeated one has a row per value.
     public var rows: [Row] {
         let own = (Setting.all + EtcdSettings.translated).flatMap { setting -> [Row] in
             if let values = layer.values[setting] {

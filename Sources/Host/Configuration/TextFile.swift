@@ -5,12 +5,16 @@ public enum TextFile {
     /// A larger file was almost certainly named by mistake.
     public static let bytesMax = 1 << 20
 
-    /// Returns the text without its byte order mark. Line endings are unchanged.
+    /// Returns the text without its byte order mark.
+    ///
+    /// Line endings are unchanged.
     public static func read(_ path: String) throws(CLIError) -> String {
         decode(try bytes(path))
     }
 
-    /// Returns the file's bytes. Pipes and `/dev/stdin` work too.
+    /// Returns the file's bytes.
+    ///
+    /// Pipes and `/dev/stdin` work too.
     public static func bytes(_ path: String) throws(CLIError) -> [UInt8] {
         guard let file = fopen(path, "r") else { throw unreadable(path, errno) }
         defer { fclose(file) }

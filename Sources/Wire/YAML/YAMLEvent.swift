@@ -15,7 +15,9 @@ struct YAMLEvent {
     var kind: Kind
     var line: Int
 
-    /// Returns the events of all documents. Sequences and mappings are balanced.
+    /// Returns the events of all documents.
+    ///
+    /// Sequences and mappings are balanced.
     static func read(_ text: String, depthMax: Int) throws(YAMLError) -> [YAMLEvent] {
         // libyaml rejects a null pointer, which an empty array may have.
         let bytes = Array((text + "\n").utf8)

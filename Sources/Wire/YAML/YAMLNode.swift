@@ -1,4 +1,6 @@
-/// A value in a YAML document. Scalars stay text, so `no` and `0755` mean what the caller decides.
+/// A value in a YAML document.
+///
+/// Scalars stay text, so `no` and `0755` mean what the caller decides.
 public struct YAMLNode: Sendable, Equatable {
     public enum Content: Sendable, Equatable {
         /// An absent value, `~` or `null`.
@@ -21,7 +23,9 @@ public struct YAMLNode: Sendable, Equatable {
     /// The line on which the value starts, counted from 1.
     public var line: Int
 
-    /// Parses a single document. Empty text is `null`.
+    /// Parses a single document.
+    ///
+    /// Empty text is `null`.
     ///
     /// - Throws: `YAMLError` for invalid syntax, duplicate keys, aliases, several documents, or more
     ///   than 16 levels of nesting.

@@ -151,6 +151,6 @@ def test_the_reserve_is_configurable(make_cluster):
     assert rejection.value.args[0].code() == KafkaError.KAFKA_STORAGE_ERROR
     assert_keys_and_leases_work(cluster)
     delete_topic(cluster, "topic")
-    invalid = run(*cluster.nodes[0].command[:-1], "1GB", check=False)
+    invalid = run(*cluster.nodes[0].command[:-1], "1G", check=False)
     assert invalid.returncode != 0
-    assert "invalid disk reserve '1GB'" in invalid.stderr
+    assert "invalid size '1G'" in invalid.stderr

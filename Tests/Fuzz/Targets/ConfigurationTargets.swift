@@ -8,7 +8,12 @@ import Model
 /// What a person wrote, or a node wrote for itself.
 extension FuzzTarget {
     static let configurationTargets: [FuzzTarget] = [
-        FuzzTarget("configuration", bytesPerByte: 64, samples: configurationSamples, configuration),
+        FuzzTarget(
+            "configuration",
+            bytesPerByte: 512,
+            samples: configurationSamples,
+            configuration
+        ),
         FuzzTarget("peer-addresses", bytesPerByte: 64, samples: { addresses }, peerAddresses),
         FuzzTarget("node-identity", bytesPerByte: 64, samples: identitySamples, nodeIdentity),
     ]

@@ -12,7 +12,9 @@ public struct ListenerConfiguration: Sendable, Equatable {
 
     public var service: Service
 
-    /// Unique within the service. Kafka clients are sent to the other nodes' listeners of the same name.
+    /// Unique within the service.
+    ///
+    /// Kafka clients are sent to the other nodes' listeners of the same name.
     public var name: String
     public var address: Address
 

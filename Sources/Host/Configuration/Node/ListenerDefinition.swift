@@ -1,4 +1,6 @@
-/// Parses one `--listener key=value,…`. Security that it does not set is inherited from the node.
+/// Parses one `--listener key=value,…`.
+///
+/// Security that it does not set is inherited from the node.
 struct ListenerDefinition {
     private static let keys = [
         "protocol", "address", "name", "advertise", "tls", "auth", "cert-file", "key-file",

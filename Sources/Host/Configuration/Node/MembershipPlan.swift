@@ -112,7 +112,9 @@ struct MembershipPlan {
         )
     }
 
-    /// A node has one peer listener. Of several URLs it uses the first that other hosts can reach.
+    /// A node has one peer listener.
+    ///
+    /// Of several URLs it uses the first that other hosts can reach.
     private mutating func readPeerURLs() throws(CLIError) {
         for setting in [EtcdSettings.listenPeers, EtcdSettings.advertisePeers] {
             var urls: [EtcdURL] = []

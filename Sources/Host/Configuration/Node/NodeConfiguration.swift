@@ -107,7 +107,9 @@ public struct NodeConfiguration: Sendable {
     }
 
     public struct EtcdBootstrap: Sendable, Equatable {
-        /// `--initial-cluster-token`, unless it is etcd's default. It is part of the cluster's ID.
+        /// `--initial-cluster-token`, unless it is etcd's default.
+        ///
+        /// It is part of the cluster's ID.
         public var token: String?
 
         /// `--initial-cluster-state existing`: `members` are the nodes to ask for admission.

@@ -1,7 +1,9 @@
 internal import Groups
 
 extension Settings {
-    /// Validates the settings. It reads no certificate and does not touch the data directory.
+    /// Validates the settings.
+    ///
+    /// It reads no certificate and does not touch the data directory.
     public func nodeConfiguration() throws(CLIError) -> NodeConfiguration {
         let membership = try MembershipPlan(self)
         let plan = try ListenerPlan(self, peer: membership.peer)

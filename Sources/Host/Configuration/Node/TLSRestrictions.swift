@@ -1,4 +1,6 @@
-/// The protocol versions and cipher suites of client listeners. Peers always use TLS 1.3.
+/// The protocol versions and cipher suites of client listeners.
+///
+/// Peers always use TLS 1.3.
 public struct TLSRestrictions: Sendable, Equatable {
     public enum Version: String, Sendable, CaseIterable {
         case tls12 = "TLS1.2"
@@ -71,7 +73,9 @@ public struct TLSRestrictions: Sendable, Equatable {
         "TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256",
     ]
 
-    /// Names that etcd accepts. The obsolete suites among them are never offered, which is only stricter.
+    /// Names that etcd accepts.
+    ///
+    /// The obsolete suites among them are never offered, which is only stricter.
     private static let withoutEffect = tls13Suites.union([
         "TLS_RSA_WITH_3DES_EDE_CBC_SHA", "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA",
         "TLS_RSA_WITH_RC4_128_SHA", "TLS_ECDHE_RSA_WITH_RC4_128_SHA",

@@ -1,4 +1,6 @@
-/// Reads settings from `MARTLET_*` or `ETCD_*` variables. An empty variable counts as unset.
+/// Reads settings from `MARTLET_*` or `ETCD_*` variables.
+///
+/// An empty variable counts as unset.
 struct EnvironmentSource {
     let prefix: String
 
@@ -36,8 +38,15 @@ struct EnvironmentSource {
                 continue
             }
             let text = environment[variable, default: ""].trimmed
-            let value = SettingValue(text: text, spelling: variable, origin: .environment)
-            try layer.add(value, as: name)
+            // A variable cannot be repeated, and a listener's own fields are separated by commas.
+            let texts =
+                key == Setting.listener.name ? text.split(separator: ";").map(\.trimmed) : [text]
+            for text in texts {
+                try layer.add(
+                    SettingValue(text: text, spelling: variable, origin: .environment),
+                    as: name
+                )
+            }
             if prefix == Self.etcd.prefix { layer.usesEtcdNames = true }
         }
         return layer

@@ -1,4 +1,6 @@
-/// Reads a settings file. Its content, not its name, decides between YAML and `key = value` lines.
+/// Reads a settings file.
+///
+/// Its content, not its name, decides between YAML and `key = value` lines.
 enum FileSource {
     static func read(_ text: String, path: String) throws(CLIError) -> SettingsLayer {
         guard !text.utf8.contains(0) else {

@@ -36,7 +36,9 @@ enum KeyValueSettings {
         return SettingName.name(ofVariable: spelling.dropFirst(prefix.count))
     }
 
-    /// Removes the comment and the quotes. Inside quotes, `#` is part of the value.
+    /// Removes the comment and the quotes.
+    ///
+    /// Inside quotes, `#` is part of the value.
     private static func value(
         _ text: String,
         at origin: SettingOrigin

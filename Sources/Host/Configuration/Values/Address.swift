@@ -10,7 +10,9 @@ public struct Address: Sendable, Equatable, CustomStringConvertible {
         self.port = port
     }
 
-    /// Fails unless the port is 1 to 65535. An empty host means loopback.
+    /// Fails unless the port is 1 to 65535.
+    ///
+    /// An empty host means loopback.
     public init?(_ text: String) {
         guard let read = HostAndPort(text) else { return nil }
         self.init(host: read.host.isEmpty ? "127.0.0.1" : read.host, port: read.port)

@@ -20,7 +20,9 @@ struct EtcdURL: Equatable, CustomStringConvertible {
         isSecure = value.text.hasPrefix(Address.secureScheme)
     }
 
-    /// The address to bind. As in etcd, `localhost` is the IPv4 loopback address.
+    /// The address to bind.
+    ///
+    /// As in etcd, `localhost` is the IPv4 loopback address.
     var listenAddress: Address {
         address.host == "localhost" ? Address(host: "127.0.0.1", port: address.port) : address
     }

@@ -36,7 +36,9 @@ public struct SettingValue: Sendable, Equatable {
         SettingValue(text: String(text), spelling: spelling, origin: origin)
     }
 
-    /// The comma-separated items. An empty value is one empty item, so that it is rejected.
+    /// The comma-separated items.
+    ///
+    /// An empty value is one empty item, so that it is rejected.
     var items: [SettingValue] {
         let items = text.split(separator: ",").map(\.trimmed).filter { !$0.isEmpty }
         return items.isEmpty ? [self] : items.map { with(text: $0) }
@@ -98,7 +100,9 @@ public struct SettingValue: Sendable, Equatable {
         "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
     ]
 
-    /// Parses `1048576`, `1MiB` or `1MB`. A bare `M` is rejected because tools disagree on it.
+    /// Parses `1048576`, `1MiB` or `1MB`.
+    ///
+    /// A bare `M` is rejected because tools disagree on it.
     func bytes(in range: ClosedRange<Int>?, example: String) throws(CLIError) -> Int {
         let digits = text.prefix { $0.isNumber || $0 == "-" || $0 == "+" }
         let name = text.dropFirst(digits.count).trimmed.lowercased()
