@@ -1,4 +1,4 @@
-# Every verb that a person or CI needs. `make help` lists them.
+# `make help` lists the targets.
 
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
@@ -66,12 +66,13 @@ RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 .PHONY: help setup libraries build run test check format scenarios simulate replay probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-kv bench-streams robustness failover \
 	slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
-	history-check lint verify test-tools conformance-scripts conformance-suite upgrade
+	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
+	package fresh-clone
 
-help: ## list the verbs
+help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-setup: ## install what tests and benches need: other people's clients and servers
+setup: ## install the linters and third-party clients that tests and benchmarks need
 	@Tools/setup $(VENV)
 
 libraries: ## install the C libraries that the server links, if they are missing
@@ -80,7 +81,7 @@ libraries: ## install the C libraries that the server links, if they are missing
 build test scenarios simulate replay mutants model-mutants sanitize-address sanitize-thread leaks fuzz-build fuzz-samples \
 	audit: libraries
 
-build: ## the release binary, stripped, at bin/martlet
+build: ## build the release binary, bin/martlet
 	swift build $(RELEASE) --product Martlet
 	@mkdir -p bin
 	@strip -o bin/martlet.new $(BUILT)/Martlet
@@ -88,22 +89,32 @@ build: ## the release binary, stripped, at bin/martlet
 	@mv bin/martlet.new bin/martlet
 	@ls -l bin/martlet
 
-run: build ## one node on loopback, no configuration: etcd API on 2379
+# Under sudo, or in another user's checkout, a build would leave files that the owner cannot replace.
+install: $(if $(SUDO_USER),,$(shell test -O Makefile && echo build)) ## install into PREFIX=/usr/local; run `make build` first if you use sudo
+	@tree=$$(mktemp -d) && trap 'rm -rf "$$tree"' EXIT && Packaging/stage "$$tree" && sh "$$tree/install"
+
+uninstall: ## remove what `make install` installed, except the configuration
+	@Packaging/install --uninstall
+
+package: build ## write a tarball, a Debian package and their checksums to dist/
+	@Packaging/package
+
+run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 9092)
 	bin/martlet start --dev
 
-test: check ## the one command before every push: format, generated code, Tidy, every test
+test: check ## check formatting and generated code, then run the Swift tests
 	swift test --parallel $(SYMBOLS)
 
-verify: ## the long checks, for hours; STEPS='upgrade fuzz' selects some
+verify: ## run the long checks, which take hours; STEPS='upgrade fuzz' selects steps
 	@Tools/verify $(STEPS)
 
 lint: setup ## ruff, mypy and shellcheck, except on the files in Tools/lint-exempt.txt
 	@Tools/lint $(VENV)
 
-test-tools: setup ## tests of the scripts that decide whether a check passed
+test-tools: setup ## test the scripts in Tools, and the manual's links
 	$(PYTHON) -m pytest -q -p no:cacheprovider --timeout 120 Tests/Tools
 
-check: ## the formatter in strict mode, and generated code against its generator
+check: ## check formatting, and that generated code is up to date
 	swift format lint --strict --parallel --recursive $(FORMATTED)
 	MARTLET_MODULES=GenerateEtcdWire swift run --scratch-path .build-tools GenerateEtcdWire --check
 	MARTLET_MODULES=GenerateKafkaWire swift run --scratch-path .build-tools GenerateKafkaWire --check
@@ -111,7 +122,7 @@ check: ## the formatter in strict mode, and generated code against its generator
 format: ## format every Swift file in place
 	swift format --in-place --parallel --recursive $(FORMATTED)
 
-scenarios: ## the text scenarios only; REWRITE=1 accepts what they now say
+scenarios: ## run only the text scenarios; REWRITE=1 accepts their current output
 	SCENARIOS_REWRITE=$(REWRITE) swift test --filter Scenario
 
 simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, LEASES=1, REPLACEMENTS=1
@@ -120,11 +131,11 @@ simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=
 		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(FROM) --seeds $(SEEDS) --twice $(TWICE))
 
-replay: ## the seeds that once failed
+replay: ## replay the seeds that once failed
 	swift build $(RELEASE) --product Simulator
 	Tools/replay $(BUILT)/Simulator Tests/Simulation/seeds.txt
 
-probes: libraries ## which named situations seeds of all kinds reach together: PROBE_SEEDS=1500 of each (FROM=1)
+probes: libraries ## report which coverage probes the simulation reaches: PROBE_SEEDS=1500 per mode (FROM=1)
 	swift build $(RELEASE) --product Simulator
 	@for kind in seeds streams access membership leases replacements; do \
 		[ $$kind = seeds ] && flag= || flag=--$$kind; \
@@ -135,17 +146,17 @@ probes: libraries ## which named situations seeds of all kinds reach together: P
 	@Tools/probes $(BUILT)/probes-seeds.txt $(BUILT)/probes-streams.txt $(BUILT)/probes-access.txt \
 		$(BUILT)/probes-membership.txt $(BUILT)/probes-leases.txt $(BUILT)/probes-replacements.txt
 
-mutants: ## plant each known bug and show by which seed it is found: for docs/verification.md
+mutants: ## plant each known bug and report the first seed that finds it
 	swift build $(subst .build-release,.build-mutants,$(RELEASE)) -Xswiftc -DMARTLET_MUTANTS \
 		--product Simulator
 	.build-mutants/release/Simulator --mutants --seeds $(MUTANT_SEEDS)
 
-model-mutants: ## the same for the models among the unit tests, which find some that no simulated client meets
+model-mutants: ## check that the model-based unit tests find their planted bugs
 	MARTLET_MODULES=Coordinators,Journal,Keyspace,RaftCore,Streams swift test -c release $(SYMBOLS) \
 		--scratch-path .build-model-mutants -Xswiftc -enable-testing -Xswiftc -DMARTLET_MUTANTS \
 		--filter 'Bug(Of[A-Za-z]+)?IsFound|MutantIsFound'
 
-sanitize: sanitize-address sanitize-thread ## all tests under both sanitizers, in builds of their own; SHORT=1
+sanitize: sanitize-address sanitize-thread ## run all tests under the address and thread sanitizers; SHORT=1 for a subset
 
 sanitize-address: ## all tests, optimized, under the address sanitizer; FILTER=Journal for some
 	$(ADDRESS_BUILD) Tools/sanitized-test '$(FILTER)' $(ADDRESS)
@@ -153,12 +164,12 @@ sanitize-address: ## all tests, optimized, under the address sanitizer; FILTER=J
 sanitize-thread: ## all tests, optimized, under the thread sanitizer; FILTER=Transport for some
 	$(THREAD_BUILD) Tools/sanitized-test '$(FILTER)' $(THREAD)
 
-leaks: ## memory that nobody reaches any more, of the simulation and of a node that serves: LEAK_SEEDS=20
+leaks: ## check the simulator and a running node for memory leaks: LEAK_SEEDS=20
 	MARTLET_FUZZ=1 swift build $(ADDRESS) --product Simulator
 	MARTLET_FUZZ=1 swift build $(ADDRESS) --product Martlet
 	Tools/leaks .build-address/release $(LEAK_SEEDS)
 
-fuzz: fuzz-build ## every decoder under libFuzzer: SECONDS=600 in all; TARGET=hpack for one
+fuzz: fuzz-build ## fuzz every decoder: SECONDS=600 in total; TARGET=hpack for one
 	Tools/fuzz $(FUZZ) $(SECONDS) $(TARGET)
 
 fuzz-build:
@@ -167,7 +178,7 @@ fuzz-build:
 fuzz-samples: ## write the targets' own samples into the corpus
 	CORPUS_REWRITE=1 swift test --filter theCorpusHoldsTheSamples
 
-audit: ## the same trace of each seed in four builds and eight processes: AUDIT_SEEDS=1000 (FROM=1)
+audit: ## check that each seed gives the same trace in four builds: AUDIT_SEEDS=1000 (FROM=1)
 	swift build --product Simulator
 	swift build $(RELEASE) --product Simulator
 	MARTLET_FUZZ=1 swift build $(ADDRESS) --product Simulator
@@ -178,14 +189,17 @@ audit: ## the same trace of each seed in four builds and eight processes: AUDIT_
 
 conformance: conformance-scripts conformance-suite ## third-party clients against real nodes
 
-conformance-scripts: setup build ## of that, the scripts, many of which compare with real etcd
+conformance-scripts: setup build ## only the conformance scripts, many of which compare with etcd
 	$(PYTHON) Tests/Conformance/run.py --jobs 3
 
-conformance-suite: setup build ## of that, the pytest suite; FILTER=main_job selects tests
+conformance-suite: setup build ## only the pytest suite; FILTER=main_job selects tests
 	$(PYTHON) -m pytest $(SUITE) --durations 10 -k '$(FILTER)'
 
 upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade from the last release, under load
 	RELEASED_MARTLET=$(abspath $(RELEASED_MARTLET)) $(PYTHON) -m pytest $(SUITE)/rolling_upgrade.py
+
+fresh-clone: setup ## build a new clone of HEAD from scratch, then test its packages and quick start
+	Tools/fresh-clone $(VENV)
 
 .build-released/%/bin/martlet:
 	mkdir -p .build-released/$*
@@ -204,27 +218,27 @@ robustness: setup build history-check ## real nodes under faults: SHORT=1 CELLS=
 		--seconds $(FAULT_SECONDS) --seed $(or $(SEED),1) --rounds $(ROUNDS) \
 		$(if $(REWRITE),--rewrite)
 
-failover: setup build ## how long clients wait once the leader is killed: KILLS=100
+failover: setup build ## measure how long clients wait after the leader is killed: KILLS=100
 	$(PYTHON) Tests/Robustness/figures.py failover --kills $(KILLS)
 
-slowness: setup build ## how long clients wait while one disk or node is 100 times as slow
+slowness: setup build ## measure client latency while one disk or node is 100 times slower
 	$(PYTHON) Tests/Robustness/figures.py slow
 
-demo-load: setup build ## a package index into three nodes while the leader is killed: COUNT=60000
+demo-load: setup build ## load Debian's package index into keys while the leader is killed: COUNT=60000
 	$(PYTHON) Tests/Conformance/demo_load.py --count $(COUNT)
 
-demo-streams: setup build ## a package index through a topic while leaders are killed: COUNT=60000
+demo-streams: setup build ## send Debian's package index through a topic while leaders are killed: COUNT=60000
 	$(PYTHON) Tests/Conformance/demo_streams.py --count $(COUNT)
 
 # One after the other, whatever -j says: each needs the machine to itself.
-bench: ## keys and topics beside their peers, into docs/performance.md; QUICK=1 for a short run
+bench: ## run both benchmarks and write their reports to .build-bench; QUICK=1 for a short run
 	$(MAKE) bench-kv
 	$(MAKE) bench-streams
 
-bench-kv: setup build ## of that, keys beside etcd 3.5.1; QUICK=1
+bench-kv: setup build ## benchmark keys against etcd 3.5.1; QUICK=1
 	$(PYTHON) Tests/Performance/bench.py $(if $(QUICK),--quick)
 
-bench-streams: setup build ## of that, topics beside NATS JetStream and RabbitMQ; QUICK=1, ROUNDS=1
+bench-streams: setup build ## benchmark topics against NATS JetStream and RabbitMQ; QUICK=1, ROUNDS=1
 	@Tools/setup-streams $(VENV)-streams
 	$(PYTHON) Tests/Performance/streams.py $(if $(QUICK),--quick) $(if $(filter file,$(origin ROUNDS)),,--rounds $(ROUNDS))
 
@@ -232,4 +246,4 @@ hooks: ## lint what is staged before each commit
 	git config core.hooksPath Tools/hooks
 
 clean: ## remove what was built (not what was installed by apt)
-	rm -rf .build .build-* bin
+	rm -rf .build .build-* bin dist
