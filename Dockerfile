@@ -1,0 +1,27 @@
+FROM swift:6.3.1-bookworm AS build
+# hadolint ignore=DL3008
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends binutils make \
+        liblz4-dev libsnappy-dev libyaml-dev zlib1g-dev libzstd-dev \
+    && rm -rf /var/lib/apt/lists/*
+WORKDIR /src
+COPY . .
+RUN --mount=type=cache,target=/src/.build-release,sharing=locked \
+    make build && Packaging/notices >THIRD-PARTY-NOTICES
+
+FROM debian:bookworm-slim
+RUN groupadd --gid 10001 martlet \
+    && useradd --uid 10001 --gid 10001 --no-log-init --home-dir /var/lib/martlet martlet \
+    && install -d -o 10001 -g 10001 -m 700 /var/lib/martlet
+COPY --from=build /src/bin/martlet /usr/local/bin/martlet
+COPY --from=build /src/THIRD-PARTY-NOTICES /usr/share/doc/martlet/THIRD-PARTY-NOTICES
+COPY LICENSE /usr/share/doc/martlet/LICENSE
+COPY Packaging/container.yaml /etc/martlet/martlet.yaml
+# Numeric, so that Kubernetes can verify runAsNonRoot.
+USER 10001:10001
+WORKDIR /var/lib/martlet
+VOLUME /var/lib/martlet
+# etcd clients, other nodes, health and metrics, Kafka clients.
+EXPOSE 2379 2380 8080 9092
+ENTRYPOINT ["/usr/local/bin/martlet"]
+CMD ["start", "--config", "/etc/martlet/martlet.yaml"]
