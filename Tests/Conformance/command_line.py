@@ -186,19 +186,19 @@ def _directories(checks, folder, directory, members):
 
     refused(checks, "another cluster's directory", start("n1", members.replace("n2=", "n3=")),
             f"{directory} belongs to a node of another cluster", 1,
-            cause="--cluster differs", fix=f"correct --cluster, {another}")
+            cause="--name and --cluster differ", fix="use the original names")
     refused(checks, "another node's directory", start("n2", members),
             f"{directory} belongs to node 'n1'", 1,
-            cause="--name or --data-dir is another node's",
+            cause="--name or --data-dir is wrong",
             fix=f"martlet start --name n1 …, {another}")
     identity.write_text(text.replace('"format": 1,', '"format": 2,'))
     refused(checks, "a newer version's directory", start("n1", members),
             f"{directory} has format 2; this version reads up to 1", 1,
-            cause="a newer version of Martlet has written it", fix="start that version again")
+            cause="written by a newer version", fix="start that version again")
     identity.write_text(text[:20])
     refused(checks, "a directory without an identity", start("n1", members),
-            f"{directory}/node.json is not a node's identity", 1,
-            cause="it was changed or damaged", fix=f"restore the file, {another}")
+            f"{directory}/node.json is not a valid node identity file", 1,
+            cause="it was edited or damaged", fix=f"restore the file, {another}")
 
 
 def _keys(checks, etcd):
@@ -234,7 +234,7 @@ def _log(checks, folder):
     # Leadership may be had before everything listens.
     checks.check("command line, a JSON log tells of start and end",
                  "started" in messages[:3] and messages[-1] == "stopped", messages)
-    checks.check("command line, and tells who leads", "leads the group" in messages, messages)
+    checks.check("command line, and tells who leads", "became leader" in messages, messages)
     with Started(folder, *words, "--log-level", "warn") as node:
         node.banner("Ready.")
         checks.equal("command line, a log from warnings on is silent", node.end(), (0, ""))

@@ -47,7 +47,7 @@ public struct ByteReader: Sendable {
         let start = position
         let (value, length) = bytes.withUnsafeBytes { Self.varint(in: $0, at: start) }
         guard length > 0 else {
-            throw remaining < 10 ? .truncated : .malformed("a varint of more than ten bytes")
+            throw remaining < 10 ? .truncated : .malformed("varint longer than 10 bytes")
         }
         position += length
         return value
@@ -76,7 +76,7 @@ public struct ByteReader: Sendable {
         limit: Int = Int(UInt32.max)
     ) throws(DecodeError) -> ByteSlice {
         let length = try varint()
-        guard length <= UInt64(limit) else { throw .tooLarge("a length of \(length) bytes") }
+        guard length <= UInt64(limit) else { throw .tooLarge("length of \(length) bytes") }
         return try slice(Int(length))
     }
 }

@@ -36,6 +36,18 @@ public enum DiskError: Error, Equatable, Sendable {
     case failed(path: String, reason: String)
 }
 
+extension DiskError: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .notFound(let path):
+            "\(path) is missing: it or the data directory was moved or deleted"
+        case .alreadyExists(let path): "\(path) already exists"
+        case .full(let path): "no space left for \(path)"
+        case .failed(let path, let reason): path.isEmpty ? reason : "\(path): \(reason)"
+        }
+    }
+}
+
 /// The disk, as far as we rely on it.
 ///
 /// Calls block, so they run on an I/O thread. A write is durable only after `sync` of its file, a

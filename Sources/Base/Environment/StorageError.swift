@@ -18,11 +18,11 @@ extension StorageError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .full(let path): "no space left for \(path)"
-        case .failed(let error): "the disk failed: \(error)"
+        case .failed(let error): "disk I/O failed: \(error)"
         case .damaged(let path, let offset, let reason):
             "\(path) is damaged at byte \(offset): \(reason)"
         case .newerFormat(let path, let found, let supported):
-            "\(path) has format \(found), this version reads up to \(supported): "
+            "\(path) has format version \(found), but this release supports up to \(supported): "
                 + "start the newer version that wrote it"
         }
     }

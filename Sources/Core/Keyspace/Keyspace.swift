@@ -74,8 +74,8 @@ public struct Keyspace: Sendable {
     /// Applies a command that the group's log holds, at the time its entry carries, for whoever had
     /// logged in.
     ///
-    /// A failure changes nothing but the time. All checks are made again, for a command may have
-    /// been proposed by a node that checks less.
+    /// A failure changes nothing but the time. All checks but the size limits are made again,
+    /// because the command may have been proposed by a node that checks less.
     public mutating func apply(
         _ command: consuming KeyspaceCommand,
         at time: GroupTime,

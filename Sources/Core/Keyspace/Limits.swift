@@ -14,14 +14,14 @@ enum Limits {
     /// Up to this two neighbours become one node, with room left for insertions.
     static let treeSlotsAfterJoinMax = 48
 
-    /// Operations in one list of a transaction, nested lists counted: etcd's `--max-txn-ops`.
-    static let operationsMax = 128
+    /// The default of `--max-txn-ops`, as in etcd: operations in one list, nested lists included.
+    static let operationsDefault = 128
 
-    /// Operations in a whole transaction.
+    /// The least limit on the operations of a whole transaction.
     ///
     /// etcd has no such limit; its depth-dependent one lets a request of 1.5 MiB nest so deeply
     /// that the check for duplicate keys takes seconds.
-    static let operationsTotalMax = 16_384
+    static let operationsTotalMin = 16_384
 
     /// The shortest lease in seconds: etcd's minimum at its default election timeout, as a lease
     /// that ends before a leader can be replaced would promise what nobody can keep.

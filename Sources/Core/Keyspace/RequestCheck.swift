@@ -19,40 +19,51 @@ extension Keyspace {
         guard !request.key.isEmpty else { throw .keyNotProvided }
     }
 
+    /// Checks a transaction of any size.
     public static func check(_ request: TxnRequest) throws(KeyspaceError) {
-        var total = 0
-        try check(request, operationsMax: Limits.operationsMax, &total)
+        try check(request, within: .unlimited)
+    }
+
+    public static func check(_ request: TxnRequest, within limits: TxnLimits) throws(KeyspaceError)
+    {
+        try checkOperations(of: request, within: limits)
         try WriteConflicts.check(request)
+    }
+
+    static func checkOperations(
+        of request: TxnRequest,
+        within limits: TxnLimits
+    ) throws(KeyspaceError) {
+        var remaining = limits.total
+        try check(request, operationsMax: limits.perList, &remaining)
     }
 
     /// The longest list counts, and nested lists may have only what it leaves.
     private static func check(
         _ request: TxnRequest,
         operationsMax: Int,
-        _ total: inout Int
+        _ remaining: inout Int
     ) throws(KeyspaceError) {
         let longest = max(request.compare.count, request.success.count, request.failure.count)
-        total += request.success.count + request.failure.count
-        guard longest <= operationsMax, total <= Limits.operationsTotalMax else {
-            throw .tooManyOperations
-        }
+        remaining -= request.success.count + request.failure.count
+        guard longest <= operationsMax, remaining >= 0 else { throw .tooManyOperations }
         for compare in request.compare where compare.key.isEmpty { throw .keyNotProvided }
         let rest = operationsMax - longest
-        for operation in request.success { try check(operation, operationsMax: rest, &total) }
-        for operation in request.failure { try check(operation, operationsMax: rest, &total) }
+        for operation in request.success { try check(operation, operationsMax: rest, &remaining) }
+        for operation in request.failure { try check(operation, operationsMax: rest, &remaining) }
     }
 
     private static func check(
         _ operation: RequestOp,
         operationsMax: Int,
-        _ total: inout Int
+        _ remaining: inout Int
     ) throws(KeyspaceError) {
         switch operation.request {
         case .requestRange(let request): try check(request)
         case .requestPut(let request): try check(request)
         case .requestDeleteRange(let request): try check(request)
         case .requestTxn(let request):
-            try check(request, operationsMax: operationsMax, &total)
+            try check(request, operationsMax: operationsMax, &remaining)
         case nil: throw .keyNotFound
         }
     }

@@ -61,17 +61,19 @@ struct WriteConflicts {
                 if !ranks.isEmpty { deletions.append(ranks) }
             }
         }
-        var written = Written(deletions: Self.joined(deletions))
+        var parts = [Written(deletions: Self.joined(deletions))]
         for operation in operations {
             guard case .requestTxn(let nested)? = operation.request else { continue }
             let success = try self.written(by: nested.success)
             let failure = try self.written(by: nested.failure)
-            let puts = Self.union(success.puts, failure.puts)
-            try add(puts, to: &written)
-            written.deletions = Self.joined(
-                written.deletions + success.deletions + failure.deletions
+            parts.append(
+                Written(
+                    puts: Self.union(success.puts, failure.puts),
+                    deletions: Self.joined(success.deletions + failure.deletions)
+                )
             )
         }
+        var written = try merged(parts[...])
         var puts: [Int] = []
         for operation in operations {
             if case .requestPut(let put)? = operation.request { puts.append(rank(of: put.key)) }
@@ -82,6 +84,16 @@ struct WriteConflicts {
         }
         try add(puts, to: &written)
         return written
+    }
+
+    /// Combines consecutive parts by halves, so that many nested transactions take O(n log n).
+    private func merged(_ parts: ArraySlice<Written>) throws(KeyspaceError) -> Written {
+        guard parts.count > 1 else { return parts.first ?? Written() }
+        var earlier = try merged(parts.prefix(parts.count / 2))
+        let later = try merged(parts.dropFirst(parts.count / 2))
+        try add(later.puts, to: &earlier)
+        earlier.deletions = Self.joined(earlier.deletions + later.deletions)
+        return earlier
     }
 
     /// Adds puts that must be new, and outside of what is deleted.

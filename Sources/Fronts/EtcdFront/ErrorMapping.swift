@@ -53,14 +53,14 @@ enum ErrorMapping {
                 .resourceExhausted,
                 "etcdserver: too many users, roles or permissions, delete some"
             )
-        case .malformed: invalid("the change of users says nothing")
+        case .malformed: invalid("empty user or role change")
         }
     }
 
     /// Clients come back by themselves, log in anew, and then hear which of their watches may not be.
     static let rightsChanged = GRPCStatus(
         .unavailable,
-        "etcdserver: the user's rights have changed, watch again"
+        "etcdserver: the user's permissions changed; create the watch again"
     )
 
     static let authenticationOff = failed("authentication is not enabled")
@@ -75,7 +75,7 @@ enum ErrorMapping {
         case .tooManyRequests: tooManyRequests
         case .storageFull: noSpace
         case .malformedCommand, .unknownProducer:
-            GRPCStatus(.internalError, "etcdserver: the command does not decode")
+            GRPCStatus(.internalError, "etcdserver: cannot decode the command")
         case .commandTooLarge: invalid("request is too large")
         case .unknownGroup: keyspaceGone
         case .notLeader: GRPCStatus(.failedPrecondition, "etcdserver: not leader")
@@ -89,7 +89,7 @@ enum ErrorMapping {
         case .olderNodes:
             GRPCStatus(
                 .failedPrecondition,
-                "martlet: a node of an older version does not know this yet: upgrade all nodes first"
+                "martlet: some nodes run a version that does not support this: upgrade all nodes first"
             )
         case .learnerNotReady:
             failed("can only promote a learner member which is in sync with leader")
@@ -116,7 +116,7 @@ enum ErrorMapping {
         case .nameMalformed(let name): malformed(name)
         case .keyspaceNotFound(let name): unknown(keyspace: name)
         case .defaultKeyspaceStays:
-            GRPCStatus(.failedPrecondition, "martlet: the keyspace default cannot be dropped")
+            GRPCStatus(.failedPrecondition, "martlet: the default keyspace cannot be dropped")
         case .tooManyKeyspaces(let limit):
             GRPCStatus(.resourceExhausted, "etcdserver: more than \(limit) keyspaces")
         case .userExists(let name):
@@ -129,15 +129,15 @@ enum ErrorMapping {
         case .userNameMalformed(let name):
             GRPCStatus(
                 .invalidArgument,
-                "martlet: \"\(name)\" is no user's name: 1 to 255 bytes without control characters"
+                "martlet: invalid user name \"\(name)\": use 1 to 255 bytes without control characters"
             )
         case .credentialMalformed:
             GRPCStatus(
                 .invalidArgument,
-                "martlet: the credential is none that Kafka's clients know"
+                "martlet: invalid SCRAM credential"
             )
         case .tooManyUsers(let limit):
-            GRPCStatus(.resourceExhausted, "martlet: there are \(limit) users, as many as may be")
+            GRPCStatus(.resourceExhausted, "martlet: the limit of \(limit) users is reached")
         case .topicNameMalformed, .topicExists, .topicNotFound, .tooManyTopics,
             .tooManyTopicSettings, .tooManyGroupConfigs, .partitionCountOutOfRange,
             .tooManyPartitions,
@@ -152,21 +152,21 @@ enum ErrorMapping {
         GRPCStatus(
             .notFound,
             "martlet: no keyspace \(name); create it (martlet keyspace create \(name)), or see "
-                + "those there are (martlet keyspace list)"
+                + "the existing ones (martlet keyspace list)"
         )
     }
 
     static func malformed(_ name: String) -> GRPCStatus {
         GRPCStatus(
             .invalidArgument,
-            "martlet: \"\(name)\" names no keyspace: a name has 1 to 63 of a-z, 0-9 and -, and "
-                + "neither begins nor ends with -"
+            "martlet: invalid keyspace name \"\(name)\": use 1 to 63 characters from a-z, 0-9 "
+                + "and -, with no - at the start or end"
         )
     }
 
     static let keyspaceGone = GRPCStatus(
         .notFound,
-        "martlet: the keyspace was dropped; see those there are (martlet keyspace list)"
+        "martlet: the keyspace was dropped; see martlet keyspace list"
     )
 
     static let badMemberURLs = invalid("given member URLs are invalid")
@@ -180,6 +180,8 @@ enum ErrorMapping {
     static let unhealthy = GRPCStatus(.unavailable, "etcdserver: unhealthy cluster")
 
     /// Ours alone: etcd has one group, which changes with the members.
+    ///
+    /// Released versions of `martlet cluster` match the end of this message.
     static func votesMissing(in groups: Int) -> GRPCStatus {
         GRPCStatus(
             .unavailable,
@@ -195,8 +197,8 @@ enum ErrorMapping {
     /// Ours alone; unavailable, as the keyspace comes back when nodes without damage do.
     static let damaged = GRPCStatus(
         .unavailable,
-        "etcdserver: the keyspace stands still: this node's copy of it is damaged, and there is no "
-            + "leader to repair it; start the nodes whose copies are whole, or restore a snapshot "
+        "etcdserver: the keyspace is halted: this node's replica is damaged, and there is no "
+            + "leader to repair it; start the nodes with intact replicas, or restore a snapshot "
             + "(docs/operations/damaged-data.md)"
     )
 
@@ -206,8 +208,8 @@ enum ErrorMapping {
     static func standsStill(_ keyspace: KeyspaceRecord) -> GRPCStatus {
         GRPCStatus(
             .failedPrecondition,
-            "martlet: the keyspace \(keyspace.name) stands still, as it is damaged, and takes no new "
-                + "member: start the nodes whose copies of it are whole, or drop it (martlet keyspace "
+            "martlet: the keyspace \(keyspace.name) is halted by damaged data and cannot add a "
+                + "member: start the nodes with intact replicas, or drop it (martlet keyspace "
                 + "drop \(keyspace.name)); see docs/operations/damaged-data.md"
         )
     }

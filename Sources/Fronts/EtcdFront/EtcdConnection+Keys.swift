@@ -30,20 +30,31 @@ extension EtcdConnection {
     /// A transaction that only reads is a read: it needs no log, and no leader if all its ranges
     /// are serializable.
     func serveTxn(_ key: CallKey, _ message: UnsafeRawBufferPointer) {
-        var reading: TxnRequest?
-        var cost = 0
-        propose(key, .txn, message) { (request: TxnRequest) throws(KeyspaceError) in
-            try Keyspace.check(request)
-            if Keyspace.isReadOnly(request) { reading = request }
-            cost = Keyspace.cost(of: request)
-        } unless: {
-            reading != nil || refuses(key, growthBy: cost)
+        guard let payload = prepare(key, .txn, message) else { return }
+        let limits = front.settings.limits.txn
+        let request: TxnRequest
+        do throws(DecodeError) {
+            request = try TxnRequest(
+                decoding: CommandHeader.body(of: payload),
+                allowing: limits.total
+            )
+        } catch {
+            return fail(key, .undecodable(error))
         }
-        guard let reading else { return }
-        if Self.isSerializable(reading) {
-            answer(key, txn: reading)
-        } else {
-            read(key, .txn(reading))
+        do throws(KeyspaceError) {
+            try Keyspace.check(request, within: limits)
+        } catch {
+            return fail(key, ErrorMapping.status(of: error))
+        }
+        if Keyspace.isReadOnly(request) {
+            return Self.isSerializable(request)
+                ? answer(key, txn: request) : read(key, .txn(request))
+        }
+        if refuses(key, growthBy: Keyspace.cost(of: request)) { return }
+        if limits == .standard || TxnLimits.standard.admits(request) {
+            submit(key, payload)
+        } else if let payload = prepare(key, .largeTxn, message) {
+            submit(key, payload)
         }
     }
 
@@ -71,17 +82,7 @@ extension EtcdConnection {
         check: (Request) throws(KeyspaceError) -> Void,
         unless isDone: () -> Bool = { false }
     ) {
-        guard let number else { return }
-        guard message.count <= Limits.requestBytesMax else {
-            return fail(key, ErrorMapping.status(of: .requestTooLarge))
-        }
-        let payload = front.shard.prepare(
-            kind,
-            body: message,
-            to: calls.group(of: key),
-            by: calls.login(of: key)
-        )
-        guard !payload.isEmpty else { return fail(key, ErrorMapping.status(of: .unknownGroup)) }
+        guard let payload = prepare(key, kind, message) else { return }
         do throws(DecodeError) {
             let request = try Request(decoding: CommandHeader.body(of: payload))
             do throws(KeyspaceError) {
@@ -92,7 +93,43 @@ extension EtcdConnection {
         } catch {
             return fail(key, .undecodable(error))
         }
-        if isDone() { return }
+        if !isDone() { submit(key, payload) }
+    }
+
+    /// Checks and proposes a request that the server has built for a client.
+    func propose<Request: WireMessage>(
+        _ key: CallKey,
+        _ kind: CommandKind,
+        encoding request: Request,
+        check: (Request) throws(KeyspaceError) -> Void
+    ) {
+        request.encoded.withUnsafeBytes { propose(key, kind, $0, check: check) }
+    }
+
+    /// The message behind a command's header, or nil if the call has ended.
+    private func prepare(
+        _ key: CallKey,
+        _ kind: CommandKind,
+        _ message: UnsafeRawBufferPointer
+    ) -> ByteSlice? {
+        guard number != nil else { return nil }
+        guard message.count <= front.settings.limits.requestBytes else {
+            fail(key, ErrorMapping.status(of: .requestTooLarge))
+            return nil
+        }
+        let payload = front.shard.prepare(
+            kind,
+            body: message,
+            to: calls.group(of: key),
+            by: calls.login(of: key)
+        )
+        guard payload.isEmpty else { return payload }
+        fail(key, ErrorMapping.status(of: .unknownGroup))
+        return nil
+    }
+
+    private func submit(_ key: CallKey, _ payload: ByteSlice) {
+        guard let number else { return }
         calls.awaitOutcome(key)
         front.shard.propose(
             payload,

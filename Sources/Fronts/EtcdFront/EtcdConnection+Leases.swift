@@ -12,6 +12,7 @@ extension EtcdConnection {
     func serveLeaseGrant(_ key: CallKey, _ message: UnsafeRawBufferPointer) {
         guard var request: LeaseGrantRequest = decode(key, message) else { return }
         if request.id == 0 { request.id = front.chooseLeaseID() }
+        request.ttl = max(request.ttl, front.settings.leaseSecondsMin)
         request.encoded.withUnsafeBytes { bytes in
             propose(key, .leaseGrant, bytes) { (_: LeaseGrantRequest) throws(KeyspaceError) in
             } unless: {

@@ -129,7 +129,7 @@ extension EtcdConnection: HTTP2EventSink {
         _ method: EtcdMethod,
         _ bytes: UnsafeRawBufferPointer
     ) {
-        switch GRPCMessageReader.whole(bytes, limit: Limits.messageBytesMax) {
+        switch GRPCMessageReader.whole(bytes, limit: front.settings.limits.messageBytes) {
         case .message(let message):
             front.counters.noteReceived(method)
             serve(key, method, message)
@@ -142,7 +142,8 @@ extension EtcdConnection: HTTP2EventSink {
     ///
     /// The reader is out of the table meanwhile, as what it delivers changes the table.
     private func gather(_ key: CallKey, _ method: EtcdMethod, _ bytes: UnsafeRawBufferPointer) {
-        var reader = calls[key]?.reader ?? GRPCMessageReader(limit: Limits.messageBytesMax)
+        let limits = front.settings.limits
+        var reader = calls[key]?.reader ?? GRPCMessageReader(limit: limits.messageBytes)
         calls[key]?.reader = nil
         gatheredBytes -= reader.bufferedBytes
         do throws(GRPCFramingError) {
@@ -160,7 +161,7 @@ extension EtcdConnection: HTTP2EventSink {
         guard calls[key] != nil else { return }
         gatheredBytes += reader.bufferedBytes
         calls[key]?.reader = reader
-        if gatheredBytes > Limits.gatheredBytesMax || front.isGatheredFull {
+        if gatheredBytes > limits.gatheredBytes || front.isGatheredFull {
             fail(key, ErrorMapping.tooManyRequests)
         }
     }

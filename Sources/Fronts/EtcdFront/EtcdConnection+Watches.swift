@@ -116,9 +116,10 @@ extension EtcdConnection {
 
     /// Splits a response between events so that each part stays below the limit, as etcd does.
     private func sendFragments(_ key: CallKey, _ response: WatchResponse) {
-        guard response.events.count > 1,
-            response.encodedLength >= Limits.watchFragmentBytes
-        else { return sendWhole(key, response) }
+        let limit = front.settings.limits.messageBytes
+        guard response.events.count > 1, response.encodedLength >= limit else {
+            return sendWhole(key, response)
+        }
         var part = response
         part.events = []
         part.fragment = true
@@ -127,7 +128,7 @@ extension EtcdConnection {
         for event in response.events {
             let size = event.encodedLength
             // One byte of tag, and at most five of length.
-            if !part.events.isEmpty, length + size + 6 >= Limits.watchFragmentBytes {
+            if !part.events.isEmpty, length + size + 6 >= limit {
                 send(key, part)
                 part.events = []
                 length = overhead

@@ -206,7 +206,8 @@ public final class EtcdConnection: ChannelInboundHandler, ChannelOutboundHandler
         switch first.withUnsafeBytes({ HTTP2Connection.sniff($0) }) {
         case .undecided: mode = .sniffing(first)
         case .http2: mode = .http2
-        case .http1: mode = .plain(PlainHTTPSession(servesCalls: true))
+        case .http1:
+            mode = .plain(PlainHTTPSession(servesCalls: true, limits: front.settings.limits))
         }
         if case .sniffing = mode { return }
         first.withUnsafeBytes { receive($0) }
@@ -315,7 +316,7 @@ public final class EtcdConnection: ChannelInboundHandler, ChannelOutboundHandler
             if let key = calls.key(at: place) { abandon(key) }
         }
         // Whatever waits for the client waits no longer.
-        http.goAway(.noError, "the connection is gone")
+        http.goAway(.noError, "connection closed")
         plainBytes = 0
         front.remove(number)
         self.number = nil

@@ -18,13 +18,6 @@ extension GRPCStatus {
 
     static let deadlineExceeded = GRPCStatus(.deadlineExceeded, "context deadline exceeded")
 
-    static func messageTooLarge(_ count: Int) -> GRPCStatus {
-        GRPCStatus(
-            .resourceExhausted,
-            "grpc: received message larger than max (\(count) vs. \(Limits.messageBytesMax))"
-        )
-    }
-
     /// An answer that etcd's server would not send either.
     static func tooLarge(_ count: Int, limit: Int) -> GRPCStatus {
         GRPCStatus(

@@ -21,15 +21,18 @@ public enum Limits {
     /// connection.
     public static let streamsPerConnectionMax = 4_096
 
-    /// A request's bytes; etcd's `--max-request-bytes`.
-    public static let requestBytesMax = 1_536 * 1024
+    /// The default of `--max-request-bytes`, as in etcd.
+    public static let requestBytesDefault = 1_536 * 1024
 
-    /// A gRPC message's bytes; etcd's limit above and its allowance for the rest, 512 KiB.
-    public static let messageBytesMax = requestBytesMax + 512 * 1024
+    /// How much larger than a request a gRPC message may be, as in etcd.
+    static let messageOverheadBytes = 512 * 1024
 
-    /// Parts of messages that one connection's calls hold together, so that a client cannot fill
-    /// the memory with requests that never end.
-    public static let gatheredBytesMax = 64 << 20
+    /// Messages of the largest size that one connection may be sending at once.
+    static let messagesGatheredMin = 8
+
+    /// The least limit on the bytes of incomplete messages of one connection, which keeps a client
+    /// from filling the memory with requests that never end.
+    static let gatheredBytesMin = 64 << 20
 
     /// The same of all connections of a shard: so many hold parts of requests only together.
     public static let gatheredBytesOfAllMax = 1 << 30
@@ -60,9 +63,6 @@ public enum Limits {
 
     /// A keyspace of more bytes is hashed on another thread; as many take some milliseconds.
     public static let bytesHashedOnLoopMax = 4 << 20
-
-    /// A watch response that may be split is, above this; as etcd does.
-    public static let watchFragmentBytes = messageBytesMax
 
     /// Renewals of one stream in the log at once; the rest waits, so that one client's leases do not
     /// crowd out the others' writes.
@@ -115,20 +115,26 @@ public enum Limits {
     /// Keys of a streamed range's first message, so that it comes at once: etcd's.
     public static let streamedKeysAtFirst = 10
 
-    /// Keys of any of its messages; those of usual size fill `requestBytesMax` long before.
+    /// Bytes after which a message of a streamed range ends; gRPC clients accept 4 MiB by default.
+    static let streamedBytesMax = 1_536 * 1024
+
+    /// Keys in one such message; keys of usual size reach `streamedBytesMax` long before.
     public static let streamedKeysMax = 65_536
 
     /// How much of a large response is encoded at once on the loop.
     public static let pieceBytes = 64 * 1024
 
-    /// A call's body in JSON: a request of the largest size in base64, and its names.
-    public static let gatewayBodyBytesMax = 4 << 20
+    /// The least limit on a JSON body: a request of the default size in base64, with its field names.
+    static let gatewayBodyBytesMin = 4 << 20
+
+    /// The JSON field names of one comparison and one operation in each branch of a transaction.
+    static let gatewayBytesPerOperation = 256
 
     /// Requests of a stream in one body.
     public static let gatewayMessagesMax = 1_024
 
-    /// An answer that is given in JSON, as protobuf: it is held twice while it is put into words.
-    public static let gatewayAnswerBytesMax = 32 << 20
+    /// The least limit on a response that is converted to JSON, during which it is held twice.
+    static let gatewayAnswerBytesMin = 32 << 20
 
     /// How much of a long range a worker encodes at once: the way to it and back costs a tenth of
     /// that, and to send it holds the loop for less than a tenth of a millisecond.

@@ -29,6 +29,7 @@ struct PlainHTTPSession {
     }
 
     private let servesCalls: Bool
+    private let bodyBytesMax: Int
     private var input: [UInt8] = []
     private var state = State.idle
     private var isInputClosed = false
@@ -36,7 +37,10 @@ struct PlainHTTPSession {
     /// Bytes to be sent; whoever sends them empties it.
     var output: [UInt8] = []
 
-    init(servesCalls: Bool = false) { self.servesCalls = servesCalls }
+    init(servesCalls: Bool = false, limits: RequestLimits = RequestLimits()) {
+        self.servesCalls = servesCalls
+        bodyBytesMax = limits.gatewayBodyBytes
+    }
 
     /// Nothing more will be answered: close after sending.
     var isFinished: Bool {
@@ -171,7 +175,7 @@ struct PlainHTTPSession {
         state = .gathering(
             request,
             method,
-            try PlainBody(request.body, limit: Limits.gatewayBodyBytesMax)
+            try PlainBody(request.body, limit: bodyBytesMax)
         )
         guard request.expectsContinue, input.isEmpty else { return }
         output += Array("HTTP/1.1 100 Continue\r\n\r\n".utf8)

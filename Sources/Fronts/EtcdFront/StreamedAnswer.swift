@@ -104,7 +104,7 @@ struct RangeStream: Sendable {
             (response.count, response.more) = cursor.extent(given: given)
         }
         let length = response.encodedLength
-        if length < Limits.requestBytesMax / 2 { keys = min(keys * 2, Limits.streamedKeysMax) }
+        if length < Limits.streamedBytesMax / 2 { keys = min(keys * 2, Limits.streamedKeysMax) }
         return [StreamedAnswer.framed(RangeStreamResponse(rangeResponse: response))]
     }
 
@@ -115,7 +115,7 @@ struct RangeStream: Sendable {
         return cursor.next { value in
             page.append(value)
             byteCount += value.key.count + value.value.count
-            return page.count < most && byteCount < Limits.requestBytesMax
+            return page.count < most && byteCount < Limits.streamedBytesMax
         }
     }
 }

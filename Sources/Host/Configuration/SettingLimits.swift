@@ -1,11 +1,16 @@
 /// The defaults and allowed ranges of numeric settings.
 public enum SettingLimits {
     public static let txnOperationsDefault = 128
-    public static let txnOperations = 1...1_000_000
+
+    /// A transaction is applied in one step, during which the node serves nothing else.
+    public static let txnOperations = 1...131_072
 
     public static let requestBytesDefault = 1_572_864
-    public static let requestBytes = 1_024...(32 << 20)
 
+    /// A request must fit in one command (48 MiB), peer frame and snapshot chunk (64 MiB each).
+    public static let requestBytes = 256...(32 << 20)
+
+    /// The engine rounds both timings to its 50 ms tick, and logs the result.
     public static let heartbeatMilliseconds = 10...10_000
 
     /// The upper bound is etcd's.

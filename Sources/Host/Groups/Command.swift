@@ -28,6 +28,9 @@ public enum CommandKind: UInt8, Sendable, CaseIterable {
     /// Proposed by the leader: forget the history that is older than the node is to keep.
     case expireHistory = 12
 
+    /// A `txn` beyond `TxnLimits.standard`, which nodes below feature level 6 would not apply.
+    case largeTxn = 13
+
     /// Control group only.
     case registerNode = 32
 
@@ -150,20 +153,20 @@ public struct CommandHeader: Sendable, Equatable {
     public init(decoding payload: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(payload)
         let first = try reader.byte()
-        guard let kind = Self.kind(first) else { throw .malformed("command kind \(first)") }
+        guard let kind = Self.kind(first) else { throw .malformed("unknown command kind \(first)") }
         self.kind = kind
         origin = NodeID(try reader.integer())
         sequence = try reader.integer()
         time = GroupTime(try reader.integer())
         guard (0...Limits.groupTimeMax).contains(time.number) else {
-            throw .malformed("a group time of \(time)")
+            throw .malformed("group time \(time) is out of range")
         }
         guard Self.hasLogin(first) else {
             login = .none
             return
         }
         login = Login(try reader.integer())
-        guard login != .none else { throw .malformed("a login that is none") }
+        guard login != .none else { throw .malformed("invalid login ID") }
     }
 
     /// By the first byte of a payload.

@@ -136,7 +136,8 @@ enum ControlRecordCodec {
         case .wantLeaders: return .leadersWanted(try groupIDs(from: &reader))
         case .changeUser: return .userChanged(try userChange(from: &reader))
         case .dropUser: return .userDropped(try reader.lengthPrefixed().text)
-        case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
+        case .put, .deleteRange, .txn, .largeTxn, .compact, .leaseGrant, .leaseRevoke,
+            .leaseKeepAlive,
             .expireLeases, .expireHistory, .advanceTime, .alarm, .changeAccess, .append,
             .changePartition, .coordinate:
             throw .malformed("unexpected command kind in the control group")

@@ -136,6 +136,7 @@ public final class KeyspaceMachine {
         case .put: .put(try PutRequest(decoding: body))
         case .deleteRange: .deleteRange(try DeleteRangeRequest(decoding: body))
         case .txn: .txn(try TxnRequest(decoding: body))
+        case .largeTxn: .txn(try TxnRequest(decoding: body, allowing: .max))
         case .compact: .compact(try CompactionRequest(decoding: body))
         case .leaseGrant: .leaseGrant(try LeaseGrantRequest(decoding: body))
         case .leaseRevoke: .leaseRevoke(try LeaseRevokeRequest(decoding: body))
@@ -152,7 +153,7 @@ public final class KeyspaceMachine {
             .configureTopic, .configureGroup, .foundCoordinators, .movePartition, .concludeMove,
             .wantLeaders, .changeUser, .dropUser, .configureCluster,
             .append, .changePartition, .coordinate:
-            throw .malformed("another group's command in a keyspace's")
+            throw .malformed("not a keyspace command")
         }
     }
 }

@@ -123,11 +123,11 @@ struct KeyspaceAssembler {
     ) throws(DecodeError) {
         switch kind {
         case .controlImage, .partition, .coordinator, .partitionSegments:
-            throw .malformed("another state's chunk in a keyspace's snapshot")
+            throw .malformed("unexpected chunk kind in a keyspace snapshot")
         case .keyspaceHeader:
-            guard keyspace == nil else { throw .malformed("a second header") }
+            guard keyspace == nil else { throw .malformed("duplicate header") }
             keyspace = try KeyspaceCodec.keyspace(from: &reader)
-            guard reader.isAtEnd else { throw .malformed("more behind the header") }
+            guard reader.isAtEnd else { throw .malformed("trailing bytes after the header") }
         case .keyspaceRecords:
             var records: [SnapshotRecord] = []
             while !reader.isAtEnd { records.append(try KeyspaceCodec.record(from: &reader)) }
@@ -154,7 +154,7 @@ struct KeyspaceAssembler {
     private mutating func change(
         _ body: (inout Keyspace) throws(KeyspaceError) -> Void
     ) throws(DecodeError) {
-        guard var taken = keyspace.take() else { throw .malformed("a chunk before the header") }
+        guard var taken = keyspace.take() else { throw .malformed("chunk before the header") }
         do throws(KeyspaceError) {
             try body(&taken)
         } catch {

@@ -41,13 +41,13 @@ enum KeyspaceCodec {
             time: GroupTime(try reader.integer())
         )
         guard (0...Limits.groupTimeMax).contains(header.time.number) else {
-            throw .malformed("a keyspace at time \(header.time)")
+            throw .malformed("keyspace time \(header.time) is out of range")
         }
         let leases = try leases(from: &reader)
         do throws(KeyspaceError) {
             return try Keyspace(header: header, leases: leases)
         } catch {
-            throw .malformed("a keyspace's header: \(error)")
+            throw .malformed("invalid keyspace header: \(error)")
         }
     }
 
@@ -102,7 +102,7 @@ enum KeyspaceCodec {
 
     static func record(from reader: inout ByteReader) throws(DecodeError) -> SnapshotRecord {
         let flags = try reader.byte()
-        guard flags <= 1 else { throw .malformed("a record with flags \(flags)") }
+        guard flags <= 1 else { throw .malformed("invalid record flags \(flags)") }
         let revision = Revision(Int64(bitPattern: try reader.varint()))
         let position = ChangePosition(
             revision: revision,

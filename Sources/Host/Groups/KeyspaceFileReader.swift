@@ -73,25 +73,27 @@ public struct KeyspaceFileReader {
                 var reader = ByteReader(chunk)
                 let number = try reader.byte()
                 guard let kind = SnapshotChunkKind(rawValue: number) else {
-                    throw .malformed("a chunk of kind \(number)")
+                    throw .malformed("unknown chunk kind \(number)")
                 }
                 try assembler.receive(kind, &reader)
             } catch {
                 throw .malformed("\(error)")
             }
         }
-        guard let keyspace = assembler.keyspace else { throw .malformed("no header") }
+        guard let keyspace = assembler.keyspace else { throw .malformed("missing header") }
         return keyspace
     }
 
     /// Nil at the end.
     private mutating func chunk() throws(KeyspaceFileError) -> ByteSlice? {
         var reader = ByteReader(read(position, 4))
-        guard let length = try? reader.integer(UInt32.self) else { throw .malformed("no end") }
+        guard let length = try? reader.integer(UInt32.self) else {
+            throw .malformed("missing end marker")
+        }
         position += 4
         guard length != KeyspaceFile.endSign else { return nil }
         guard Int(length) <= byteCount - SHA256.byteCount - position else {
-            throw .malformed("a chunk that goes on behind the end")
+            throw .malformed("chunk extends past the end of the file")
         }
         defer { position += Int(length) }
         return read(position, Int(length))

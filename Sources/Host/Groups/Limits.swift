@@ -61,6 +61,19 @@ public enum Limits {
     /// Election timeouts without a heartbeat after which a node is reported as down: 3 seconds.
     static let electionTimeoutsUntilDown = 6
 
+    /// A long election timeout delays that report by no more than itself and this: 2.5 seconds.
+    static let ticksFromSilentToDownMax = 50
+
+    /// What a request may take besides two election timeouts: 5 seconds, as in etcd.
+    static let requestWorkTicks = 100
+
+    /// The longest that a stopping node tries to hand over its leaderships: 10 seconds, well within
+    /// the grace periods of Kubernetes and systemd.
+    static let handoverTicksMax = 200
+
+    /// The shortest: 1 second.
+    static let handoverTicksMin = 20
+
     /// Ticks between two checks and reports of in-sync replicas: 1 second.
     static let ticksBetweenLagChecks = 20
 
@@ -192,9 +205,13 @@ public enum Limits {
     /// before it is taken for silent.
     static let greetingsPerTimeoutAtRest = 5
 
-    /// Heartbeats between two tellings of who leads what, to nodes that hold no replica of it: a
-    /// frame with the news may have been lost.
-    static let heartbeatsBetweenTellings = 50
+    /// The most ticks between two such greetings, so that a peer with a shorter election timeout
+    /// does not take this node for silent.
+    static let greetingTicksAtRestMax = 2
+
+    /// Ticks between two announcements of a group's leader to nodes that hold no replica of it; they
+    /// are repeated because a frame may be lost.
+    static let ticksBetweenLeaderAnnouncements = 50
 
     /// Unknown producers that are expected to send a batch again; with more, all are refused once more.
     static let refusedBeginningsMax = 100_000

@@ -40,7 +40,8 @@ extension Shard {
 
     /// Looks at the size after a command that may have made it larger.
     func noteSize(of machine: KeyspaceMachine, after kind: CommandKind, in group: Group) {
-        guard kind == .put || kind == .txn || kind == .leaseGrant, let quota = settings.quotaBytes,
+        guard kind == .put || kind == .txn || kind == .largeTxn || kind == .leaseGrant,
+            let quota = settings.quotaBytes,
             machine.keyspace.byteCount > quota,
             !machine.keyspace.alarms.isShortOfSpace
         else { return }

@@ -100,6 +100,23 @@ public enum RecoveryError: Error, Sendable, Equatable {
     case unrepairable(GroupID)
 }
 
+extension RecoveryError: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .storage(let error): "\(error)"
+        case .gap(let group, let snapshot, let firstEntry):
+            "group \(group) is missing log entries: its snapshot ends at index \(snapshot), and "
+                + "the journal starts at \(firstEntry)"
+        case .snapshotMissing(let group, let index):
+            "the snapshot of group \(group) at index \(index) is missing"
+        case .snapshotMalformed(let group, let reason):
+            "the snapshot of group \(group) is invalid: \(reason)"
+        case .unrepairable(let group):
+            "group \(group) is damaged, and no other node has a copy to repair it from"
+        }
+    }
+}
+
 /// Puts snapshots and journal together again, group by group.
 public enum Recovery {
     public static func replicas(
@@ -228,7 +245,7 @@ public enum Recovery {
         var entries: [Entry] = []
         for entry in logged where entry.index > mark.index {
             guard let kind = Entry.Kind(rawValue: entry.kind) else {
-                throw .snapshotMalformed(group, "an entry of kind \(entry.kind)")
+                throw .snapshotMalformed(group, "unexpected entry kind \(entry.kind)")
             }
             entries.append(
                 Entry(index: entry.index, term: entry.term, kind: kind, payload: entry.payload)

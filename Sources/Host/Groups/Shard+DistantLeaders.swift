@@ -36,7 +36,7 @@ extension Shard {
             return status.leader.flatMap { isDown($0) ? nil : ($0, status.term) }
         }
         // A leader that has lost its majority steps down without telling anyone.
-        let interval = settings.raft.heartbeatTicks * Limits.heartbeatsBetweenTellings
+        let interval = Limits.ticksBetweenLeaderAnnouncements
         guard let leader = distantLeaders[group], !isDown(leader.node),
             tick <= leader.heardAt + interval * Limits.reportsMissedMax
         else { return nil }
@@ -61,8 +61,7 @@ extension Shard {
     }
 
     func tellDistantPeers() {
-        let heartbeats = tick.number / UInt64(settings.raft.heartbeatTicks)
-        guard heartbeats % UInt64(Limits.heartbeatsBetweenTellings) == 0 else { return }
+        guard tick.number % UInt64(Limits.ticksBetweenLeaderAnnouncements) == 0 else { return }
         for peer in peers { tellLeaderships(to: peer) }
     }
 

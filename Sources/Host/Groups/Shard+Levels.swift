@@ -69,6 +69,7 @@ extension CommandKind {
         switch self {
         case .changeAccess: .access
         case .expireHistory: .history
+        case .largeTxn: .lifecycle
         case .createPlacedTopic, .addPlacedPartitions, .throttleCopies: .placement
         case .advanceRemoval, .withLiveness, .configureGroup, .configureCluster: .lifecycle
         default: rawValue < Self.createTopic.rawValue ? .first : .streams

@@ -13,7 +13,7 @@ extension Shard {
         guard !refuses(node) else { return }
         do throws(DecodeError) {
             var reader = try PeerFrameReader(frame, isSound: isSound)
-            guard reader.source == node else { throw .malformed("a frame of another node") }
+            guard reader.source == node else { throw .malformed("frame has the wrong source node") }
             while let item = try reader.next() { receive(item, from: node) }
         } catch {
             effects.facts.append(.malformedFrame(from: node, "\(error)"))

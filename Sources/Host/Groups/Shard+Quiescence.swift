@@ -62,21 +62,23 @@ extension Shard {
         if tick.number % UInt64(greetingTicks) == 0 {
             for peer in peers { send(greeting(for: peer), to: peer) }
         }
-        if tick.number % UInt64(settings.raft.heartbeatTicks) == 0 { tellDistantPeers() }
+        tellDistantPeers()
         for node in liveness.fallenSilent(at: tick, after: settings.raft.electionTicks) {
             lost(node)
         }
         registerSilentLives()
     }
 
-    /// With every heartbeat; less often once all groups have rested for an election timeout, as each
+    /// Every tick; less often once all groups have rested for an election timeout, as each
     /// greeting then wakes a process that has nothing else to do.
     ///
     /// Not between the requests of a light load: a slow leader is known by how often the others greet.
+    /// That comparison is also why the heartbeat interval, which may differ by node, has no part here.
     private var greetingTicks: Int {
         let raft = settings.raft
-        guard tick > awakeAt + raft.electionTicks else { return raft.heartbeatTicks }
-        return max(raft.heartbeatTicks, raft.electionTicks / Limits.greetingsPerTimeoutAtRest)
+        guard tick > awakeAt + raft.electionTicks else { return 1 }
+        let ticks = raft.electionTicks / Limits.greetingsPerTimeoutAtRest
+        return max(1, min(ticks, Limits.greetingTicksAtRestMax))
     }
 
     /// Another node lives.

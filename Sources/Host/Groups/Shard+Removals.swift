@@ -6,7 +6,11 @@ internal import RaftCore
 extension Shard {
     /// Whether a node has sent no heartbeat for `Limits.electionTimeoutsUntilDown`, or is not a peer.
     public func isDown(_ peer: NodeID) -> Bool {
-        let ticks = settings.raft.electionTicks * Limits.electionTimeoutsUntilDown
+        let election = settings.raft.electionTicks
+        let ticks = min(
+            election * Limits.electionTimeoutsUntilDown,
+            election + Limits.ticksFromSilentToDownMax
+        )
         return peer != node && liveness.isSilent(peer, at: tick, for: ticks)
     }
 

@@ -93,6 +93,11 @@ extension Shard {
 
 // What a node does before it stops, so that nobody waits for an election timeout.
 extension Shard {
+    /// How long a stopping node should try to hand over: two attempts of an election timeout each.
+    public var handoverTicks: Int {
+        min(max(Limits.handoverTicksMin, 2 * settings.raft.electionTicks), Limits.handoverTicksMax)
+    }
+
     /// Hands over all that this node leads, and leads nothing that others offer it from now on.
     ///
     /// False once there is none left to hand over, as `handOverLeaderships` says.
@@ -153,7 +158,7 @@ extension Shard {
     /// Where all of them wait for the same busy cores, nothing is won by another leader.
     private var isOutpaced: Bool {
         lateTicks >= Limits.lateTicksMax
-            && liveness.isOutpaced(greetings: lateTicks / settings.raft.heartbeatTicks)
+            && liveness.isOutpaced(greetings: lateTicks)
     }
 
     /// Whether a client's command waits for its outcome.

@@ -52,14 +52,14 @@ extension Shard {
     private func refuseDisk(_ heard: NodeLife, known node: NodeID) {
         let what =
             heard.incarnation == life.incarnation
-            ? "was put back to an older copy, or has lost its end: it ends at batch \(life.batch), and "
-                + "node \(node) has heard of batch \(heard.batch)"
-            : "was wiped or exchanged: node \(node) knows this node by another data directory"
+            ? "was rolled back or truncated: its journal ends at batch \(life.batch), but "
+                + "node \(node) has seen batch \(heard.batch)"
+            : "was wiped or replaced: node \(node) knows this node with a different one"
         isStopped = true
         effects.facts.append(
             .diskRefused(
-                "the disk \(what). Votes and acknowledgements that it held are forgotten, so this node "
-                    + "takes part in nothing. Put a new member in its place: martlet cluster replace "
+                "the data directory \(what). The node has lost votes and acknowledged writes, so it "
+                    + "cannot rejoin. Replace it with a new member: martlet cluster replace "
                     + "NAME HOST:PORT, then martlet start --join with an empty --data-dir"
             )
         )

@@ -130,7 +130,7 @@ private struct SourceAssembler {
         var reader = ByteReader(chunk)
         let number = try reader.byte()
         guard let kind = SnapshotChunkKind(rawValue: number) else {
-            throw .malformed("a chunk of kind \(number)")
+            throw .malformed("unknown chunk kind \(number)")
         }
         let rest = chunk[1..<chunk.count]
         switch kind {
@@ -159,7 +159,7 @@ private struct SourceAssembler {
                 return .partition(try PartitionReplica(whole: partition, segments))
             }
             if let state = coordinator?.state { return .coordinator(state) }
-            throw .malformed("a snapshot without a state")
+            throw .malformed("snapshot has no state")
         }
     }
 }
@@ -169,7 +169,7 @@ extension PartitionReplica {
     fileprivate init(whole partition: Partition, _ segments: SegmentManifest) throws(DecodeError) {
         let start = partition.memoryStartOffset
         guard start <= partition.logStartOffset || segments.endOffset ?? .zero >= start else {
-            throw .malformed("a partition without its records up to \(start)")
+            throw .malformed("partition is missing its records before \(start)")
         }
         self.init(partition, segments: segments)
     }

@@ -19,13 +19,13 @@ extension SnapshotThread {
             if offset == 0 { try beginReceiving(group, mark, bytes) }
             guard let receiving = receivers[group], receiving.mark == mark,
                 receiving.received == offset
-            else { return .snapshotChunkRefused(group, mark, "a chunk out of order") }
+            else { return .snapshotChunkRefused(group, mark, "chunk out of order") }
             if let parcel = receiving.parcel {
                 guard parcel.fits(bytes.count, at: offset, of: totalBytes) else {
                     throw .damaged(
-                        path: "the parcel",
+                        path: "the incoming snapshot",
                         offset: 0,
-                        reason: "the length of its snapshot"
+                        reason: "invalid snapshot length"
                     )
                 }
                 return try receive(group, bytes, parcel)
@@ -131,7 +131,11 @@ extension SnapshotThread {
             throw .damaged(path: received.path, offset: 0, reason: "\(error)")
         }
         guard case .partition(let replica) = source else {
-            throw .damaged(path: received.path, offset: 0, reason: "segments of no partition")
+            throw .damaged(
+                path: received.path,
+                offset: 0,
+                reason: "segments in a snapshot that is not a partition's"
+            )
         }
         let saved = mistrusted.contains(group) ? nil : savedSegments(of: group)
         let held = saved ?? SegmentManifest()

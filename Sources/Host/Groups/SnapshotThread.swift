@@ -175,7 +175,7 @@ public final class SnapshotThread<Storage: Disk> {
                     group,
                     mark,
                     target: target,
-                    "a newer snapshot has replaced it"
+                    "superseded by a newer snapshot"
                 )
             }
             return .snapshotRead(

@@ -79,7 +79,7 @@ extension Journal {
             return damage(
                 damaged,
                 position,
-                "batch \(last.number + 1), although batch \(later) says that it was durable"
+                "batch \(last.number + 1) is unreadable, but batch \(later) records it as durable"
             )
         }
         return nil
@@ -134,7 +134,7 @@ extension Journal {
         return damage(
             unread,
             files[unread].position,
-            "the file is needed and its first batch is not whole; the log goes on with batch "
+            "the first batch of a required file is incomplete; the log continues at batch "
                 + "\(firstBatch)"
         )
     }

@@ -121,7 +121,7 @@ extension Journal {
                     .damaged(
                         path: path(name),
                         offset: size,
-                        reason: "the file was cut off; it had \(header.size) bytes"
+                        reason: "the file is truncated: expected \(header.size) bytes"
                     ),
                     closing: id
                 )
@@ -132,7 +132,7 @@ extension Journal {
             throw .newerFormat(path: path(name), found: format, supported: FileHeader.format)
         case .header, .none:
             try tell(
-                .damaged(path: path(name), offset: 0, reason: "the file's header"),
+                .damaged(path: path(name), offset: 0, reason: "invalid file header"),
                 closing: id
             )
             disk.close(id)
@@ -207,7 +207,9 @@ extension Journal {
         do throws(DecodeError) {
             return try RecordCodec.decode(body)
         } catch {
-            throw RecoveryGap(description: "a whole batch of records that are none: \(error)")
+            throw RecoveryGap(
+                description: "a batch with a valid checksum cannot be decoded: \(error)"
+            )
         }
     }
 

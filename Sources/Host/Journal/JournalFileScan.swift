@@ -48,7 +48,7 @@ struct JournalFileScan {
                 if position >= stretch.end { leaveStretch() }
                 return .read(read)
             case .longer(let needed) where needed > count: count = needed
-            case .longer: return damaged("a batch that ends early", at: position)
+            case .longer: return damaged("truncated batch", at: position)
             case .damaged(let reason): return damaged(reason, at: position)
             }
         }
@@ -81,13 +81,15 @@ struct JournalFileScan {
                     of: file.header.number,
                     from: seed
                 ), follows(batch, in: stretch)
-            else { return .damaged("a batch's header") }
+            else { return .damaged("invalid batch header") }
             guard body + batch.length <= bytes.count else {
                 return position > start ? .whole : .longer(body + batch.length)
             }
             var found = seed
             found.add(bytes[body..<body + batch.length])
-            guard found.value == batch.bodyChecksum else { return .damaged("a batch's body") }
+            guard found.value == batch.bodyChecksum else {
+                return .damaged("batch checksum mismatch")
+            }
             last = (batch.number, checksum)
             position = BatchHeader.aligned(position + BatchHeader.byteCount + batch.length)
         }
@@ -112,10 +114,10 @@ struct JournalFileScan {
         let head = try disk.read(id, at: 0, count: FileHeader.byteCount)
         guard case .header(let found) = FileHeader.read(ByteSlice(head)),
             found.number == file.header.number, found.salt == file.header.salt
-        else { return damaged("the file's header", at: 0) }
+        else { return damaged("invalid file header", at: 0) }
         let size = try disk.size(of: id)
         guard size >= file.size else {
-            return damaged("the file was cut off; it had \(file.size) bytes", at: size)
+            return damaged("the file is truncated: expected \(file.size) bytes", at: size)
         }
         isHeaderRead = true
         return .read(FileHeader.byteCount)

@@ -201,7 +201,7 @@ enum RecordCodec {
             case entry: batch.entries.append(try decodeEntry(of: group, from: &reader))
             case link:
                 batch.links.append(JournalLink(group: group, previous: try reader.integer()))
-            default: throw .malformed("a record of kind \(kind)")
+            default: throw .malformed("unknown record kind \(kind)")
             }
         }
         return batch

@@ -124,8 +124,9 @@ struct RecoveredGroups {
                 throw .damaged(
                     path: directory,
                     offset: 0,
-                    reason: "group \(group.group) has entries from \(first.index) on and a "
-                        + "snapshot up to \(covered)"
+                    reason:
+                        "group \(group.group) has a gap: its log starts at \(first.index), and its "
+                        + "snapshot ends at \(covered)"
                 )
             }
         }
@@ -237,7 +238,8 @@ extension RecoveredGroup {
             entries = [entry]
         } else {
             throw RecoveryGap(
-                description: "group \(group) goes from entry \(last.index) to \(entry.index)"
+                description:
+                    "group \(group) has a gap between entries \(last.index) and \(entry.index)"
             )
         }
     }

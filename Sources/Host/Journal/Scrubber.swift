@@ -146,6 +146,6 @@ public final class Scrubber<Storage: Disk> {
     /// A file that is gone is none; one that cannot be read is damaged.
     private func finding(_ error: DiskError, at path: String) -> StorageError? {
         if case .notFound = error { return nil }
-        return .damaged(path: path, offset: 0, reason: "it cannot be read: \(error)")
+        return .damaged(path: path, offset: 0, reason: "read failed: \(error)")
     }
 }

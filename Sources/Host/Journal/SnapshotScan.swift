@@ -80,7 +80,11 @@ extension SnapshotStore {
         guard ByteSlice(found) == foot.encoded,
             position + SnapshotFoot.byteCount == descriptor.end
         else {
-            throw .damaged(path: descriptor.path, offset: position, reason: "the snapshot's foot")
+            throw .damaged(
+                path: descriptor.path,
+                offset: position,
+                reason: "invalid snapshot footer"
+            )
         }
     }
 }

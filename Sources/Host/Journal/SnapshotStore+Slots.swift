@@ -107,7 +107,7 @@ extension SnapshotStore {
             else { continue }
             return (found, start == last && isAlone)
         }
-        throw .damaged(path: path, offset: 0, reason: "none of its snapshots is whole")
+        throw .damaged(path: path, offset: 0, reason: "the file has no complete snapshot")
     }
 
     /// Reads all of a file's snapshots; how many bytes it has.
@@ -118,14 +118,14 @@ extension SnapshotStore {
         // One that the power has brought back may be torn as well.
         let isOld = try names(in: folder(of: group)).last.map { !path.hasSuffix($0) } ?? true
         guard isLast || isOld || torn.contains(group) else {
-            throw .damaged(path: path, offset: newest.end, reason: "the newest snapshot")
+            throw .damaged(path: path, offset: newest.end, reason: "the newest snapshot is invalid")
         }
         let slotBytes = SlottedFile.slotBytes(of: path) ?? newest.byteCount
         let file = try attempt { (disk) throws(DiskError) in try disk.open(path, .read) }
         defer { disk.close(file) }
         for start in stride(from: 0, to: newest.start, by: slotBytes) {
             guard try snapshot(in: slotBytes, at: start, of: file, path) != nil else {
-                throw .damaged(path: path, offset: start, reason: "a snapshot in it")
+                throw .damaged(path: path, offset: start, reason: "invalid snapshot slot")
             }
         }
         return newest.end

@@ -113,7 +113,11 @@ public final class SnapshotStore<Storage: Disk> {
         guard let name = try names(in: folder).last else { return nil }
         let (latest, isLast) = try newest(in: "\(folder)/\(name)")
         guard isLast || torn.contains(group) else {
-            throw .damaged(path: latest.path, offset: latest.end, reason: "the newest snapshot")
+            throw .damaged(
+                path: latest.path,
+                offset: latest.end,
+                reason: "the newest snapshot is invalid"
+            )
         }
         return latest
     }
@@ -214,10 +218,12 @@ public final class SnapshotStore<Storage: Disk> {
         var reader = ByteReader(head)
         guard let length = try? reader.integer(UInt32.self),
             let checksum = try? reader.integer(UInt32.self)
-        else { throw .damaged(path: descriptor.path, offset: position, reason: "it ends early") }
+        else {
+            throw .damaged(path: descriptor.path, offset: position, reason: "the file is truncated")
+        }
         guard length != SnapshotFoot.sign else { return nil }
         guard length <= Limits.chunkBytesMax else {
-            throw .damaged(path: descriptor.path, offset: position, reason: "a chunk's length")
+            throw .damaged(path: descriptor.path, offset: position, reason: "invalid chunk length")
         }
         let bytes = ByteSlice(
             try attempt { (disk) throws(DiskError) in
@@ -225,7 +231,11 @@ public final class SnapshotStore<Storage: Disk> {
             }
         )
         guard bytes.count == Int(length), CRC32C.of(bytes) == checksum else {
-            throw .damaged(path: descriptor.path, offset: position, reason: "a chunk's bytes")
+            throw .damaged(
+                path: descriptor.path,
+                offset: position,
+                reason: "chunk checksum mismatch"
+            )
         }
         return (bytes, checksum)
     }
@@ -269,7 +279,7 @@ public final class SnapshotStore<Storage: Disk> {
                 throw .damaged(
                     path: path,
                     offset: max(0, size - SnapshotFoot.byteCount),
-                    reason: "the snapshot's foot"
+                    reason: "invalid snapshot footer"
                 )
             }
             return SnapshotDescriptor(
@@ -284,7 +294,7 @@ public final class SnapshotStore<Storage: Disk> {
             )
         case .newer(let format):
             throw .newerFormat(path: path, found: format, supported: SnapshotHead.format)
-        case .none: throw .damaged(path: path, offset: 0, reason: "the snapshot's head")
+        case .none: throw .damaged(path: path, offset: 0, reason: "invalid snapshot header")
         }
     }
 

@@ -132,7 +132,11 @@ public final class SnapshotReceiver<Storage: Disk> {
         guard received.group == expected.group, received.index == expected.index,
             received.term == expected.term
         else {
-            throw .damaged(path: file.path, offset: 0, reason: "it is another snapshot")
+            throw .damaged(
+                path: file.path,
+                offset: 0,
+                reason: "the file holds a different snapshot"
+            )
         }
         return received
     }

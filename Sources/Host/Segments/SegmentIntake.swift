@@ -51,7 +51,11 @@ public final class SegmentIntake<Storage: Disk> {
     /// The next bytes of the segment that is missing.
     public func append(_ bytes: ByteSlice) throws(StorageError) {
         guard let state, bytes.count <= state.byteCount - position else {
-            throw .damaged(path: segments.files.folder, offset: position, reason: "more than asked")
+            throw .damaged(
+                path: segments.files.folder,
+                offset: position,
+                reason: "received more bytes than expected"
+            )
         }
         let file = try openFile(of: state)
         let position = position

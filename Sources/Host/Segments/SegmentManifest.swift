@@ -94,11 +94,11 @@ public struct SegmentManifest: Sendable, Equatable {
             compaction.tombstonesEnd = Offset(try reader.integer())
             guard compaction.end > .zero,
                 (.zero...compaction.end).contains(compaction.tombstonesEnd)
-            else { throw .malformed("segments compacted before \(compaction.end)") }
+            else { throw .malformed("invalid compaction end offset \(compaction.end)") }
         }
         guard flags <= 3, count <= Limits.segmentsMax,
             Int(count) * Self.stateByteCount <= reader.remaining
-        else { throw .malformed("\(count) segments in \(reader.remaining) bytes") }
+        else { throw .malformed("\(count) segments do not fit in \(reader.remaining) bytes") }
         var end = Offset.zero
         for _ in 0..<count {
             let segment = try SegmentState(&reader)
@@ -109,12 +109,12 @@ public struct SegmentManifest: Sendable, Equatable {
         let isLastActive = flags & 1 != 0
         guard isLastActive, let last = segments.last else {
             guard !isLastActive, reader.isAtEnd else {
-                throw .malformed("more behind the segments")
+                throw .malformed("trailing bytes after the segment list")
             }
             return
         }
         guard let index = SegmentIndex(try reader.slice(reader.remaining), of: last) else {
-            throw .malformed("the last segment's index")
+            throw .malformed("invalid index of the last segment")
         }
         activeIndex = index
     }
@@ -142,7 +142,7 @@ extension SegmentState {
         checksum = try reader.integer()
         guard baseOffset >= .zero, baseOffset < endOffset, endOffset.number <= Limits.offsetMax,
             count > UInt64(SegmentHeader.byteCount), count < 1 << 48
-        else { throw .malformed("a segment of \(count) bytes up to \(endOffset)") }
+        else { throw .malformed("invalid segment: \(count) bytes, end offset \(endOffset)") }
         byteCount = Int(count)
     }
 }

@@ -116,12 +116,20 @@ extension SegmentReader {
         var position = range.position
         for batch in Self.batches(in: bytes) {
             guard batch.hasSoundChecksum, range.offsets.contains(batch.lastOffset) else {
-                throw .damaged(path: range.path, offset: position, reason: "a record batch")
+                throw .damaged(
+                    path: range.path,
+                    offset: position,
+                    reason: "record batch checksum mismatch"
+                )
             }
             position += batch.byteCount
         }
         guard position == range.position + range.byteCount else {
-            throw .damaged(path: range.path, offset: position, reason: "no record batch")
+            throw .damaged(
+                path: range.path,
+                offset: position,
+                reason: "invalid record batch header"
+            )
         }
         for block in try uncheckedBlocks(of: range) {
             let part = bytes[block.position - range.position..<block.end - range.position]
@@ -189,7 +197,11 @@ extension SegmentReader {
         let bytes = try read(file, at: position, count: wanted)
         // Else the peer would be sent nothing, and ask for the same again.
         guard bytes.count == wanted else {
-            throw .damaged(path: path, offset: position + bytes.count, reason: "it ends early")
+            throw .damaged(
+                path: path,
+                offset: position + bytes.count,
+                reason: "the file is truncated"
+            )
         }
         return bytes
     }

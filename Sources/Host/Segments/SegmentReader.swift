@@ -102,11 +102,11 @@ public final class SegmentReader<Storage: Disk> {
             }
             let batches = Self.batches(in: bytes)
             guard !batches.isEmpty else {
-                throw .damaged(path: path, offset: position, reason: "no record batch")
+                throw .damaged(path: path, offset: position, reason: "invalid record batch header")
             }
             for batch in batches {
                 guard batch.baseOffset >= next else {
-                    throw .damaged(path: path, offset: position, reason: "offsets fall")
+                    throw .damaged(path: path, offset: position, reason: "offsets are out of order")
                 }
                 next = batch.lastOffset.next
                 index.add(batch, batch.stamp, at: position, isChecked: false)
@@ -114,7 +114,7 @@ public final class SegmentReader<Storage: Disk> {
             }
         }
         guard index.checksum == state.checksum, next == state.endOffset else {
-            throw .damaged(path: path, offset: position, reason: "the segment's checksum")
+            throw .damaged(path: path, offset: position, reason: "segment checksum mismatch")
         }
         return index
     }
@@ -155,7 +155,7 @@ public final class SegmentReader<Storage: Disk> {
         do throws(DiskError) {
             return try disk.open(path, .read)
         } catch .notFound {
-            throw .damaged(path: path, offset: 0, reason: "the file is gone")
+            throw .damaged(path: path, offset: 0, reason: "the file is missing")
         } catch {
             throw .failed(error)
         }
@@ -185,6 +185,6 @@ public final class SegmentReader<Storage: Disk> {
 
 extension SegmentIndex.Block {
     func damage(in path: String) -> StorageError {
-        .damaged(path: path, offset: position, reason: "a block's checksum")
+        .damaged(path: path, offset: position, reason: "block checksum mismatch")
     }
 }

@@ -48,14 +48,14 @@ extension Segments {
         switch SegmentHeader.read(ByteSlice(head)) {
         case .header(let header):
             guard header.group == group, header.baseOffset == state.baseOffset else {
-                throw .damaged(path: path, offset: 0, reason: "it is another segment")
+                throw .damaged(path: path, offset: 0, reason: "the file holds a different segment")
             }
         case .newer(let format):
             throw .newerFormat(path: path, found: format, supported: SegmentHeader.format)
-        case .none: throw .damaged(path: path, offset: 0, reason: "the segment's head")
+        case .none: throw .damaged(path: path, offset: 0, reason: "invalid segment header")
         }
         guard size >= state.byteCount else {
-            throw .damaged(path: path, offset: size, reason: "it ends early")
+            throw .damaged(path: path, offset: size, reason: "the file is truncated")
         }
         return size
     }

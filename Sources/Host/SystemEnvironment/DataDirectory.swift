@@ -49,14 +49,14 @@ public final class DataDirectory: Sendable {
         peers: String? = nil
     ) throws(DataDirectoryError) -> DataDirectory {
         // A directory that a node has already used holds acknowledged data, whatever else is in it.
-        if let found = ForeignData.find(in: path), try !isUsed(path),
-            try !names(in: path).contains(where: { $0.hasPrefix("shard-") })
-        {
+        if let found = ForeignData.find(in: path), try !isUsed(path), try shards(in: path).isEmpty {
             throw .foreign(path, found)
         }
         try make(path)
+        if try !isUsed(path) { try checkFreeSpace(in: path) }
         let lock = try take("\(path)/lock", in: path)
         do throws(DataDirectoryError) {
+            for shard in try shards(in: path) { try checkAccess(to: "\(path)/\(shard)", in: path) }
             let identity = try identify(
                 path,
                 cluster: cluster,
@@ -114,32 +114,82 @@ public final class DataDirectory: Sendable {
         try read("\(path)/node.json", in: path) != nil
     }
 
-    /// Each new name is durable before anything is put below it.
+    /// Whether a node has started here before, and its journal and snapshots are missing.
+    public var hasLostShards: Bool { boots > 1 && (try? Self.shards(in: path))?.isEmpty == true }
+
+    /// What `mkfs` leaves at the root of a file system; only root can read it.
+    static let lostAndFound = "lost+found"
+
+    /// Creates the directory and its parents, each durable before anything is put in it.
+    ///
+    /// The target of a dangling link is not created: it may be on a volume that is not mounted.
     static func make(_ path: String) throws(DataDirectoryError) {
-        var made = path.hasPrefix("/") ? "/" : ""
-        for part in path.split(separator: "/") {
-            let parent = made.isEmpty ? "." : made
-            made += made.isEmpty || made == "/" ? String(part) : "/\(part)"
-            if mkdir(made, 0o700) == 0 {
-                if syncDirectory(parent) { continue }
-            } else if errno == EEXIST {
-                continue
+        // Arguments that are not UTF-8 arrive with replacement characters and name another directory.
+        if path.unicodeScalars.contains("\u{FFFD}"), access(path, F_OK) != 0 {
+            throw .inaccessible(path, .invalidEncoding)
+        }
+        var parent = PathProblem.base(of: path)
+        for directory in PathProblem.prefixes(of: path) {
+            if mkdir(directory, 0o700) == 0 {
+                // A parent that is writable but not readable cannot be opened for `fsync`.
+                guard syncDirectory(parent) || errno == EACCES && syncFileSystem(of: directory)
+                else { throw failure(at: parent, in: path) }
+            } else if errno != EEXIST {
+                throw failure(at: directory, in: path)
             }
-            throw .unusable(path, reason: String(cString: strerror(errno)))
+            parent = directory
         }
     }
 
     /// The lock ends with the process, however that ends.
     static func take(_ file: String, in path: String) throws(DataDirectoryError) -> Int32 {
         let descriptor = martlet_open(file, O_RDWR | O_CREAT, 0o600)
-        guard descriptor >= 0 else {
-            throw .unusable(path, reason: String(cString: strerror(errno)))
-        }
+        guard descriptor >= 0 else { throw failure(at: file, in: path) }
         guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
+            let error = errno == EWOULDBLOCK ? .locked(path) : failure(at: file, in: path)
             close(descriptor)
-            throw .locked(path)
+            throw error
         }
         return descriptor
+    }
+
+    /// Only for a new directory: a node that has data starts on a full disk too, to serve reads.
+    private static func checkFreeSpace(in path: String) throws(DataDirectoryError) {
+        var status = statvfs()
+        // Some file systems, such as ramfs, report no size.
+        guard statvfs(path, &status) == 0, status.f_blocks > 0, access(path, W_OK) == 0 else {
+            return
+        }
+        let free = Int(clamping: status.f_bavail * status.f_frsize)
+        guard free < Limits.newDirectoryBytesMin else { return }
+        throw .inaccessible(
+            path,
+            .tooSmall(freeBytes: free, neededBytes: Limits.newDirectoryBytesMin)
+        )
+    }
+
+    /// Checks that everything at and below `entry` can be read and written.
+    ///
+    /// Recovery would take a file of another user, or a link to a missing volume, for disk damage.
+    private static func checkAccess(to entry: String, in path: String) throws(DataDirectoryError) {
+        var status = stat()
+        guard faccessat(AT_FDCWD, entry, R_OK | W_OK, AT_EACCESS) == 0, stat(entry, &status) == 0
+        else { throw failure(at: entry, in: path) }
+        guard status.st_mode & S_IFMT == S_IFDIR else { return }
+        for name in try names(in: entry) where name != lostAndFound {
+            try checkAccess(to: "\(entry)/\(name)", in: path)
+        }
+    }
+
+    private static func shards(in path: String) throws(DataDirectoryError) -> [String] {
+        try names(in: path).filter {
+            $0.hasPrefix("shard-") && $0.dropFirst(6).allSatisfy(\.isNumber)
+        }
+    }
+
+    /// Explains the system call on `file` that has just failed.
+    private static func failure(at file: String, in path: String) -> DataDirectoryError {
+        .inaccessible(path, PathProblem(at: file, code: errno))
     }
 
     private static func identify(
@@ -168,9 +218,9 @@ public final class DataDirectory: Sendable {
             identity.name = name
             identity.format = NodeIdentity.formatNewest
             identity.boots = found.boots + 1
-        } else if try names(in: path).contains(where: { $0.hasPrefix("shard-") }) {
+        } else if try !shards(in: path).isEmpty {
             // Without it nobody knows whose they are, nor how often the node was started.
-            throw .malformed(file)
+            throw .identityMissing(file)
         }
         if identity.incarnation == .unknown {
             identity.incarnation = Incarnation(max(1, SystemRandomSource().next()))
@@ -186,21 +236,20 @@ public final class DataDirectory: Sendable {
         let descriptor = martlet_open(file, O_RDONLY, 0)
         guard descriptor >= 0 else {
             if errno == ENOENT { return nil }
-            throw .unusable(path, reason: String(cString: strerror(errno)))
+            throw failure(at: file, in: path)
         }
         defer { close(descriptor) }
         var bytes = [UInt8](repeating: 0, count: Limits.identityBytesMax)
         let count = Glibc.read(descriptor, &bytes, bytes.count)
         guard count >= 0 else {
-            throw .unusable(path, reason: String(cString: strerror(errno)))
+            throw failure(at: file, in: path)
         }
         return String(decoding: bytes.prefix(count), as: UTF8.self)
     }
 
-    /// A directory that was used before has shards, which come after its identity.
     static func names(in path: String) throws(DataDirectoryError) -> [String] {
         guard let stream = opendir(path) else {
-            throw .unusable(path, reason: String(cString: strerror(errno)))
+            throw failure(at: path, in: path)
         }
         defer { closedir(stream) }
         var names: [String] = []
@@ -225,7 +274,7 @@ public final class DataDirectory: Sendable {
         let next = "\(file).next"
         let descriptor = martlet_open(next, O_WRONLY | O_CREAT, 0o600)
         guard descriptor >= 0 else {
-            throw .unusable(path, reason: String(cString: strerror(errno)))
+            throw failure(at: next, in: path)
         }
         let bytes = [UInt8](text.utf8)
         let isWritten =
@@ -233,7 +282,7 @@ public final class DataDirectory: Sendable {
             && ftruncate(descriptor, bytes.count) == 0 && fsync(descriptor) == 0
         close(descriptor)
         guard isWritten, rename(next, file) == 0, syncDirectory(path) else {
-            throw .unusable(path, reason: String(cString: strerror(errno)))
+            throw failure(at: next, in: path)
         }
         reserve(next)
     }
@@ -251,6 +300,13 @@ public final class DataDirectory: Sendable {
         guard descriptor >= 0 else { return false }
         defer { close(descriptor) }
         return fsync(descriptor) == 0
+    }
+
+    private static func syncFileSystem(of path: String) -> Bool {
+        let descriptor = martlet_open(path, O_RDONLY | O_DIRECTORY, 0)
+        guard descriptor >= 0 else { return false }
+        defer { close(descriptor) }
+        return martlet_sync_all(descriptor) == 0
     }
 }
 
@@ -287,5 +343,9 @@ public enum DataDirectoryError: Error, Sendable, Equatable {
     /// The cluster has refused it for good.
     case refused(String, reason: String)
     case malformed(String)
+
+    /// It holds shards, but not this `node.json`.
+    case identityMissing(String)
+    case inaccessible(String, PathProblem)
     case unusable(String, reason: String)
 }

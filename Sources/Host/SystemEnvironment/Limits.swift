@@ -58,4 +58,7 @@ enum Limits {
     /// The same for event loops and the journal: longer than most turns, and much shorter than what
     /// others have if they ask for nothing.
     static let promptSliceNanoseconds: UInt64 = 500_000
+
+    /// The free space that a new data directory needs: two journal files and the first snapshots.
+    static let newDirectoryBytesMin = 4 << 20
 }

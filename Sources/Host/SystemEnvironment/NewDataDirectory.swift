@@ -17,10 +17,11 @@ public final class NewDataDirectory: Sendable {
 
     deinit { close(lock) }
 
-    /// Makes the directory if need be, and locks it; nothing may be in it.
+    /// Makes the directory if need be, and locks it; only `lost+found` may be in it.
     public static func make(_ path: String) throws(DataDirectoryError) -> NewDataDirectory {
         try DataDirectory.make(path)
-        guard try DataDirectory.names(in: path).isEmpty else { throw .notEmpty(path) }
+        let names = try DataDirectory.names(in: path)
+        guard names.allSatisfy({ $0 == DataDirectory.lostAndFound }) else { throw .notEmpty(path) }
         return NewDataDirectory(path, lock: try DataDirectory.take("\(path)/lock", in: path))
     }
 

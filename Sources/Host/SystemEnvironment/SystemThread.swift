@@ -28,7 +28,7 @@ struct SystemThread: Sendable {
             },
             start.toOpaque()
         )
-        precondition(code == 0, "the system gives no thread: \(String(cString: strerror(code)))")
+        precondition(code == 0, "cannot create a thread: \(String(cString: strerror(code)))")
         self.thread = thread
     }
 

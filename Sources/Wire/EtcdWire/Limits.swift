@@ -5,10 +5,10 @@ public enum Limits {
     /// Real clients nest two or three; each level costs stack.
     public static let nestingMax = 64
 
-    /// Operations of a transaction, all levels together.
+    /// Operations of a transaction, all levels together, unless the caller allows more.
     ///
-    /// An empty one is two bytes on the wire and some hundred in memory. etcd refuses more than 128
-    /// a list later on.
+    /// An empty one is two bytes on the wire and a few hundred in memory. `--max-txn-ops` is
+    /// checked after decoding.
     public static let operationsMax = 65_536
 
     /// Groups within groups in unknown fields; no message of etcd has any.

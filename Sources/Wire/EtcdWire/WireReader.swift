@@ -11,6 +11,7 @@ struct WireReader {
     private var end: Int
     private var depth = 0
     private var operations = 0
+    private var operationsMax = Limits.operationsMax
 
     private init(_ bytes: UnsafeRawBufferPointer, of whole: ByteSlice) {
         self.bytes = bytes
@@ -19,11 +20,13 @@ struct WireReader {
     }
 
     static func message<Message: MergingMessage>(
-        in whole: ByteSlice
+        in whole: ByteSlice,
+        operationsMax: Int = Limits.operationsMax
     ) throws(DecodeError) -> Message {
         var message = Message.blank
         let failure: DecodeError? = whole.withUnsafeBytes { bytes in
             var reader = WireReader(bytes, of: whole)
+            reader.operationsMax = operationsMax
             do throws(DecodeError) {
                 try message.merge(from: &reader)
                 return nil
@@ -57,7 +60,7 @@ struct WireReader {
         guard position < end else { return nil }
         let tag = try varint()
         guard tag >= 8, tag <= UInt64(UInt32.max) else {
-            throw .malformed("a field with the number \(tag >> 3)")
+            throw .malformed("invalid field number \(tag >> 3)")
         }
         return UInt32(truncatingIfNeeded: tag)
     }
@@ -85,7 +88,7 @@ struct WireReader {
             shift += 7
         }
         if shift >= 63, position <= end, bytes[position - 1] > 1 {
-            throw .malformed("a varint of more than 64 bits")
+            throw .malformed("varint longer than 64 bits")
         }
         throw .truncated
     }
@@ -108,7 +111,7 @@ struct WireReader {
         defer { position += length }
         let part = UnsafeRawBufferPointer(rebasing: bytes[position..<position + length])
         guard let text = String(validating: part, as: UTF8.self) else {
-            throw .malformed("a string that is not UTF-8")
+            throw .malformed("string is not valid UTF-8")
         }
         return text
     }
@@ -134,10 +137,10 @@ struct WireReader {
         depth += 1
         operations += 1
         guard depth <= 2 * Limits.nestingMax + 2 else {
-            throw .tooLarge("transactions nested more than \(Limits.nestingMax) deep")
+            throw .tooLarge("transactions nested deeper than \(Limits.nestingMax) levels")
         }
-        guard operations <= Limits.operationsMax else {
-            throw .tooLarge("more than \(Limits.operationsMax) operations")
+        guard operations <= operationsMax else {
+            throw .tooLarge("more than \(operationsMax) operations")
         }
     }
 
@@ -161,13 +164,13 @@ struct WireReader {
         case 2: try advance(by: length())
         case 3: try skipGroup(tag, groups: groups + 1)
         case 5: try advance(by: 4)
-        default: throw .malformed("wire type \(tag & 7)")
+        default: throw .malformed("invalid wire type \(tag & 7)")
         }
     }
 
     private mutating func skipGroup(_ start: UInt32, groups: Int) throws(DecodeError) {
         guard groups <= Limits.groupsMax else {
-            throw .tooLarge("groups nested more than \(Limits.groupsMax) deep")
+            throw .tooLarge("groups nested deeper than \(Limits.groupsMax) levels")
         }
         while let tag = try nextTag() {
             // The end of a group is the start's field number with wire type 4.

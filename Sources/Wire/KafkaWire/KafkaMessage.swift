@@ -45,7 +45,7 @@ extension KafkaPayload {
         var reader = KafkaReader(bytes)
         let version = try reader.int16()
         guard version >= Self.versions.lowerBound else {
-            throw .malformed("version \(version) of \(Self.self)")
+            throw .malformed("unsupported version \(version) of \(Self.self)")
         }
         try self.init(decoding: &reader, version: min(version, Self.versions.upperBound))
     }

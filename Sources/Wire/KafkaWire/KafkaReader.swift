@@ -24,7 +24,9 @@ public struct KafkaReader: Sendable {
 
     /// Refuses bytes behind the message.
     public func finish() throws(DecodeError) {
-        guard remaining == 0 else { throw .malformed("\(remaining) bytes behind the message") }
+        guard remaining == 0 else {
+            throw .malformed("\(remaining) trailing bytes after the message")
+        }
     }
 
     private mutating func integer<Number: FixedWidthInteger>(
@@ -70,12 +72,14 @@ public struct KafkaReader: Sendable {
             position += 1
             value |= Int(byte & 0x7f) << shift
             if byte < 0x80 {
-                guard value <= Int(Int32.max) else { throw .tooLarge("a number of 32 bits") }
+                guard value <= Int(Int32.max) else {
+                    throw .tooLarge("varint exceeds the int32 range")
+                }
                 return value
             }
             shift += 7
         }
-        throw .malformed("a varint of more than five bytes")
+        throw .malformed("varint longer than 5 bytes")
     }
 
     private mutating func slice(_ count: Int) throws(DecodeError) -> ByteSlice {
@@ -95,7 +99,7 @@ extension KafkaReader {
             length = isShort ? Int(try int16()) : Int(try int32())
         }
         guard length >= 0 else {
-            guard length == -1 else { throw .malformed("a length of \(length)") }
+            guard length == -1 else { throw .malformed("invalid length \(length)") }
             return nil
         }
         return length
@@ -103,18 +107,20 @@ extension KafkaReader {
 
     private mutating func optionalTextSlice() throws(DecodeError) -> ByteSlice? {
         guard let length = try length(isShort: true) else { return nil }
-        guard length <= Limits.textBytesMax else { throw .tooLarge("a text of \(length) bytes") }
+        guard length <= Limits.textBytesMax else { throw .tooLarge("string of \(length) bytes") }
         return try slice(length)
     }
 
     private func refuseNull(unless mayBeNull: Bool) throws(DecodeError) {
-        guard mayBeNull else { throw .malformed("null where this version has none") }
+        guard mayBeNull else {
+            throw .malformed("null in a field that is not nullable in this version")
+        }
     }
 
     /// Bytes that should be UTF-8, which nobody checks: they are compared, stored and sent back.
     public mutating func text() throws(DecodeError) -> ByteSlice {
         guard let text = try optionalTextSlice() else {
-            throw .malformed("null where a text is needed")
+            throw .malformed("null in a non-nullable string")
         }
         return text
     }
@@ -140,13 +146,13 @@ extension KafkaReader {
 
     private static func string(of text: ByteSlice) throws(DecodeError) -> String {
         let string = text.withUnsafeBytes { String(validating: $0, as: UTF8.self) }
-        guard let string else { throw .malformed("a string that is not UTF-8") }
+        guard let string else { throw .malformed("string is not valid UTF-8") }
         return string
     }
 
     public mutating func bytes() throws(DecodeError) -> ByteSlice {
         guard let bytes = try optionalBytes() else {
-            throw .malformed("null where bytes are needed")
+            throw .malformed("null in a non-nullable bytes field")
         }
         return bytes
     }
@@ -173,7 +179,7 @@ extension KafkaReader {
         guard count <= remaining / max(least, 1) else { throw .truncated }
         elements += count
         guard elements <= elementsMax else {
-            throw .tooLarge("more than \(elementsMax) elements in a message's lists")
+            throw .tooLarge("more than \(elementsMax) array elements in one message")
         }
         return count
     }
@@ -224,7 +230,7 @@ extension KafkaReader {
 
     public mutating func int8s() throws(DecodeError) -> [Int8] {
         guard let count = try count(least: 1) else {
-            throw .malformed("null where a list is needed")
+            throw .malformed("null in a non-nullable array")
         }
         var numbers: [Int8] = []
         numbers.reserveCapacity(count)
@@ -234,7 +240,7 @@ extension KafkaReader {
 
     public mutating func int64s() throws(DecodeError) -> [Int64] {
         guard let count = try count(least: 8) else {
-            throw .malformed("null where a list is needed")
+            throw .malformed("null in a non-nullable array")
         }
         var numbers: [Int64] = []
         numbers.reserveCapacity(count)
@@ -295,7 +301,9 @@ extension KafkaReader {
     /// Numbers rise within a structure (KIP-482), so that no field is said twice; `last` begins at −1.
     public mutating func enterTag(after last: inout Int) throws(DecodeError) -> Tag {
         let number = try unsignedVarint()
-        guard number > last else { throw .malformed("tag \(number) behind tag \(last)") }
+        guard number > last else {
+            throw .malformed("tag \(number) is out of order after tag \(last)")
+        }
         last = number
         let length = try unsignedVarint()
         guard length <= remaining else { throw .truncated }
@@ -308,7 +316,7 @@ extension KafkaReader {
 
     public mutating func leave(_ tag: Tag) throws(DecodeError) {
         guard position == end else {
-            throw .malformed("\(remaining) bytes too many in tag \(tag.number)")
+            throw .malformed("\(remaining) trailing bytes in tag \(tag.number)")
         }
         end = tag.outerEnd
     }

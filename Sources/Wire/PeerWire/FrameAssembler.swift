@@ -86,6 +86,6 @@ public struct FrameTooLarge: Error, CustomStringConvertible {
     let bytes: Int
 
     public var description: String {
-        "a frame of \(bytes) bytes; the limit is \(Limits.frameBytesMax)"
+        "frame of \(bytes) bytes exceeds the limit of \(Limits.frameBytesMax)"
     }
 }

@@ -18,18 +18,18 @@ public struct PeerFrameReader: Sendable {
     /// Checks version and checksum, the latter unless whoever took the frame in has done so.
     public init(_ frame: ByteSlice, isSound: Bool = false) throws(DecodeError) {
         guard frame.count <= Limits.frameBytesMax else {
-            throw .tooLarge("a frame of \(frame.count) bytes")
+            throw .tooLarge("frame of \(frame.count) bytes")
         }
         let itemsEnd = frame.count - PeerFrameFormat.checksumBytes
         guard itemsEnd >= PeerFrameFormat.headBytes else { throw .truncated }
         // The version first: a newer format may keep its checksum elsewhere.
         guard frame[0] == PeerFrameFormat.version else {
-            throw .malformed("a frame of format \(frame[0]); this node knows format 1")
+            throw .malformed("unsupported frame format \(frame[0]): expected 1")
         }
         var trailer = ByteReader(frame[itemsEnd..<frame.count])
         let checksum = try trailer.integer(UInt32.self)
         guard isSound || checksum == CRC32C.of(frame[0..<itemsEnd]) else {
-            throw .malformed("a frame whose checksum is wrong")
+            throw .malformed("frame checksum mismatch")
         }
         frameBytes = frame.count
         reader = ByteReader(frame[0..<itemsEnd])
@@ -44,7 +44,7 @@ public struct PeerFrameReader: Sendable {
         guard !reader.isAtEnd else { return nil }
         let head = try reader.byte()
         guard let kind = PeerFrameFormat.Kind(rawValue: head & PeerFrameFormat.kindMask) else {
-            throw .malformed("an item of kind \(head & PeerFrameFormat.kindMask)")
+            throw .malformed("unknown item kind \(head & PeerFrameFormat.kindMask)")
         }
         context.group &+= PeerFrameFormat.unzigzag(try reader.varint())
         let group = GroupID(context.group)
@@ -105,7 +105,7 @@ public struct PeerFrameReader: Sendable {
             context.target = ReplicaID(try reader.varint())
         }
         guard let source = context.source, let target = context.target else {
-            throw .malformed("a first message without replicas")
+            throw .malformed("the first message has no replica IDs")
         }
         let term = try term()
         let body = try body(kind, head)
@@ -166,7 +166,7 @@ public struct PeerFrameReader: Sendable {
             return .repairPoint(RepairPoint(repair: repair, index: try index()))
         case .greeting, .promise, .leads, .proposal, .proposalRefused, .proposalReturned, .read,
             .readReply, .snapshotChunk, .snapshotProgress, .note:
-            throw .malformed("an item that is no message")
+            throw .malformed("item is not a Raft message")
         }
     }
 
@@ -176,7 +176,7 @@ public struct PeerFrameReader: Sendable {
         let commitIndex = try index()
         let count = try reader.varint()
         guard count <= UInt64(Limits.entriesPerAppendMax) else {
-            throw .tooLarge("an append of \(count) entries")
+            throw .tooLarge("append of \(count) entries")
         }
         // Three bytes are an entry's least, so a count that lies takes no memory.
         guard count <= UInt64(reader.remaining / 3) else { throw .truncated }
@@ -187,7 +187,7 @@ public struct PeerFrameReader: Sendable {
             last.index += 1
             let number = try reader.byte()
             guard let kind = Entry.Kind(rawValue: number) else {
-                throw .malformed("an entry of kind \(number)")
+                throw .malformed("unknown entry kind \(number)")
             }
             last.term = try bounded(last.term &+ PeerFrameFormat.unzigzag(try reader.varint()))
             entries.append(
@@ -228,7 +228,7 @@ extension PeerFrameReader {
     private mutating func refusal() throws(DecodeError) -> ProposalRefusal {
         let number = try reader.byte()
         guard let refusal = ProposalRefusal(rawValue: number) else {
-            throw .malformed("a refusal \(number)")
+            throw .malformed("unknown rejection reason \(number)")
         }
         return refusal
     }
@@ -249,7 +249,7 @@ extension PeerFrameReader {
         let received = try bounded(try reader.varint())
         let number = try reader.byte()
         guard let verdict = SnapshotProgress.Verdict(rawValue: number) else {
-            throw .malformed("a snapshot's verdict \(number)")
+            throw .malformed("unknown snapshot status \(number)")
         }
         return SnapshotProgress(index: index, received: received, verdict: verdict)
     }
@@ -268,7 +268,7 @@ extension PeerFrameReader {
     private mutating func replicas() throws(DecodeError) -> [ReplicaID] {
         let count = try reader.varint()
         guard count <= UInt64(Limits.replicasPerListMax) else {
-            throw .tooLarge("a list of \(count) replicas")
+            throw .tooLarge("list of \(count) replicas")
         }
         var replicas: [ReplicaID] = []
         for _ in 0..<count { replicas.append(ReplicaID(try reader.varint())) }
@@ -288,7 +288,7 @@ extension PeerFrameReader {
     }
 
     private func bounded(_ number: UInt64) throws(DecodeError) -> UInt64 {
-        guard number <= Limits.numberMax else { throw .tooLarge("the number \(number)") }
+        guard number <= Limits.numberMax else { throw .tooLarge("number \(number)") }
         return number
     }
 }

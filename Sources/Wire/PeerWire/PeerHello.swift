@@ -85,7 +85,7 @@ public struct PeerHello: Sendable, Equatable {
         guard reader.isAtEnd, oldest <= newest, let verdict = Verdict(rawValue: verdict),
             checksum == CRC32C.of(bytes[0..<byteCount - 4])
         else {
-            throw .malformed("a hello whose checksum is wrong")
+            throw .malformed("handshake checksum mismatch")
         }
         return PeerHello(
             versions: oldest...newest,

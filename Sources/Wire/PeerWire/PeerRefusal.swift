@@ -26,25 +26,25 @@ extension PeerRefusal: CustomStringConvertible {
     public var description: String {
         switch self {
         case .notAPeer:
-            "The other side is no Martlet node: check that the address is a peer port, and whether "
-                + "only one side uses TLS."
+            "The remote end is not a Martlet node: check that the address is a peer port, and that "
+                + "both sides use TLS or neither does."
         case .damagedHello:
-            "The other side's hello was damaged on its way."
+            "The peer's handshake was corrupted in transit."
         case .noCommonVersion(let theirs, let ours):
-            "The other node speaks versions \(theirs.lowerBound) to \(theirs.upperBound) of the peer "
-                + "protocol, this one \(ours.lowerBound) to \(ours.upperBound): upgrade "
-                + (theirs.lowerBound > ours.upperBound ? "this node." : "the other one.")
+            "The peer supports protocol versions \(theirs.lowerBound) to \(theirs.upperBound), "
+                + "and this node \(ours.lowerBound) to \(ours.upperBound): upgrade "
+                + (theirs.lowerBound > ours.upperBound ? "this node." : "the peer.")
         case .otherCluster(let theirs, let ours):
-            "The other node belongs to cluster \(theirs), this one to cluster \(ours): check the "
-                + "peers' addresses and the data directory."
+            "The peer belongs to cluster \(theirs), but this node to cluster \(ours): check the "
+                + "peer addresses and the data directory."
         case .wrongNode(let wanted, let reached):
-            "An address that should lead to node \(wanted) leads to node \(reached): check the "
-                + "peers' addresses."
+            "The address of node \(wanted) was answered by node \(reached): check the "
+                + "peer addresses."
         case .unknownNode(let node, let peer):
-            "Node \(peer) has no peer of number \(node): add the node to the cluster first."
+            "Node \(peer) does not know node \(node): add the node to the cluster first."
         case .removedNode(let node, let peer):
-            "Node \(node) was removed from the cluster, says node \(peer): its data is of no use any "
-                + "more; to come back it joins as a new member, with an empty data directory."
+            "Node \(node) was removed from the cluster, according to node \(peer): to rejoin, add it "
+                + "as a new member and start it with an empty data directory."
         }
     }
 }

@@ -13,9 +13,13 @@ public struct PlainMessage: Sendable, Equatable {
     public init(decoding message: ByteSlice) throws(SASLError) {
         let parts = message.parts(between: 0)
         guard parts.count == 3, !parts[1].isEmpty, !parts[2].isEmpty else {
-            throw .malformed("PLAIN has an identity, a user and a password with zeros in between")
+            throw .malformed(
+                "invalid PLAIN message: expected authzid, user and password separated by NUL"
+            )
         }
-        guard let user = parts[1].soundText else { throw .malformed("the user is not UTF-8") }
+        guard let user = parts[1].soundText else {
+            throw .malformed("the user name is not valid UTF-8")
+        }
         guard parts[0].isEmpty || parts[0] == parts[1] else { throw .otherIdentity }
         self.init(user: user, password: parts[2])
     }

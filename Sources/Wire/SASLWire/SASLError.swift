@@ -15,9 +15,10 @@ public enum SASLError: Error, Equatable {
     public var sentence: String {
         switch self {
         case .malformed(let reason): reason
-        case .channelBindingUnsupported: "channel binding is not served: choose SCRAM without PLUS"
-        case .otherIdentity: "who logs in again, or for somebody else, must be the same user"
-        case .refused: "there is no such user, or the password is wrong"
+        case .channelBindingUnsupported: "channel binding is not supported: use SCRAM without -PLUS"
+        case .otherIdentity:
+            "the authorization ID or re-authenticated user must match the user name"
+        case .refused: "invalid user name or password"
         }
     }
 }

@@ -28,16 +28,18 @@ public struct SCRAMClient: Sendable {
         to challenge: ByteSlice
     ) throws(SASLError) -> (message: ByteSlice, expected: ByteSlice) {
         let parts = challenge.parts(between: UInt8(ascii: ","))
-        guard parts.count >= 3 else { throw .malformed("the challenge has 'r=', 's=' and 'i='") }
+        guard parts.count >= 3 else {
+            throw .malformed("the challenge must have 'r=', 's=' and 'i='")
+        }
         let whole = try SCRAMAttribute.value("r", in: parts[0])
         guard whole.text.hasPrefix(nonce), whole.count > nonce.utf8.count else {
-            throw .malformed("'r=' is another login's")
+            throw .malformed("the nonce in 'r=' does not match")
         }
         let salt = try SCRAMAttribute.decoded("s", in: parts[1])
         // A server that wants few wants to learn the password; one that wants very many, our time.
         guard let iterations = Int(try SCRAMAttribute.value("i", in: parts[2]).text),
             (SCRAMCredential.iterationsAllowed.lowerBound...Self.iterationsMax).contains(iterations)
-        else { throw .malformed("'i=' is out of bounds") }
+        else { throw .malformed("the iteration count in 'i=' is out of range") }
         let saltedPassword = mechanism.saltedPassword(
             password,
             salt: salt,

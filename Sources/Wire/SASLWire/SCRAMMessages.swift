@@ -18,7 +18,7 @@ enum SCRAMAttribute {
         in part: ByteSlice?
     ) throws(SASLError) -> ByteSlice {
         guard let bytes = Base64.decode(try value(letter, in: part).array) else {
-            throw .malformed("'\(letter)=' is not in base64")
+            throw .malformed("'\(letter)=' is not valid base64")
         }
         return ByteSlice(bytes)
     }
@@ -35,12 +35,12 @@ enum SCRAMAttribute {
             switch Array(rest.prefix(2)) {
             case Array("2C".utf8): bytes.append(UInt8(ascii: ","))
             case Array("3D".utf8): bytes.append(UInt8(ascii: "="))
-            default: throw .malformed("a user's name has a single '='")
+            default: throw .malformed("the user name has an unescaped '='")
             }
             rest = rest.dropFirst(2)
         }
         guard !bytes.isEmpty, let name = ByteSlice(bytes).soundText else {
-            throw .malformed("the user's name is empty, or not UTF-8")
+            throw .malformed("the user name is empty or not valid UTF-8")
         }
         return name
     }

@@ -22,12 +22,13 @@ public struct SCRAMOpening: Sendable {
 
     public init(decoding message: ByteSlice) throws(SASLError) {
         let parts = message.parts(between: UInt8(ascii: ","))
-        guard parts.count >= 4 else { throw .malformed("the first message is too short") }
+        guard parts.count >= 4 else { throw .malformed("the client-first message is too short") }
         switch parts[0] {
         case "n", "y": break
         default:
             throw parts[0].count > 1 && parts[0][0] == UInt8(ascii: "p")
-                ? .channelBindingUnsupported : .malformed("the first message has no 'n,,'")
+                ? .channelBindingUnsupported
+                : .malformed("the client-first message has no GS2 header")
         }
         user = try SCRAMAttribute.name(SCRAMAttribute.value("n", in: parts[2]))
         if !parts[1].isEmpty {
@@ -37,7 +38,7 @@ public struct SCRAMOpening: Sendable {
         nonce = try SCRAMAttribute.value("r", in: parts[3])
         guard !nonce.isEmpty else { throw .malformed("'r=' is empty") }
         // Kafka's delegation tokens come as an extension, and are no users.
-        guard parts.count == 4 else { throw .malformed("extensions are not known here") }
+        guard parts.count == 4 else { throw .malformed("SCRAM extensions are not supported") }
         header = message[0..<parts[0].count + parts[1].count + 2]
         bare = message[header.count..<message.count]
     }
@@ -70,14 +71,16 @@ public struct SCRAMChallenge: Sendable {
     /// The server's last word, if the client knows the password.
     public func answer(to message: ByteSlice) throws(SASLError) -> ByteSlice {
         let parts = message.parts(between: UInt8(ascii: ","))
-        guard parts.count == 3 else { throw .malformed("the proof has 'c=', 'r=' and 'p='") }
+        guard parts.count == 3 else {
+            throw .malformed("the client-final message must have 'c=', 'r=' and 'p='")
+        }
         guard try SCRAMAttribute.decoded("c", in: parts[0]) == header else {
-            throw .malformed("'c=' repeats another beginning")
+            throw .malformed("'c=' does not match the GS2 header")
         }
         // librdkafka before 2.6.1 repeats its own part in front (confluentinc/librdkafka#4895), and Kafka
         // takes that, too. The proof is of what was sent.
         guard try SCRAMAttribute.value("r", in: parts[1]).ends(with: nonce) else {
-            throw .malformed("'r=' is another login's")
+            throw .malformed("the nonce in 'r=' does not match")
         }
         let proof = try SCRAMAttribute.decoded("p", in: parts[2])
         let exchange = ByteSlice.joined(said, .joined(parts[0], parts[1], by: ","), by: ",")

@@ -87,13 +87,13 @@ def _everywhere(checks):
                 code, text = refusal(call)
                 checks.equal(f"damage: a {name} is refused", code, grpc.StatusCode.UNAVAILABLE)
                 checks.check(f"damage: the {name}'s error says why, and what to do",
-                             "stands still" in text and "damaged-data.md" in text, text)
+                             "is halted" in text and "damaged-data.md" in text, text)
             # By the control group, through its leader: this client does not know `linearizable`.
             request = rpc.MemberListRequest.FromString(b"\x08\x01")
             members = rpc.ClusterStub(channel).MemberList(request, timeout=10).members
             checks.equal("damage: the control group serves", len(members), 3)
         checks.check("damage: the log says that the group stands still",
-                     "the group stands still" in node.log, node.log)
+                     "the group is halted" in node.log, node.log)
 
 
 def _one_keyspace(checks):
@@ -112,7 +112,7 @@ def _one_keyspace(checks):
         new = cluster.new_node("n4")
         run = martlet("cluster", "replace", "n3", new.peer)
         checks.check("damage: whoever replaces a node hears which keyspace takes nobody in",
-                     run.returncode == 1 and "the keyspace two stands still" in run.stderr
+                     run.returncode == 1 and "the keyspace two is halted" in run.stderr
                      and "martlet keyspace drop two" in run.stderr, (run.stdout, run.stderr))
         martlet("keyspace", "drop", "two")
         new.start()
@@ -183,14 +183,14 @@ def _exchanged(checks):
         node.end(signal.SIGKILL)
         shutil.rmtree(node.data)
         shutil.copytree(copy, node.data)
-        refused(checks, node, "put back")
+        refused(checks, node, "rolled back")
         # Nobody else knows any more what the disk has forgotten, but its own directory does.
         for other in rest:
             other.end()
         for other in rest:
             other.start()
         cluster.wait_ready(rest)
-        refused(checks, node, "put back")
+        refused(checks, node, "rolled back")
         shutil.rmtree(node.data)
         refused(checks, node, "wiped")
         put(rest, 10, b"after")
@@ -246,7 +246,7 @@ def _at_rest(checks):
         checks.check("damage: a running node lets a rotten journal file go", not cold.exists(),
                      node.log)
         checks.check("damage: and counts it", node.metric("martlet_scrub_damages_total") > 0)
-        checks.check("damage: the log says so", "has rotted" in node.log, node.log)
+        checks.check("damage: the log says so", "scrubber found corrupt data" in node.log, node.log)
 
         snapshot = wait_until(lambda: next(iter(sorted(node.folder.rglob("groups/2/**/*.snap"))), None), 60)
         found = node.metric("martlet_scrub_damages_total")

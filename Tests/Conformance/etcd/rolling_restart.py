@@ -97,4 +97,4 @@ def stored(node):
 
 
 def is_handed_over(log):
-    return '"no longer leads the group" group=2' in log
+    return '"lost leadership" group=2' in log

@@ -118,4 +118,4 @@ def test_a_peer_certificate_must_name_the_peer(make_cluster):
     for node in cluster.nodes:
         node.start(wait=False)
     wait_until(lambda: "does not name 'localhost'" in first.log, "the rejection to be logged")
-    assert "reaches a node" not in first.log + second.log
+    assert "connected to peer" not in first.log + second.log

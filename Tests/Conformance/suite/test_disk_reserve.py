@@ -45,7 +45,7 @@ def assert_keys_and_leases_work(cluster):
         lease = retry(partial(client.lease.LeaseGrant, rpc.LeaseGrantRequest(TTL=600))).ID
         retry(partial(client.put, b"key", node.name.encode(), lease=lease))
         assert retry(partial(client.get, b"key")) == node.name.encode()
-        assert "no space on the disk" not in node.log
+        assert "disk full: rejecting writes" not in node.log
 
 
 def delete_topic(cluster, topic):
@@ -97,7 +97,7 @@ def test_key_writes_reuse_the_reserve(make_cluster):
         put = wait_until(lambda: client.put(b"key", VALUE), "a put", ignore=grpc.RpcError)
         client.kv.Compact(rpc.CompactionRequest(revision=put.header.revision))
         wait_until(lambda: shutil.disk_usage(small_disk(node)).free > 5 * MIB, "the journal to shrink")
-    assert "no space on the disk" not in node.log
+    assert "disk full: rejecting writes" not in node.log
 
 
 def test_partitions_continue_without_a_disk_that_another_program_filled(make_cluster):

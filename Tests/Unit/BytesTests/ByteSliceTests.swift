@@ -36,7 +36,7 @@ import Testing
 
     @Test func aVarintOfElevenBytesIsMalformed() {
         var reader = ByteReader(ByteSlice([UInt8](repeating: 0x80, count: 11)))
-        #expect(throws: DecodeError.malformed("a varint of more than ten bytes")) {
+        #expect(throws: DecodeError.malformed("varint longer than 10 bytes")) {
             try reader.varint()
         }
     }

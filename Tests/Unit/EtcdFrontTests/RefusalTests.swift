@@ -23,7 +23,7 @@ import Testing
 
     @Test func aRequestOverTheLimitIsTooLarge() throws {
         let client = try TestClient(Node())
-        let value = ByteSlice([UInt8](repeating: 1, count: Limits.requestBytesMax))
+        let value = ByteSlice([UInt8](repeating: 1, count: Limits.requestBytesDefault))
         let reply = try client.call(.put, PutRequest(key: "a", value: value))
         #expect(reply.status == .invalidArgument)
         #expect(reply.message == "etcdserver: request is too large")

@@ -30,7 +30,7 @@ import Testing
     }
 
     @Test func aStringMustBeUTF8() {
-        #expect(throws: DecodeError.malformed("a string that is not UTF-8")) {
+        #expect(throws: DecodeError.malformed("string is not valid UTF-8")) {
             try HealthCheckRequest(decoding: ByteSlice([10, 2, 0xc3, 0x28]))
         }
     }
@@ -44,7 +44,7 @@ import Testing
             return txn.encoded
         }
         #expect(try TxnRequest(decoding: nested(64)).encoded == nested(64))
-        #expect(throws: DecodeError.tooLarge("transactions nested more than 64 deep")) {
+        #expect(throws: DecodeError.tooLarge("transactions nested deeper than 64 levels")) {
             try TxnRequest(decoding: nested(65))
         }
     }

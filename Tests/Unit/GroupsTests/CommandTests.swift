@@ -50,13 +50,13 @@ import Testing
         var header = header
         header.time = GroupTime(time)
         let payload = ByteSlice("request").withUnsafeBytes { header.payload($0) }
-        #expect(throws: DecodeError.malformed("a group time of \(time)")) {
+        #expect(throws: DecodeError.malformed("group time \(time) is out of range")) {
             try CommandHeader(decoding: payload)
         }
     }
 
     @Test func anUnknownKindIsMalformed() {
-        #expect(throws: DecodeError.malformed("command kind 100")) {
+        #expect(throws: DecodeError.malformed("unknown command kind 100")) {
             try CommandHeader(decoding: ByteSlice([100]))
         }
     }

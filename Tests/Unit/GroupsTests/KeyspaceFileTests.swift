@@ -145,7 +145,7 @@ import Testing
         }
         let endless = Array(body[..<16]) + [1, 0, 0, 0, 99]
         let whole = endless + SHA256.of(ByteSlice(endless)).array
-        #expect(throws: KeyspaceFileError.malformed("malformed: a chunk of kind 99")) {
+        #expect(throws: KeyspaceFileError.malformed("malformed: unknown chunk kind 99")) {
             try Self.read(whole)
         }
     }

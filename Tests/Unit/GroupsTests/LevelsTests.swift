@@ -1,4 +1,7 @@
+import Bytes
 import Controller
+import EtcdWire
+import KeyspaceModel
 import Model
 import Testing
 
@@ -58,6 +61,33 @@ import Testing
         #expect(cluster.members.allSatisfy { !$0.shard.isStopped })
         register(3, .newest, in: cluster)
         #expect(ask(cluster, orders, as: 3)?.hasPrefix("topic") == true)
+    }
+
+    /// A level 5 node would fail such a transaction while the others apply it.
+    @Test(arguments: [1, 2] as [UInt64])
+    func aLargeTransactionWaitsForTheLastUpgrade(origin: UInt64) {
+        let cluster = TestCluster(nodes: 3)
+        let members = cluster.nodes.map { MemberRecord(id: $0, peerURLs: ["http://n\($0):1"]) }
+        cluster[cluster.electLeader()].shard.propose(.membersFounded(members))
+        cluster.tick(20)
+        register(3, .placement, in: cluster)
+        for node in 1...2 as ClosedRange<UInt64> { register(node, .newest, in: cluster) }
+        let puts = (0..<200).map {
+            RequestOp(request: .requestPut(PutRequest(key: ByteSlice("k\($0)"), value: "v")))
+        }
+        func transact(as request: UInt64) -> String? {
+            let (body, waiter) = (
+                TxnRequest(success: puts).encoded, Waiter(client: 1, request: request)
+            )
+            cluster[origin].shard.propose(.largeTxn, body: body, to: .defaultKeyspace, for: waiter)
+            cluster.tick(5)
+            return cluster.answer(at: origin, to: request)
+        }
+        #expect(transact(as: 1) == "olderNodes")
+        #expect(cluster.value(of: "k199", at: origin) == nil)
+        register(3, .newest, in: cluster)
+        #expect(transact(as: 2) == "ok")
+        #expect(cluster.value(of: "k199", at: 3) == "v")
     }
 
     /// Else one node that was started by mistake would take from all clients what they have.

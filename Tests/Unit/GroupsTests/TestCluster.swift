@@ -101,7 +101,8 @@ final class TestCluster {
         damaged: [GroupID] = [],
         held: HeldReplicas = HeldReplicas(),
         lives: [NodeLife] = [],
-        older: [UInt64] = []
+        older: [UInt64] = [],
+        timings: [UInt64: RaftTiming] = [:]
     ) {
         let nodes = (1...count + spares).map { NodeID($0) }
         self.nodes = nodes
@@ -112,6 +113,7 @@ final class TestCluster {
         members = nodes.map { node in
             var settings = settings
             if older.contains(node.number) { settings.level = .first }
+            if let timing = timings[node.number] { settings.apply(timing) }
             return Member(
                 Shard(
                     node: node,

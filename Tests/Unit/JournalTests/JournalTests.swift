@@ -272,7 +272,7 @@ import Testing
         }
     }
 
-    private let cutOff = "the file was cut off; it had 4096 bytes"
+    private let cutOff = "the file is truncated: expected 4096 bytes"
 
     @Test func theNextFileIsFilledAPartAtATime() throws {
         let journal = try open(small(3 << 20)).journal

@@ -54,7 +54,7 @@ import Testing
         broker.pass(milliseconds: 200)
         let response: SASLAuthenticateResponse = try #require(try client.answer(version: 1))
         #expect(response.errorCode == .saslAuthenticationFailed)
-        #expect(response.errorMessage?.hasSuffix("no such user, or the password is wrong") == true)
+        #expect(response.errorMessage?.hasSuffix("invalid user name or password") == true)
         #expect(!client.isOpen)
     }
 

@@ -40,7 +40,7 @@ import Testing
         for version in codec.versions {
             var random = RandomFields(seed: UInt64(version) + 200)
             let bytes = ByteSlice(codec.sample(version, &random).array + [0])
-            #expect(throws: DecodeError.malformed("1 bytes behind the message")) {
+            #expect(throws: DecodeError.malformed("1 trailing bytes after the message")) {
                 try codec.again(bytes, version)
             }
         }

@@ -63,7 +63,7 @@ import Testing
         )
         let groups = DeleteGroupsRequest(groups: ["", "", ""])
         let types = ListConfigResourcesRequest(resourceTypes: [0, 0, 0])
-        let error = DecodeError.tooLarge("more than 2 elements in a message's lists")
+        let error = DecodeError.tooLarge("more than 2 array elements in one message")
         #expect(throws: Never.self) { try read(topics, 0, atMost: 3) }
         #expect(throws: error) { try read(topics, 0, atMost: 2) }
         #expect(throws: Never.self) { try read(groups, 2, atMost: 3) }
@@ -98,7 +98,7 @@ import Testing
     @Test(arguments: [5, 4] as [UInt8])
     func tagsRise(second: UInt8) {
         let bytes: [UInt8] = [0, 1, 0, 0, 2, 5, 0, second, 0]
-        #expect(throws: DecodeError.malformed("tag \(second) behind tag 5")) {
+        #expect(throws: DecodeError.malformed("tag \(second) is out of order after tag 5")) {
             try MetadataRequest(decoding: ByteSlice(bytes), version: 9)
         }
     }
@@ -108,30 +108,32 @@ import Testing
         bytes += [0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1]
         // Tag 0, the cluster's name, in three bytes that hold a name of one.
         let tags: [UInt8] = [1, 0, 3, 2, 0x61, 0]
-        #expect(throws: DecodeError.malformed("1 bytes too many in tag 0")) {
+        #expect(throws: DecodeError.malformed("1 trailing bytes in tag 0")) {
             try FetchRequest(decoding: ByteSlice(bytes + tags), version: 12)
         }
         let twice: [UInt8] = [2, 0, 2, 2, 0x61, 0, 2, 2, 0x62]
-        #expect(throws: DecodeError.malformed("tag 0 behind tag 0")) {
+        #expect(throws: DecodeError.malformed("tag 0 is out of order after tag 0")) {
             try FetchRequest(decoding: ByteSlice(bytes + twice), version: 12)
         }
     }
 
     @Test func nullIsRefusedWhereTheVersionHasNone() {
-        #expect(throws: DecodeError.malformed("null where this version has none")) {
+        #expect(
+            throws: DecodeError.malformed("null in a field that is not nullable in this version")
+        ) {
             try MetadataRequest(decoding: ByteSlice([0xff, 0xff, 0xff, 0xff]), version: 0)
         }
-        #expect(throws: DecodeError.malformed("null where a text is needed")) {
+        #expect(throws: DecodeError.malformed("null in a non-nullable string")) {
             try FindCoordinatorRequest(decoding: ByteSlice([0xff, 0xff]), version: 0)
         }
-        #expect(throws: DecodeError.malformed("a length of -2")) {
+        #expect(throws: DecodeError.malformed("invalid length -2")) {
             try FindCoordinatorRequest(decoding: ByteSlice([0xff, 0xfe]), version: 0)
         }
     }
 
     @Test func aStringMustBeUTF8AndATextNeedNotBe() throws {
         let bytes = ByteSlice([0, 1, 0xff])
-        #expect(throws: DecodeError.malformed("a string that is not UTF-8")) {
+        #expect(throws: DecodeError.malformed("string is not valid UTF-8")) {
             try SASLHandshakeRequest(decoding: bytes, version: 0)
         }
         #expect(try FindCoordinatorRequest(decoding: bytes, version: 0).key == ByteSlice([0xff]))
@@ -144,7 +146,7 @@ import Testing
         writer.bytes(long)
         writer.noTags()
         let bytes = writer.joined()
-        #expect(throws: DecodeError.tooLarge("a text of 40000 bytes")) {
+        #expect(throws: DecodeError.tooLarge("string of 40000 bytes")) {
             try FindCoordinatorRequest(decoding: bytes, version: 3)
         }
         // What we write ourselves is cut there.

@@ -5,9 +5,13 @@ import Model
 import Testing
 
 struct RequestCheckTests {
-    private func error(then: [RequestOp] = [], else: [RequestOp] = []) -> KeyspaceError? {
+    private func error(
+        then: [RequestOp] = [],
+        else: [RequestOp] = [],
+        limits: TxnLimits = .standard
+    ) -> KeyspaceError? {
         do throws(KeyspaceError) {
-            try Keyspace.check(TxnRequest(success: then, failure: `else`))
+            try Keyspace.check(TxnRequest(success: then, failure: `else`), within: limits)
             return nil
         } catch {
             return error
@@ -24,7 +28,7 @@ struct RequestCheckTests {
         #expect(error(else: puts(129)) == .tooManyOperations)
         let compares = [Compare](repeating: Compare(key: "a"), count: 129)
         #expect(throws: KeyspaceError.tooManyOperations) {
-            try Keyspace.check(TxnRequest(compare: compares))
+            try Keyspace.check(TxnRequest(compare: compares), within: .standard)
         }
     }
 
@@ -39,6 +43,32 @@ struct RequestCheckTests {
         var operations = puts(25)
         for _ in 0..<4 { operations = (0..<25).map { _ in .txn(then: operations) } }
         #expect(error(then: operations) == .tooManyOperations)
+    }
+
+    @Test(arguments: [1, 20_000])
+    func theLimitCanBeLoweredAndRaised(count: Int) {
+        let limits = TxnLimits(perList: count)
+        #expect(error(then: puts(count), else: puts(count), limits: limits) == nil)
+        #expect(error(then: puts(count + 1), limits: limits) == .tooManyOperations)
+    }
+
+    @Test func aCommittedTransactionIsAppliedWhateverItsSize() throws {
+        var keyspace = Keyspace()
+        _ = try keyspace.apply(.txn(TxnRequest(success: puts(20_000))), at: .zero).get()
+        #expect(keyspace.keyCount == 20_000)
+    }
+
+    @Test(arguments: [0, 1, 499, 998])
+    func conflictsBetweenDistantNestedTransactionsAreFound(place: Int) {
+        let limits = TxnLimits(perList: 2_000)
+        var nested = puts(1_000).map { RequestOp.txn(then: [$0]) }
+        #expect(error(then: nested, limits: limits) == nil)
+        nested[place] = .txn(then: [.put("k999")])
+        #expect(error(then: nested, limits: limits) == .duplicateKey)
+        let delete = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: "k999")))
+        nested[place] = .txn(then: [delete])
+        #expect(error(then: nested, limits: limits) == .duplicateKey)
+        #expect(error(then: nested.reversed(), limits: limits) == nil)
     }
 
     @Test func everythingInsideIsChecked() {

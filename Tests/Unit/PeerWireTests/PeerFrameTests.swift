@@ -79,7 +79,7 @@ import Testing
                 received: 0,
                 verdict: .more
             )
-            #expect(throws: DecodeError.tooLarge("the number \(number)")) {
+            #expect(throws: DecodeError.tooLarge("number \(number)")) {
                 try items(of: frame(of: [.snapshotProgress(GroupID(1), progress)]))
             }
         }
@@ -96,7 +96,7 @@ import Testing
     @Test func anotherFormatIsRefusedWithASentence() {
         var bytes = frame(of: []).array
         bytes[0] = 2
-        let expected = DecodeError.malformed("a frame of format 2; this node knows format 1")
+        let expected = DecodeError.malformed("unsupported frame format 2: expected 1")
         #expect(throws: expected) { try PeerFrameReader(resealed(bytes)) }
     }
 
@@ -104,7 +104,7 @@ import Testing
         for kind: UInt8 in [0, 12, 15, 28, 31] {
             var writer = ByteWriter(appendingTo: [1, 0, 0, 0, 0, 0, 0, 0, 0, kind, 0])
             writer.integer(UInt32(0))
-            #expect(throws: DecodeError.malformed("an item of kind \(kind)")) {
+            #expect(throws: DecodeError.malformed("unknown item kind \(kind)")) {
                 try items(of: resealed(writer.bytes))
             }
         }

@@ -105,6 +105,6 @@ import Testing
             .unknownNode(NodeID(1), to: NodeID(2)), .removedNode(NodeID(1), by: NodeID(2)),
         ]
         for refusal in refusals { #expect(refusal.description.hasSuffix(".")) }
-        #expect(refusals[3].description.contains("cluster 1, this one to cluster 2"))
+        #expect(refusals[3].description.contains("cluster 1, but this node to cluster 2"))
     }
 }

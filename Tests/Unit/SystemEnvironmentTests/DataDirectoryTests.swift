@@ -166,7 +166,7 @@ import Testing
     @Test func aPathThatIsAFileIsRefused() throws {
         let file = root
         #expect(FileManager.default.createFile(atPath: file, contents: nil))
-        #expect(throws: DataDirectoryError.self) {
+        #expect(throws: DataDirectoryError.inaccessible(file, .notADirectory(file))) {
             try DataDirectory.open(file, cluster: { _ in ClusterID(1) }, node: NodeID(1), name: "n")
         }
     }
@@ -214,6 +214,6 @@ import Testing
             withIntermediateDirectories: false
         )
         try FileManager.default.removeItem(atPath: path + "/node.json")
-        #expect(throws: DataDirectoryError.malformed(path + "/node.json")) { try open() }
+        #expect(throws: DataDirectoryError.identityMissing(path + "/node.json")) { try open() }
     }
 }

@@ -61,7 +61,7 @@ import Transport
             fact.record
                 == LogRecord(
                     .info,
-                    "follows a leader",
+                    "following a leader",
                     [.number("group", 1), .text("leader", "abc"), .number("term", 7)]
                 )
         )

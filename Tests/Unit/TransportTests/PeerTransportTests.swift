@@ -215,7 +215,7 @@ import Testing
     }
 
     @Test func aLengthBeyondTheLimitClosesBeforeItsBytesCome() async throws {
-        try await refusal(of: ByteBuffer(integer: UInt32.max), containing: "the limit is")
+        try await refusal(of: ByteBuffer(integer: UInt32.max), containing: "exceeds the limit")
     }
 
     @Test func aDamagedFrameCloses() async throws {
@@ -223,7 +223,7 @@ import Testing
         bytes[20] ^= 1
         var buffer = ByteBuffer()
         buffer.writeFrame(ByteSlices(ByteSlice(bytes)))
-        try await refusal(of: buffer, containing: "damaged")
+        try await refusal(of: buffer, containing: "checksum mismatch")
     }
 
     @Test func aPeersOldestConnectionClosesWhenItHasTooMany() async throws {

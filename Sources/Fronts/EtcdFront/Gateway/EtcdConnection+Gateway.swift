@@ -4,7 +4,7 @@ internal import Model
 /// JSON over HTTP/1.1 on the port of etcd's clients.
 extension EtcdConnection {
     func beginCall(_ request: GatewayRequest) {
-        let gateway = gateway ?? GatewayClient()
+        let gateway = gateway ?? GatewayClient(limits: front.settings.limits)
         self.gateway = gateway
         gateway.begin(request)
         noteOutput()

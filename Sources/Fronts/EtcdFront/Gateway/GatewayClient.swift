@@ -11,7 +11,7 @@ final class GatewayClient: HTTP2EventSink {
     private struct Exchange {
         var request: GatewayRequest
         var stream: StreamID
-        var reader = GRPCMessageReader(limit: Limits.gatewayAnswerBytesMax)
+        var reader: GRPCMessageReader
 
         /// The answer of a unary call.
         var answer: [UInt8]?
@@ -21,6 +21,7 @@ final class GatewayClient: HTTP2EventSink {
     }
 
     let http = HTTP2Connection(role: .client)
+    private let answerBytesMax: Int
     private var exchange: Exchange?
 
     /// HTTP/1.1 for the client.
@@ -29,6 +30,8 @@ final class GatewayClient: HTTP2EventSink {
     /// Whether the connection must be closed after the last response.
     private(set) var isLast = false
 
+    init(limits: RequestLimits) { answerBytesMax = limits.gatewayAnswerBytes }
+
     var isBusy: Bool { exchange != nil }
 
     func begin(_ request: GatewayRequest) {
@@ -36,7 +39,7 @@ final class GatewayClient: HTTP2EventSink {
             let messages = try Self.messages(of: request)
             open(request, messages)
         } catch {
-            exchange = Exchange(request: request, stream: StreamID(0))
+            beginExchange(request, on: StreamID(0))
             finish(.invalidArgument, "\(error)")
         }
     }
@@ -62,7 +65,7 @@ final class GatewayClient: HTTP2EventSink {
         )
         if let text = metadata.timeout, !text.isEmpty {
             guard case .after(let nanoseconds) = GRPCTimeout(text) else {
-                exchange = Exchange(request: request, stream: StreamID(0))
+                beginExchange(request, on: StreamID(0))
                 return finish(.invalidArgument, "invalid grpc-timeout: \(text)")
             }
             outgoing.timeoutNanoseconds = nanoseconds
@@ -77,13 +80,18 @@ final class GatewayClient: HTTP2EventSink {
             outgoing.secrets = [HeaderField("authorization", ByteSlice(authorization))]
         }
         guard let stream = http.startRequest(outgoing) else {
-            exchange = Exchange(request: request, stream: StreamID(0))
+            beginExchange(request, on: StreamID(0))
             return finish(.unavailable, ErrorMapping.stopped.message)
         }
-        exchange = Exchange(request: request, stream: stream)
+        beginExchange(request, on: stream)
         for message in messages { http.sendMessage(stream, message) }
         // A watch goes on when its client has said all, and ends with its connection.
         if request.method != .watch { http.finishRequest(stream) }
+    }
+
+    private func beginExchange(_ request: GatewayRequest, on stream: StreamID) {
+        let reader = GRPCMessageReader(limit: answerBytesMax)
+        exchange = Exchange(request: request, stream: stream, reader: reader)
     }
 
     func takeOutput() -> [UInt8] {
@@ -98,6 +106,8 @@ final class GatewayClient: HTTP2EventSink {
 
     func bodyReceived(_ stream: StreamID, _ bytes: UnsafeRawBufferPointer, endStream: Bool) {
         guard stream == exchange?.stream, var reader = exchange?.reader else { return }
+        // Leaves `reader` the only owner of its buffer, which would otherwise be copied per frame.
+        exchange?.reader = GRPCMessageReader(limit: answerBytesMax)
         var messages: [ByteSlice] = []
         do throws(GRPCFramingError) {
             try reader.receive(bytes) { messages.append(ByteSlice(copying: $0)) }

@@ -43,23 +43,14 @@ extension EtcdConnection {
     func serveUnlock(_ key: CallKey, _ message: UnsafeRawBufferPointer) {
         guard let request: UnlockRequest = decode(key, message) else { return }
         let delete = DeleteRangeRequest(key: request.key)
-        delete.encoded.withUnsafeBytes { bytes in
-            propose(key, .deleteRange, bytes) {
-                (request: DeleteRangeRequest) throws(KeyspaceError) in
-                try Keyspace.check(request)
-            }
-        }
+        propose(key, .deleteRange, encoding: delete, check: Keyspace.check)
     }
 
     func serveResign(_ key: CallKey, _ message: UnsafeRawBufferPointer) {
         guard let request: ResignRequest = decode(key, message) else { return }
         guard let leader = request.leader else { return fail(key, .leaderKeyMissing) }
         let leave = TxnRequest.leave(leader.key, createRevision: leader.rev)
-        leave.encoded.withUnsafeBytes { bytes in
-            propose(key, .txn, bytes) { (request: TxnRequest) throws(KeyspaceError) in
-                try Keyspace.check(request)
-            }
-        }
+        propose(key, .txn, encoding: leave, check: Keyspace.check)
     }
 
     func serveLeader(_ key: CallKey, _ message: UnsafeRawBufferPointer) {

@@ -95,7 +95,8 @@ extension EtcdFront {
     private func carryOut(_ effect: RecipeEffect, of number: UInt64, _ running: RunningRecipe) {
         switch effect {
         case .grant(let seconds):
-            let request = LeaseGrantRequest(ttl: seconds, id: chooseLeaseID())
+            let ttl = max(seconds, settings.leaseSecondsMin)
+            let request = LeaseGrantRequest(ttl: ttl, id: chooseLeaseID())
             propose(
                 .leaseGrant,
                 request.encoded,
@@ -127,7 +128,7 @@ extension EtcdFront {
         let body = request.encoded
         do throws(KeyspaceError) {
             try Keyspace.check(request)
-            guard body.count <= Limits.requestBytesMax else { throw .requestTooLarge }
+            guard body.count <= settings.limits.requestBytes else { throw .requestTooLarge }
             let growth = Keyspace.cost(of: request)
             propose(.txn, body, growth: growth, for: number, in: group)
         } catch {

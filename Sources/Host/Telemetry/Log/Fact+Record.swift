@@ -6,23 +6,23 @@ extension Fact {
     public var record: LogRecord {
         switch self {
         case .becameLeader(let group, let term):
-            LogRecord(.info, "leads the group", [.group(group), .number("term", term.number)])
+            LogRecord(.info, "became leader", [.group(group), .number("term", term.number)])
         case .lostLeadership(let group, let term):
             LogRecord(
                 .info,
-                "no longer leads the group",
+                "lost leadership",
                 [.group(group), .number("since_term", term.number)]
             )
         case .followsLeader(let group, let leader, let term):
             LogRecord(
                 .info,
-                "follows a leader",
+                "following a leader",
                 [.group(group), .node("leader", leader), .number("term", term.number)]
             )
         case .membersChanged(let group, let voters, let learners):
             LogRecord(
                 .info,
-                "the group's members have changed",
+                "group membership changed",
                 [
                     .group(group), .nodes("voters", voters), .nodes("learners", learners),
                 ]
@@ -32,7 +32,7 @@ extension Fact {
         case .snapshotInstalled(let group, let index):
             LogRecord(
                 .info,
-                "snapshot of the leader installed",
+                "installed a snapshot from the leader",
                 [.group(group), .number("index", index.number)]
             )
         case .snapshotFailed(let group, let reason):
@@ -40,28 +40,28 @@ extension Fact {
         case .recordsUnreadable(let group, let reason):
             LogRecord(
                 .error,
-                "records of the partition are damaged on the disk: they are fetched from its leader, if"
-                    + " other nodes have them",
+                "partition records are damaged on disk; fetching them from the leader if"
+                    + " another replica has them",
                 [.group(group), .text("reason", reason)]
             )
         case .damaged(let group, let index):
             LogRecord(
                 .error,
-                "the disk has lost data of the group, it is fetched from the leader: this node"
-                    + " neither leads the group nor votes until then",
+                "group data is damaged on disk; this node will not lead or vote"
+                    + " until it is repaired from the leader",
                 [.group(group), .number("whole_up_to", index.number)]
             )
         case .rotFound(let what):
             LogRecord(
                 .error,
-                "data at rest has rotted on the disk: it is written anew from memory",
+                "the scrubber found corrupt data on disk; rewriting it from memory",
                 [.text("what", "\(what)")]
             )
         case .halted(let group):
             LogRecord(
                 .error,
-                "the group stands still: it is damaged here and has no leader to repair it; start"
-                    + " the nodes whose copies are whole, or see docs/operations/damaged-data.md",
+                "the group is halted: this replica is damaged and has no leader to repair it; start"
+                    + " the nodes with intact replicas, or see docs/operations/damaged-data.md",
                 [.group(group)]
             )
         case .repaired(let group, let index):
@@ -73,27 +73,31 @@ extension Fact {
         case .storageIsFull(let path):
             LogRecord(
                 .warn,
-                "no space on the disk: writes are refused, reads are served",
+                "disk full: rejecting writes, still serving reads",
                 [.text("path", path)]
             )
         case .storageHasSpaceAgain:
-            LogRecord(.info, "the disk has space again: writes are served")
+            LogRecord(.info, "disk space is available again: accepting writes")
         case .malformedFrame(let node, let reason):
             LogRecord(
                 .warn,
-                "a frame was dropped",
+                "dropped a malformed peer frame",
                 [.node("peer", node), .text("reason", reason)]
             )
         case .diskRefused(let reason):
-            LogRecord(.error, "the node's disk is not the one it had", [.text("reason", reason)])
+            LogRecord(
+                .error,
+                "the data directory was wiped, replaced or rolled back",
+                [.text("reason", reason)]
+            )
         case .outdated(let group, let index):
             LogRecord(
                 .error,
-                "a newer version has written what this one does not understand, the node stops",
+                "the log contains a command from a newer version; stopping",
                 [.group(group), .number("index", index.number)]
             )
         case .storageFailed(let reason):
-            LogRecord(.error, "storage failed, the node stops", [.text("reason", reason)])
+            LogRecord(.error, "storage failed; stopping", [.text("reason", reason)])
         }
     }
 }

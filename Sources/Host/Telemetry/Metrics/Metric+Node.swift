@@ -13,47 +13,47 @@ extension Metric {
         "martlet_build_info",
         .gauge,
         labels: ["version"],
-        "Always 1; the version of Martlet."
+        "Always 1, labelled with the Martlet version."
     )
     public static let connections = Metric(
         "martlet_connections",
         .gauge,
-        "Open connections of clients, on the etcd port and the HTTP port."
+        "Open client connections on the etcd and HTTP ports."
     )
     public static let turns = Metric(
         "martlet_shard_turns_total",
         .counter,
-        "Turns that the shard has taken."
+        "Processing rounds (turns) that the shard has run."
     )
     public static let turnTimes = Metric(
         "martlet_shard_turn_duration_seconds",
         .histogram,
-        "How long turns of the shard took; nothing else is served meanwhile."
+        "Duration of shard turns; the shard serves nothing else during a turn."
     )
     public static let loopHolds = Metric(
         "martlet_loop_hold_duration_seconds",
         .histogram,
-        "How long the event loop ran turns and other tasks before it looked at its sockets again."
+        "Time that the event loop spent on turns and other tasks between two socket polls."
     )
     public static let journalBatches = Metric(
         "martlet_journal_batch_entries",
         .histogram,
-        "Entries that one append and one sync of the journal have served."
+        "Entries per journal append and sync."
     )
     public static let journalWrites = Metric(
         "martlet_journal_write_duration_seconds",
         .histogram,
-        "How long the journal's writes took, without their syncs."
+        "Latency of journal writes, excluding the sync."
     )
     public static let journalEntriesCarried = Metric(
         "martlet_journal_entries_carried_total",
         .counter,
-        "Entries that were written again, as they kept the journal's oldest files and no snapshot could cover them."
+        "Entries rewritten to free old journal files because no snapshot could cover them."
     )
     public static let storageFull = Metric(
         "martlet_storage_full",
         .gauge,
-        "1 while writes are refused for want of space on the disk, else 0."
+        "1 while writes are rejected because the disk is full, else 0."
     )
     public static let diskPressure = Metric(
         "martlet_disk_pressure",
@@ -63,37 +63,37 @@ extension Metric {
     public static let groups = Metric(
         "martlet_groups",
         .gauge,
-        "Raft groups that this node has a replica of."
+        "Raft groups with a replica on this node."
     )
     public static let groupsAwake = Metric(
         "martlet_groups_awake",
         .gauge,
-        "Those of them that cost ticks and heartbeats, as something happened there lately."
+        "Raft groups that are not quiescent, and so use ticks and heartbeats."
     )
     public static let groupsDamaged = Metric(
         "martlet_groups_damaged",
         .gauge,
-        "Groups of which this node's disk has lost something, until the leader has replaced it."
+        "Raft groups whose replica on this node is damaged and awaits repair."
     )
     public static let groupsHalted = Metric(
         "martlet_groups_halted",
         .gauge,
-        "Those of them that stand still, as no majority without damage is there to repair them."
+        "Damaged groups that are halted because no intact majority can repair them."
     )
     public static let scrubbedBytes = Metric(
         "martlet_scrub_bytes_total",
         .counter,
-        "Bytes of cold data on this node's disk that were read again, since its start."
+        "Bytes of stored data that the scrubber has verified."
     )
     public static let scrubDamages = Metric(
         "martlet_scrub_damages_total",
         .counter,
-        "How often something of it was not what was written; it is then written anew from memory."
+        "Corruptions that the scrubber has found; the data is then rewritten from memory."
     )
     public static let groupsRepaired = Metric(
         "martlet_groups_repaired_total",
         .counter,
-        "Groups that were damaged on this node's disk, and are whole again, since its start."
+        "Damaged replicas on this node that were repaired."
     )
 
     static var system: [Metric] {
@@ -103,31 +103,31 @@ extension Metric {
     public static let cpu = Metric(
         "process_cpu_seconds_total",
         .counter,
-        "Time of the processors, of user and system."
+        "User and system CPU time in seconds."
     )
     public static let residentBytes = Metric(
         "process_resident_memory_bytes",
         .gauge,
-        "Memory of the process that is in RAM."
+        "Resident memory in bytes."
     )
     public static let virtualBytes = Metric(
         "process_virtual_memory_bytes",
         .gauge,
-        "Memory that the process has mapped."
+        "Virtual memory in bytes."
     )
     public static let openFiles = Metric(
         "process_open_fds",
         .gauge,
-        "File descriptors that are open."
+        "Open file descriptors."
     )
     public static let openFilesMax = Metric(
         "process_max_fds",
         .gauge,
-        "How many file descriptors may be open."
+        "Limit on open file descriptors."
     )
     public static let startTime = Metric(
         "process_start_time_seconds",
         .gauge,
-        "When the process began, in seconds since 1970."
+        "Start time of the process, in seconds since the Unix epoch."
     )
 }

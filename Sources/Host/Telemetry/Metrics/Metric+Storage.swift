@@ -5,17 +5,17 @@ extension Metric {
     public static let walSyncs = Metric(
         "etcd_disk_wal_fsync_duration_seconds",
         .histogram,
-        "How long the journal's syncs took; every write waits for one on a majority."
+        "Latency of journal syncs; every write waits for a sync on a majority."
     )
     public static let walBytes = Metric(
         "etcd_disk_wal_write_bytes_total",
         .gauge,
-        "Bytes of batches written to the journal since the start."
+        "Bytes written to the journal."
     )
     public static let snapshotSaves = Metric(
         "etcd_debugging_snap_save_total_duration_seconds",
         .histogram,
-        "How long it took to write a snapshot of a group to disk; nobody waits for it."
+        "Time to write a group's snapshot to disk, which happens in the background."
     )
 
     static var keyspace: [Metric] {
@@ -28,7 +28,7 @@ extension Metric {
     public static let keys = Metric(
         "etcd_debugging_mvcc_keys_total",
         .gauge,
-        "Keys that exist now."
+        "Current number of keys."
     )
     public static let currentRevision = Metric(
         "etcd_debugging_mvcc_current_revision",
@@ -43,7 +43,7 @@ extension Metric {
     public static let ranges = Metric(
         "etcd_mvcc_range_total",
         .counter,
-        "Ranges read on this node, in transactions or alone."
+        "Range operations served by this node, including those in transactions."
     )
     public static let debuggingRanges = Metric(
         "etcd_debugging_mvcc_range_total",
@@ -53,52 +53,52 @@ extension Metric {
     public static let puts = Metric(
         "etcd_mvcc_put_total",
         .counter,
-        "Puts applied on this node since its start, in transactions or alone."
+        "Put operations applied on this node, including those in transactions."
     )
     public static let deletes = Metric(
         "etcd_mvcc_delete_total",
         .counter,
-        "Deletions of ranges applied on this node since its start, in transactions or alone."
+        "Delete operations applied on this node, including those in transactions."
     )
     public static let transactions = Metric(
         "etcd_mvcc_txn_total",
         .counter,
-        "Transactions of more than one operation applied on this node since its start."
+        "Transactions with more than one operation applied on this node."
     )
     public static let putBytes = Metric(
         "etcd_debugging_mvcc_total_put_size_in_bytes",
         .gauge,
-        "Bytes of keys and values put since the start, in plain puts."
+        "Bytes of keys and values put, excluding transactions."
     )
     public static let watches = Metric(
         "etcd_debugging_mvcc_watcher_total",
         .gauge,
-        "Watches of this node's clients."
+        "Active watches on this node."
     )
     public static let watchStreams = Metric(
         "etcd_debugging_mvcc_watch_stream_total",
         .gauge,
-        "Streams of this node's clients that carry watches."
+        "Open watch streams on this node."
     )
     public static let slowWatches = Metric(
         "etcd_debugging_mvcc_slow_watcher_total",
         .gauge,
-        "Watches that read history: their clients are slow, or began in the past."
+        "Watches that are catching up, because the client is slow or started at a past revision."
     )
     public static let events = Metric(
         "etcd_debugging_mvcc_events_total",
         .counter,
-        "Events given to watches of this node."
+        "Watch events sent by this node."
     )
     public static let size = Metric(
         "etcd_mvcc_db_total_size_in_bytes",
         .gauge,
-        "About how much memory the keyspace takes."
+        "Approximate memory used by the keyspace."
     )
     public static let sizeInUse = Metric(
         "etcd_mvcc_db_total_size_in_use_in_bytes",
         .gauge,
-        "The same: there are no free pages to be defragmented."
+        "The same as etcd_mvcc_db_total_size_in_bytes: there are no free pages to defragment."
     )
 
     static var leases: [Metric] {
@@ -108,26 +108,26 @@ extension Metric {
     public static let leasesGranted = Metric(
         "etcd_debugging_lease_granted_total",
         .counter,
-        "Leases granted since the start."
+        "Leases granted."
     )
     public static let leasesRevoked = Metric(
         "etcd_debugging_lease_revoked_total",
         .counter,
-        "Leases that their clients have revoked since the start."
+        "Leases revoked by clients."
     )
     public static let leasesRenewed = Metric(
         "etcd_debugging_lease_renewed_total",
         .counter,
-        "Renewals of leases applied since the start; on every node, as they are in the log."
+        "Lease renewals applied; every node counts them because they are replicated."
     )
     public static let leasesExpired = Metric(
         "etcd_debugging_server_lease_expired_total",
         .counter,
-        "Leases that have ended since the start as nobody renewed them."
+        "Leases that expired."
     )
     public static let leaseTTLs = Metric(
         "etcd_debugging_lease_ttl_total",
         .histogram,
-        "The seconds for which leases were granted."
+        "TTLs of granted leases, in seconds."
     )
 }

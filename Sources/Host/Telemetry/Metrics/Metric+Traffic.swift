@@ -11,35 +11,35 @@ extension Metric {
         "etcd_network_peer_sent_bytes_total",
         .counter,
         labels: ["To"],
-        "Bytes of frames given to the connection to a node."
+        "Bytes of frames sent to a peer."
     )
     public static let peerReceivedBytes = Metric(
         "etcd_network_peer_received_bytes_total",
         .counter,
         labels: ["From"],
-        "Bytes of frames that came from a node."
+        "Bytes of frames received from a peer."
     )
     public static let peerSendFailures = Metric(
         "etcd_network_peer_sent_failures_total",
         .counter,
         labels: ["To"],
-        "Frames that were dropped, as there was no connection to the node or it took no more."
+        "Frames dropped because the peer was disconnected or its send queue was full."
     )
     public static let peerRoundTrips = Metric(
         "etcd_network_peer_round_trip_time_seconds",
         .histogram,
         labels: ["To"],
-        "From a ping to the node's answer, through both event loops."
+        "Round-trip time of pings to a peer, including both event loops."
     )
     public static let clientReceivedBytes = Metric(
         "etcd_network_client_grpc_received_bytes_total",
         .counter,
-        "Bytes of HTTP/2 that clients sent, without TLS."
+        "HTTP/2 bytes received from clients, excluding TLS overhead."
     )
     public static let clientSentBytes = Metric(
         "etcd_network_client_grpc_sent_bytes_total",
         .counter,
-        "Bytes of HTTP/2 that clients were sent, without TLS."
+        "HTTP/2 bytes sent to clients, excluding TLS overhead."
     )
 
     static var calls: [Metric] {
@@ -52,30 +52,30 @@ extension Metric {
         "grpc_server_started_total",
         .counter,
         labels: callLabels,
-        "Calls of a method that is served here, from their headers on."
+        "RPCs started, counted when their headers arrive; unknown methods are excluded."
     )
     public static let callsEnded = Metric(
         "grpc_server_handled_total",
         .counter,
         labels: ["grpc_code"] + callLabels,
-        "Calls that have ended, by gRPC's code; Canceled if the client left."
+        "RPCs completed, by gRPC code; Canceled if the client disconnected."
     )
     public static let callDurations = Metric(
         "grpc_server_handling_seconds",
         .histogram,
         labels: callLabels,
-        "How long calls took, from their headers to their end; shown from a method's first on."
+        "RPC latency from headers to completion; a method appears after its first call."
     )
     public static let messagesReceived = Metric(
         "grpc_server_msg_received_total",
         .counter,
         labels: callLabels,
-        "Messages of clients."
+        "gRPC messages received from clients."
     )
     public static let messagesSent = Metric(
         "grpc_server_msg_sent_total",
         .counter,
         labels: callLabels,
-        "Messages to clients."
+        "gRPC messages sent to clients."
     )
 }

@@ -1,13 +1,27 @@
 internal import Configuration
 internal import EtcdFront
+internal import Groups
 internal import KafkaFront
+internal import Keyspace
 
 extension NodeConfiguration {
     /// What the front is told; its own defaults where nothing was said.
     var frontSettings: EtcdFrontSettings {
         var settings = EtcdFrontSettings()
         if let progressNanoseconds { settings.progressNanoseconds = progressNanoseconds }
+        settings.limits = RequestLimits(
+            requestBytes: requestBytesMax,
+            txn: TxnLimits(perList: txnOperationsMax)
+        )
+        settings.allow(electionMilliseconds: raftTiming.electionMilliseconds)
         return settings
+    }
+
+    var raftTiming: RaftTiming {
+        RaftTiming(
+            heartbeatMilliseconds: heartbeatMilliseconds,
+            electionMilliseconds: electionMilliseconds
+        )
     }
 
     var kafkaSettings: KafkaFrontSettings {

@@ -28,6 +28,8 @@ struct RecoveredStorage: Sendable {
         settings.historyRetention = configuration.historyRetention
         settings.recordMemoryBytes = configuration.recordMemoryBytes
         settings.diskReserveBytes = layout.reserveBytes
+        settings.apply(configuration.raftTiming)
+        Self.reportRounding(of: configuration)
         return Shard(
             node: configuration.id,
             peers: configuration.firstPeers.map(\.node),
@@ -38,6 +40,21 @@ struct RecoveredStorage: Sendable {
             life: life,
             seed: SystemRandomSource().next()
         )
+    }
+
+    private static func reportRounding(of configuration: NodeConfiguration) {
+        let timing = configuration.raftTiming
+        let (heartbeat, election) = (timing.heartbeatMilliseconds, timing.electionMilliseconds)
+        guard
+            (configuration.heartbeatMilliseconds ?? heartbeat) != heartbeat
+                || (configuration.electionMilliseconds ?? election) != election
+        else { return }
+        let record = LogRecord(
+            .warn,
+            "rounded the heartbeat interval or election timeout to the timer resolution",
+            [.number("heartbeat_ms", UInt64(heartbeat)), .number("election_ms", UInt64(election))]
+        )
+        configuration.log.open(node: configuration.name).tell(record)
     }
 
     /// Of shard 0, below the data directory.
@@ -98,7 +115,7 @@ struct RecoveredStorage: Sendable {
             throw CLIError(
                 failure: "cannot recover from \(root)",
                 cause: "\(error)",
-                fix: "keep the directory as it is, and follow docs/operations/damaged-data.md"
+                fix: "do not change the directory; see docs/operations/damaged-data.md"
             )
         }
         return RecoveredStorage(

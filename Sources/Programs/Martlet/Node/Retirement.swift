@@ -17,18 +17,15 @@ final class Retirement {
     private var stage: Stage
     private let promise: EventLoopPromise<Void>
 
-    /// A second: two attempts to hand over.
-    private static let handingOverTicks = 20
-
     /// A second: clients that do not read their answers are not waited for longer.
     private static let answeringTicks = 20
 
     /// So long before, what is still under way is told that the node stops.
     private static let lastTicks = 4
 
-    init(on loop: any EventLoop, handsOver: Bool) {
+    init(on loop: any EventLoop, handoverTicks: Int) {
         promise = loop.makePromise()
-        stage = .handingOver(ticksLeft: handsOver ? Self.handingOverTicks : 0)
+        stage = .handingOver(ticksLeft: handoverTicks)
     }
 
     var done: EventLoopFuture<Void> { promise.futureResult }

@@ -113,7 +113,8 @@ final class ShardLoop {
 
     /// Takes its leave in good order; done when nobody needs this shard any longer, or time is up.
     func retire(handsOver: Bool) -> EventLoopFuture<Void> {
-        let retirement = retirement ?? Retirement(on: loop, handsOver: handsOver)
+        let ticks = handsOver ? shard.handoverTicks : 0
+        let retirement = retirement ?? Retirement(on: loop, handoverTicks: ticks)
         self.retirement = retirement
         return retirement.done
     }

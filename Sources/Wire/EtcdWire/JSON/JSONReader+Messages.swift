@@ -8,7 +8,7 @@ extension JSONReader {
         depth: Int
     ) throws(DecodeError) {
         guard depth < Limits.jsonDepthMax else {
-            throw .tooLarge("JSON nested more than \(Limits.jsonDepthMax) deep")
+            throw .tooLarge("JSON nested deeper than \(Limits.jsonDepthMax) levels")
         }
         let fields = ProtoSchema.etcd.messages[name]?.named ?? [:]
         try expect("{")
@@ -49,13 +49,13 @@ extension JSONReader {
         switch field.kind {
         case .bytes:
             guard let bytes = Base64.decode(try string()) else {
-                throw .malformed("\(field.name) is not in base64")
+                throw .malformed("\(field.name) is not valid base64")
             }
             writer.present(tag | 2, ByteSlice(bytes))
         case .string:
             let bytes = try string()
             guard let text = String(validating: bytes, as: UTF8.self) else {
-                throw .malformed("\(field.name) is not UTF-8")
+                throw .malformed("\(field.name) is not valid UTF-8")
             }
             writer.present(tag | 2, text)
         case .message(let name):
@@ -109,7 +109,7 @@ extension JSONReader {
         _ value: UInt64?,
         into writer: inout ByteWriter
     ) throws(DecodeError) {
-        guard let value else { throw .malformed("\(field.name) has no such value") }
+        guard let value else { throw .malformed("invalid value for \(field.name)") }
         writer.varint(tag)
         writer.varint(value)
     }

@@ -34,7 +34,7 @@ public struct JSONReader {
     }
 
     public mutating func expect(_ symbol: Unicode.Scalar) throws(DecodeError) {
-        guard try take(symbol) else { throw .malformed("JSON without the expected \(symbol)") }
+        guard try take(symbol) else { throw .malformed("invalid JSON: expected \(symbol)") }
     }
 
     /// A number, `true`, `false` or `null`.
@@ -42,7 +42,7 @@ public struct JSONReader {
         guard hasMore else { throw .truncated }
         let start = position
         while position < text.count, Self.isOfWord(text[position]) { position += 1 }
-        guard position > start else { throw .malformed("JSON that is no value") }
+        guard position > start else { throw .malformed("invalid JSON: expected a value") }
         return String(decoding: text[start..<position], as: UTF8.self)
     }
 
@@ -58,7 +58,7 @@ public struct JSONReader {
 
     public mutating func takeNull() throws(DecodeError) -> Bool {
         guard try peek() == UInt8(ascii: "n") else { return false }
-        guard try word() == "null" else { throw .malformed("JSON that is no value") }
+        guard try word() == "null" else { throw .malformed("invalid JSON: expected a value") }
         return true
     }
 
@@ -72,7 +72,7 @@ public struct JSONReader {
             switch byte {
             case UInt8(ascii: "\""): return bytes
             case UInt8(ascii: "\\"): try escape(into: &bytes)
-            case 0..<0x20: throw .malformed("a control character in a JSON string")
+            case 0..<0x20: throw .malformed("unescaped control character in a JSON string")
             default: bytes.append(byte)
             }
         }
@@ -91,7 +91,7 @@ public struct JSONReader {
         case UInt8(ascii: "r"): bytes.append(0x0d)
         case UInt8(ascii: "t"): bytes.append(0x09)
         case UInt8(ascii: "u"): bytes += String(try scalar()).utf8
-        default: throw .malformed("an unknown escape in a JSON string")
+        default: throw .malformed("invalid escape sequence in a JSON string")
         }
     }
 
@@ -101,12 +101,12 @@ public struct JSONReader {
         if let scalar = Unicode.Scalar(first) { return Character(scalar) }
         guard first < 0xdc00, position + 1 < text.count, text[position] == UInt8(ascii: "\\"),
             text[position + 1] == UInt8(ascii: "u")
-        else { throw .malformed("half a pair of surrogates in a JSON string") }
+        else { throw .malformed("unpaired surrogate in a JSON string") }
         position += 2
         let second = try hex()
         guard (0xdc00..<0xe000).contains(second),
             let scalar = Unicode.Scalar(0x10000 + (first - 0xd800) << 10 + (second - 0xdc00))
-        else { throw .malformed("half a pair of surrogates in a JSON string") }
+        else { throw .malformed("unpaired surrogate in a JSON string") }
         return Character(scalar)
     }
 
@@ -115,7 +115,7 @@ public struct JSONReader {
         let digits = text[position..<position + 4]
         guard digits.allSatisfy({ Character(Unicode.Scalar($0)).isHexDigit }),
             let number = UInt32(String(decoding: digits, as: UTF8.self), radix: 16)
-        else { throw .malformed("an unknown escape in a JSON string") }
+        else { throw .malformed("invalid escape sequence in a JSON string") }
         position += 4
         return number
     }
@@ -123,7 +123,7 @@ public struct JSONReader {
     /// Steps over a value of a field that is not known.
     public mutating func skipValue(depth: Int) throws(DecodeError) {
         guard depth < Limits.jsonDepthMax else {
-            throw .tooLarge("JSON nested more than \(Limits.jsonDepthMax) deep")
+            throw .tooLarge("JSON nested deeper than \(Limits.jsonDepthMax) levels")
         }
         switch try peek() {
         case UInt8(ascii: "\""): _ = try string()

@@ -6,7 +6,7 @@ extension HTTP2Connection {
     ) throws(HTTP2Failure) {
         let stream = header.stream
         guard stream != 0, !isIdle(stream) else {
-            throw HTTP2Failure(.protocolError, "DATA on the idle stream \(stream)")
+            throw HTTP2Failure(.protocolError, "DATA on idle stream \(stream)")
         }
         let bytes = try unpadded(header, payload)
         let endStream = header.flags.contains(.endStream)
@@ -57,7 +57,7 @@ extension HTTP2Connection {
 
     private func spendConnectionWindow(_ count: Int) throws(HTTP2Failure) {
         guard count <= receiveWindow else {
-            throw HTTP2Failure(.flowControlError, "DATA beyond the connection's window")
+            throw HTTP2Failure(.flowControlError, "DATA exceeds the connection window")
         }
         receiveWindow -= count
         receiveCredit += count

@@ -32,10 +32,10 @@ extension HTTP2Connection {
 
     private func widenConnection(by increment: Int) throws(HTTP2Failure) {
         guard increment > 0 else {
-            throw HTTP2Failure(.protocolError, "WINDOW_UPDATE by nothing")
+            throw HTTP2Failure(.protocolError, "WINDOW_UPDATE with a zero increment")
         }
         guard sendWindow + increment <= Limits.windowMax else {
-            throw HTTP2Failure(.flowControlError, "the connection's window overflows")
+            throw HTTP2Failure(.flowControlError, "connection window overflow")
         }
         sendWindow += increment
         try pumpWithinBudget()
@@ -79,7 +79,7 @@ extension HTTP2Connection {
             try spendControl("RST_STREAM frames")
             return
         }
-        guard budgets.resets.spend() else { throw .flood("resets of streams") }
+        guard budgets.resets.spend() else { throw .flood("stream resets") }
         removeStream(slot)
         sink.streamReset(
             StreamID(header.stream),
@@ -92,7 +92,7 @@ extension HTTP2Connection {
         _ payload: UnsafeRawBufferPointer
     ) throws(HTTP2Failure) {
         guard header.stream != 0 else {
-            throw HTTP2Failure(.protocolError, "PRIORITY without a stream")
+            throw HTTP2Failure(.protocolError, "PRIORITY on stream 0")
         }
         guard payload.count == 5 else {
             throw HTTP2Failure(.frameSizeError, "PRIORITY of \(payload.count) bytes")
@@ -112,7 +112,7 @@ extension HTTP2Connection {
         try spendControl("GOAWAY frames")
         let last = payload.integer(at: 0) & 0x7fff_ffff
         guard last <= peer.lastStream else {
-            throw HTTP2Failure(.protocolError, "GOAWAY takes streams back that it gave up")
+            throw HTTP2Failure(.protocolError, "GOAWAY increased the last stream ID")
         }
         peer.lastStream = last
         peer.departure = .leaving

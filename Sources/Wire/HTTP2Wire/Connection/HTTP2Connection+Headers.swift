@@ -7,12 +7,12 @@ extension HTTP2Connection {
         into sink: Sink
     ) throws(HTTP2Failure) {
         guard header.stream != 0 else {
-            throw HTTP2Failure(.protocolError, "HEADERS without a stream")
+            throw HTTP2Failure(.protocolError, "HEADERS on stream 0")
         }
         var block = try unpadded(header, payload)
         if header.flags.contains(.priority) {
             guard block.count >= 5 else {
-                throw HTTP2Failure(.frameSizeError, "HEADERS too short for a priority")
+                throw HTTP2Failure(.frameSizeError, "HEADERS too short for its priority fields")
             }
             block = UnsafeRawBufferPointer(rebasing: block[5...])
         }
@@ -81,12 +81,12 @@ extension HTTP2Connection {
             return
         }
         guard !isIdle(stream) else {
-            throw HTTP2Failure(.protocolError, "HEADERS open stream \(stream)")
+            throw HTTP2Failure(.protocolError, "HEADERS with invalid stream ID \(stream)")
         }
         guard resetStreams.contains(stream) || departure == .leaving else {
-            throw HTTP2Failure(.streamClosed, "HEADERS on the closed stream \(stream)")
+            throw HTTP2Failure(.streamClosed, "HEADERS on closed stream \(stream)")
         }
-        try spendControl("frames of closed streams")
+        try spendControl("frames on closed streams")
     }
 
     private func startRequest<Sink: HTTP2EventSink>(

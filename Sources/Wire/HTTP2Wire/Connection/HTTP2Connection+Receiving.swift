@@ -67,14 +67,17 @@ extension HTTP2Connection {
     private func unitLength(of bytes: UnsafeRawBufferPointer) throws(HTTP2Failure) -> Int {
         if phase == .awaitingPreface {
             guard SniffedProtocol(bytes) != .http1 else {
-                throw HTTP2Failure(.protocolError, "the client preface is not HTTP/2's")
+                throw HTTP2Failure(.protocolError, "invalid HTTP/2 client preface")
             }
             return Self.preface.count
         }
         guard bytes.count >= FrameHeader.byteCount else { return FrameHeader.byteCount }
         let length = FrameHeader(bytes).length
         guard length <= Limits.frameBytesMax else {
-            throw HTTP2Failure(.frameSizeError, "a frame of \(length) bytes")
+            throw HTTP2Failure(
+                .frameSizeError,
+                "frame of \(length) bytes exceeds the maximum frame size"
+            )
         }
         return FrameHeader.byteCount + length
     }
@@ -126,7 +129,7 @@ extension HTTP2Connection {
         case .goAway: try receiveGoAway(header, payload, into: sink)
         case .priority: try receivePriority(header, payload)
         case .pushPromise:
-            throw HTTP2Failure(.protocolError, "PUSH_PROMISE, which nobody may send here")
+            throw HTTP2Failure(.protocolError, "unexpected PUSH_PROMISE")
         }
     }
 
@@ -141,7 +144,7 @@ extension HTTP2Connection {
     ) throws(HTTP2Failure) -> UnsafeRawBufferPointer {
         guard header.flags.contains(.padded) else { return payload }
         guard let padding = payload.first else {
-            throw HTTP2Failure(.frameSizeError, "a padded frame without a length of padding")
+            throw HTTP2Failure(.frameSizeError, "padded frame without a pad length")
         }
         guard Int(padding) < payload.count else {
             throw HTTP2Failure(.protocolError, "padding longer than its frame")

@@ -75,7 +75,7 @@ extension HTTP2Connection {
     /// The same when the peer moved a window: tiny ones cost it.
     func pumpWithinBudget() throws(HTTP2Failure) {
         pump()
-        guard !budgets.tinyFragments.isSpent else { throw .flood("tiny windows") }
+        guard !budgets.tinyFragments.isSpent else { throw .flood("small window updates") }
     }
 
     private func sendFrame(_ slot: Int, _ outbox: Outbox) {

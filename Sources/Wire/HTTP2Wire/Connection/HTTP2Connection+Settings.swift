@@ -41,7 +41,7 @@ extension HTTP2Connection {
         guard budgets.settings.spend() else { throw .flood("SETTINGS frames") }
         guard !header.flags.contains(.acknowledge) else {
             guard payload.isEmpty else {
-                throw HTTP2Failure(.frameSizeError, "an acknowledgement with SETTINGS")
+                throw HTTP2Failure(.frameSizeError, "SETTINGS acknowledgement with a payload")
             }
             settingsWereAcknowledged(into: sink)
             return
@@ -72,17 +72,17 @@ extension HTTP2Connection {
         case Parameter.headerTableSize: encoder.limitTable(to: value)
         case Parameter.enablePush:
             guard value == 0 || (value == 1 && role == .server) else {
-                throw HTTP2Failure(.protocolError, "ENABLE_PUSH is \(value)")
+                throw HTTP2Failure(.protocolError, "invalid ENABLE_PUSH \(value)")
             }
         case Parameter.maxConcurrentStreams: peer.concurrentStreams = value
         case Parameter.initialWindowSize:
             guard value <= Limits.windowMax else {
-                throw HTTP2Failure(.flowControlError, "INITIAL_WINDOW_SIZE is \(value)")
+                throw HTTP2Failure(.flowControlError, "invalid INITIAL_WINDOW_SIZE \(value)")
             }
             window = value
         case Parameter.maxFrameSize:
             guard value >= 16_384, value <= 0xff_ffff else {
-                throw HTTP2Failure(.protocolError, "MAX_FRAME_SIZE is \(value)")
+                throw HTTP2Failure(.protocolError, "invalid MAX_FRAME_SIZE \(value)")
             }
             peer.frameBytesMax = min(value, Limits.frameBytesSentMax)
         default: break
@@ -98,7 +98,7 @@ extension HTTP2Connection {
             guard let slot = streams.slot(of: id) else { continue }
             let widened = streams[slot].sendWindow + difference
             guard widened <= Limits.windowMax else {
-                throw HTTP2Failure(.flowControlError, "the window of stream \(id) overflows")
+                throw HTTP2Failure(.flowControlError, "window overflow on stream \(id)")
             }
             streams[slot].sendWindow = widened
             list(slot)

@@ -52,7 +52,7 @@ extension HTTP2Connection {
         _ code: HTTP2ErrorCode,
         into sink: Sink
     ) throws(HTTP2Failure) {
-        guard budgets.provokedResets.spend() else { throw .flood("broken streams") }
+        guard budgets.provokedResets.spend() else { throw .flood("stream errors") }
         refuse(stream, code)
         guard let slot = streams.slot(of: stream) else { return }
         removeStream(slot)

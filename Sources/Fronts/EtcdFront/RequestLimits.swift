@@ -1,0 +1,35 @@
+public import Keyspace
+
+/// The size of the requests that a node admits, and the buffer limits that follow from it.
+///
+/// They apply only to this node's own clients. Forwarded and committed commands are not checked.
+public struct RequestLimits: Sendable {
+    /// `--max-request-bytes`: the encoded size of a write or a transaction.
+    public let requestBytes: Int
+
+    /// `--max-txn-ops`.
+    public let txn: TxnLimits
+
+    public init(requestBytes: Int = Limits.requestBytesDefault, txn: TxnLimits = .standard) {
+        self.requestBytes = requestBytes
+        self.txn = txn
+    }
+
+    /// The size of any gRPC message from a client, and of a watch fragment, as in etcd.
+    var messageBytes: Int { requestBytes + Limits.messageOverheadBytes }
+
+    /// Bytes of incomplete messages that one connection may hold.
+    var gatheredBytes: Int {
+        max(Limits.gatheredBytesMin, Limits.messagesGatheredMin * messageBytes)
+    }
+
+    /// The size of a JSON body: the largest request in base64, with its field names.
+    var gatewayBodyBytes: Int {
+        let extraOperations = max(0, txn.perList - TxnLimits.standard.perList)
+        return max(Limits.gatewayBodyBytesMin, 2 * messageBytes)
+            + extraOperations * Limits.gatewayBytesPerOperation
+    }
+
+    /// The protobuf size of a response that is converted to JSON: a value and its predecessor fit.
+    var gatewayAnswerBytes: Int { max(Limits.gatewayAnswerBytesMin, 2 * messageBytes) }
+}

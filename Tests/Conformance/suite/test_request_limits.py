@@ -1,0 +1,150 @@
+"""--max-request-bytes, --max-txn-ops and the Raft timing flags, on nodes whose limits differ."""
+
+import base64
+import json
+import random
+import time
+
+import grpc
+import pytest
+
+from harness import MARTLET, run, wait_until
+from harness.etcd import rpc
+from harness.gateway import b64, fetch
+
+REQUEST_BYTES, OPERATIONS = 32 << 20, 20_000
+RAISED = ["--max-request-bytes", REQUEST_BYTES, "--max-txn-ops", OPERATIONS]
+LOWERED = ["--max-request-bytes", 4096, "--max-txn-ops", 2]
+TIMING = ["--heartbeat-interval", 300, "--election-timeout", 3000]
+
+# With the key "large", the request has exactly REQUEST_BYTES.
+VALUE = random.Random(1).randbytes(REQUEST_BYTES - 12)
+
+
+def puts(prefix, count):
+    return rpc.TxnRequest(
+        success=[rpc.RequestOp(request_put=rpc.PutRequest(key=prefix + b"%d" % n)) for n in range(count)]
+    )
+
+
+def assert_rejected(code, text, call, *arguments):
+    with pytest.raises(grpc.RpcError) as raised:
+        call(*arguments)
+    assert raised.value.code() == code
+    assert text in raised.value.details()
+
+
+def assert_limits(client, request_bytes, operations):
+    invalid, exhausted = grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.RESOURCE_EXHAUSTED
+    assert_rejected(invalid, "too many operations", client.kv.Txn, puts(b"no", operations + 1))
+    assert_rejected(invalid, "request is too large", client.put, b"no", bytes(request_bytes))
+    message_bytes = request_bytes + (512 << 10)
+    assert_rejected(exhausted, f"vs. {message_bytes})", client.put, b"no", bytes(message_bytes))
+
+
+def assert_holds_everything(client, **options):
+    assert client.get(b"large", **options) == VALUE
+    assert len(client.prefix(b"many/", **options)) == OPERATIONS
+
+
+@pytest.fixture(scope="module")
+def cluster(make_module_cluster):
+    """n1 and n2 have raised limits, and have taken the largest requests through a follower.
+
+    n3 has lowered limits, and was down meanwhile.
+    """
+    cluster = make_module_cluster(3, secured=True, start=False, flags=TIMING)
+    for node, flags in zip(cluster.nodes, (RAISED, RAISED, LOWERED), strict=True):
+        node.flags += flags
+    cluster.start()
+    assert cluster.nodes[2].stop() == 0
+    leader = cluster.leader()
+    client = cluster.etcd(next(node for node in cluster.running if node is not leader))
+    assert rpc.PutRequest(key=b"large", value=VALUE).ByteSize() == REQUEST_BYTES
+    client.put(b"large", VALUE)
+    assert len(client.kv.Txn(puts(b"many/", OPERATIONS)).responses) == OPERATIONS
+    return cluster
+
+
+def test_raised_limits_hold_with_a_node_down(cluster):
+    for node in cluster.nodes[:2]:
+        assert_holds_everything(cluster.etcd(node))
+    assert_limits(cluster.etcd(), REQUEST_BYTES, OPERATIONS)
+
+
+def test_watches_deliver_the_largest_requests(cluster):
+    def events(key, end, count):
+        create = rpc.WatchCreateRequest(key=key, range_end=end, start_revision=1)
+        stream = cluster.etcd().watch.Watch(iter([rpc.WatchRequest(create_request=create)]))
+        assert next(stream).created
+        found = next(stream).events
+        stream.cancel()
+        assert len(found) == count
+        return found
+
+    assert events(b"large", b"", 1)[0].kv.value == VALUE
+    events(b"many/", b"many0", OPERATIONS)
+
+
+def test_the_json_gateway_follows_the_limits(cluster):
+    node = cluster.nodes[1]
+    headers = {"Authorization": dict(cluster.etcd(node).metadata)["token"]}
+
+    def post(path, body):
+        status, text = fetch(node, "/v3/kv/" + path, body, headers)
+        assert status == 200, text
+        return json.loads(text)
+
+    post("put", {"key": b64("json"), "value": base64.b64encode(VALUE[: 10 << 20]).decode()})
+    assert cluster.etcd().get(b"json") == VALUE[: 10 << 20]
+    assert base64.b64decode(post("range", {"key": b64("large")})["kvs"][0]["value"]) == VALUE
+    operations = [{"request_put": {"key": b64(f"json/{n}")}} for n in range(1000)]
+    assert len(post("txn", {"success": operations})["responses"]) == 1000
+
+
+def test_a_node_with_lower_limits_catches_up_leads_and_recovers(cluster):
+    first, _, third = cluster.nodes
+    third.start()
+    assert_holds_everything(cluster.etcd(third))
+    assert_limits(cluster.etcd(third), 4096, 2)
+    cluster.etcd(third).kv.Txn(puts(b"two/", 2))
+
+    cluster.cli("cluster", "transfer-leader", third.name)
+    assert cluster.leader() is third
+    cluster.etcd(first).put(b"forwarded", VALUE[: 3 << 20])
+    cluster.etcd(first).kv.Txn(puts(b"forwarded/", 500))
+
+    for node in cluster.nodes:
+        node.kill()
+    cluster.start()
+    client = cluster.etcd(third)
+    assert_holds_everything(client)
+    assert client.get(b"forwarded") == VALUE[: 3 << 20]
+    assert len(client.prefix(b"forwarded/")) == 500
+
+
+def test_a_backup_restores_and_replicates_under_the_default_limits(cluster, make_cluster, tmp_path):
+    cluster.cli("snapshot", "save", tmp_path / "backup", node=cluster.nodes[0])
+    restored = make_cluster(1, start=False)
+    (node,) = restored.nodes
+    words = ["--data-dir", node.data, "--name", node.name, *node.membership]
+    run(MARTLET, "snapshot", "restore", tmp_path / "backup", *words)
+    node.start()
+    restored.auth_enabled = True
+    restored.etcdctl("auth", "disable")
+    restored.auth_enabled = False
+    joined = restored.join()
+    assert_holds_everything(restored.etcd(joined))
+    assert "installed a snapshot from the leader" in joined.log
+
+
+def test_elections_and_leases_follow_the_election_timeout(cluster):
+    cluster.start()
+    leader = cluster.leader()
+    client = cluster.etcd(next(node for node in cluster.nodes if node is not leader))
+    assert client.lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=1)).TTL == 5
+    began = time.monotonic()
+    leader.kill()
+    wait_until(lambda: client.put(b"after", b"v"), "a write after the election", ignore=grpc.RpcError)
+    # A lower bound only: with the default timing, an election takes at most a second.
+    assert time.monotonic() - began > 2
