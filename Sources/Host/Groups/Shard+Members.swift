@@ -362,18 +362,25 @@ extension Shard {
         }
     }
 
-    /// In how many groups of this node a member that was removed still votes; none if it is this node,
-    /// which hears no more of them.
+    /// The number of this node's groups that still need the vote of a removed member.
     ///
     /// Moving groups are tracked in the metadata instead, and halted groups cannot drop a voter.
     public func groupsWith(voteOf member: NodeID) -> Int {
-        guard member != node else { return 0 }
         let replica = ReplicaID(member.number)
         return groups.count { group in
+            guard !group.isVacant, group.placement.move == nil, !isHalted(group) else {
+                return false
+            }
+            // A follower is never told that its own removal was committed. It has done its part once the
+            // entry that starts the change is on its disk.
+            if member == node, !group.isLeader,
+                group.raft.heldIndex(of: replica) ?? .zero >= group.raft.configurationIndex
+            {
+                return group.raft.configuration.voters.contains(replica)
+            }
             let configuration = group.raft.committedConfiguration
-            return !group.isVacant && group.placement.move == nil && !isHalted(group)
-                && (configuration.voters.contains(replica)
-                    || configuration.outgoingVoters.contains(replica))
+            return configuration.voters.contains(replica)
+                || configuration.outgoingVoters.contains(replica)
         }
     }
 

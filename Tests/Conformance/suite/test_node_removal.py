@@ -3,10 +3,11 @@
 import os
 from contextlib import closing
 
+import pytest
 from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 
-from harness import consume, create_topic, produce, wait_until
+from harness import consume, create_topic, produce, run, wait_until
 
 
 def fill(cluster, topic, replicas):
@@ -130,3 +131,30 @@ def test_a_slow_handover_can_be_cancelled_and_survives_restarts(make_cluster):
     throttle(cluster, 100_000_000)
     wait_until(lambda: holder.process.poll() == 3, "the removed node to stop")
     assert [message.value() for message in consume(cluster, "large")] == values
+
+
+@pytest.mark.parametrize("tool", ["etcdctl", "martlet"])
+def test_a_removal_waits_while_a_keyspace_needs_the_vote(make_cluster, tmp_path, tool):
+    """A restored keyspace is copied as a snapshot, which the throttle holds back until the removal."""
+    source = make_cluster(1)
+    values = {b"key-%02d" % number: os.urandom(500_000) for number in range(20)}
+    for key, value in values.items():
+        source.etcd().put(key, value)
+    source.cli("snapshot", "save", tmp_path / "backup")
+    cluster = make_cluster(1, start=False)
+    (old,) = cluster.nodes
+    restore = ["snapshot", "restore", tmp_path / "backup", "--name", old.name, "--data-dir", old.data]
+    run(cluster.binary, *restore, *old.membership)
+    throttle(cluster.start(), 1000)
+    new = cluster.new_node()
+    cluster.cli("cluster", "add", new.peer)
+    new.start(wait=False)
+    wait_until(lambda: len(cluster.brokers()) == 2, "the new node to register")
+
+    if tool == "etcdctl":
+        cluster.etcdctl("member", "remove", status(cluster)[old.name]["ID"], node=old)
+    else:
+        cluster.cli("cluster", "remove", old.name, node=old)
+    old.kill()
+    new.wait_ready()
+    assert {pair.key: pair.value for pair in cluster.etcd(new).prefix(b"key-")} == values
