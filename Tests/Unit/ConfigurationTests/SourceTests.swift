@@ -104,7 +104,7 @@ import Testing
         ("rack:\n  zone: a", "'rack' needs a plain value"),
         ("rack = \"a", "closing quote"), ("rack = “a”", "typographic quotes"),
         ("rack = \u{fffd}", "not valid UTF-8"), ("r\0a\0", "not a text file"),
-        ("config: g", "cannot name another"),
+        ("rack:\u{a0}a\nname: b", "non-breaking space"), ("config: g", "cannot name another"),
         ("\nmax-txn-ops: many", "'many' for max-txn-ops (f:2)"),
     ])
     func invalidFilesNameTheLineAndCause(file: String, fragment: String) {

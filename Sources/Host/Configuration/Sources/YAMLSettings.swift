@@ -8,13 +8,12 @@ enum YAMLSettings {
             root = try YAMLNode.parse(text)
         } catch {
             let lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
-            let line = lines.dropFirst(error.line - 1).first ?? ""
+            // A missing separator is noticed only on the next line.
+            let nearby = lines.prefix(error.line).suffix(2)
             throw CLIError(
                 failure: "\(path):\(error.line): invalid YAML",
                 cause: error.reason,
-                fix: line.prefix(while: \.isWhitespace).contains("\t")
-                    ? "indent with spaces, not tabs"
-                    : "write each setting as 'key: value', and quote values such as \"[::1]:2379\""
+                fix: fix(near: nearby)
             )
         }
         switch root.content {
@@ -55,6 +54,16 @@ enum YAMLSettings {
             }
         }
         return entries
+    }
+
+    private static func fix(near lines: ArraySlice<Substring>) -> String {
+        if lines.contains(where: { $0.contains("\u{a0}") }) {
+            return "replace the non-breaking space on this line or the one before"
+        }
+        if lines.last?.prefix(while: \.isWhitespace).contains("\t") == true {
+            return "indent with spaces, not tabs"
+        }
+        return "write each setting as 'key: value', and quote values such as \"[::1]:2379\""
     }
 
     /// Maps a key in one of etcd's two TLS sections to its flag.
