@@ -31,7 +31,8 @@ extension NodeSummary {
                 replicas: replicas[node] ?? 0,
                 inSync: inSync[node] ?? 0,
                 offline: offline[node] ?? 0,
-                votes: former.contains(node) ? Int64(shard.groupsWith(voteOf: node)) : 0
+                votes: former.contains(node) ? Int64(shard.groupsWith(voteOf: node)) : 0,
+                broker: Int64(max(0, image.node(node)?.broker.number ?? 0))
             )
         }
     }

@@ -19,6 +19,8 @@ public struct NodeSummary: Sendable, Equatable {
     public var offline: Int64
     /// The keyspaces and other groups that still count the vote of a removed node.
     public var votes: Int64
+    /// Its Kafka broker ID, or 0 if it has none.
+    public var broker: Int64
 
     public init(
         id: UInt64 = 0,
@@ -28,7 +30,8 @@ public struct NodeSummary: Sendable, Equatable {
         replicas: Int64 = 0,
         inSync: Int64 = 0,
         offline: Int64 = 0,
-        votes: Int64 = 0
+        votes: Int64 = 0,
+        broker: Int64 = 0
     ) {
         self.id = id
         self.isDown = isDown
@@ -38,6 +41,7 @@ public struct NodeSummary: Sendable, Equatable {
         self.inSync = inSync
         self.offline = offline
         self.votes = votes
+        self.broker = broker
     }
 }
 

@@ -21,6 +21,7 @@ extension NodeSummary: WireMessage, MergingMessage {
             case 48: try reader.read(&inSync)
             case 56: try reader.read(&offline)
             case 64: try reader.read(&votes)
+            case 72: try reader.read(&broker)
             default: try reader.skip(tag)
             }
         }
@@ -36,6 +37,7 @@ extension NodeSummary: WireMessage, MergingMessage {
         length += WireLength.field(1, inSync)
         length += WireLength.field(1, offline)
         length += WireLength.field(1, votes)
+        length += WireLength.field(1, broker)
         return length
     }
 
@@ -48,6 +50,7 @@ extension NodeSummary: WireMessage, MergingMessage {
         writer.field(48, inSync)
         writer.field(56, offline)
         writer.field(64, votes)
+        writer.field(72, broker)
     }
 }
 

@@ -652,23 +652,24 @@ extension ProtoFile {
                 CancelRemovalRequest CancelRemovalResponse
                 """,
             content: """
-                \n\u{b}nodes.proto\u{12}\nmartlet.v1\"\u{95}\u{1}\n\u{b}NodeSummary\u{12}\n\
+                \n\u{b}nodes.proto\u{12}\nmartlet.v1\"\u{a5}\u{1}\n\u{b}NodeSummary\u{12}\n\
                 \n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{f}\n\u{7}is_down\u{18}\u{2}\
                 \u{20}\u{1}(\u{8}\u{12}\u{12}\n\nis_leaving\u{18}\u{3}\u{20}\u{1}(\u{8}\
                 \u{12}\u{12}\n\nis_removed\u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\u{10}\n\u{8}rep\
                 licas\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}in_sync\u{18}\u{6}\u{20}\
                 \u{1}(\u{3}\u{12}\u{f}\n\u{7}offline\u{18}\u{7}\u{20}\u{1}(\u{3}\u{12}\u{d}\
-                \n\u{5}votes\u{18}\u{8}\u{20}\u{1}(\u{3}\"\u{12}\n\u{10}ListNodesRequest\";\
-                \n\u{11}ListNodesResponse\u{12}&\n\u{5}nodes\u{18}\u{1}\u{20}\u{3}(\u{b}2\
-                \u{17}.martlet.v1.NodeSummary\".\n\u{11}RemoveNodeRequest\u{12}\n\n\u{2}ID\
-                \u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{d}\n\u{5}force\u{18}\u{2}\u{20}\u{1}(\
-                \u{8}\"\u{14}\n\u{12}RemoveNodeResponse\"\"\n\u{14}CancelRemovalRequest\
-                \u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\"\u{17}\n\u{15}CancelRemovalRe\
-                sponse2\u{f4}\u{1}\n\u{5}Nodes\u{12}H\n\u{9}ListNodes\u{12}\u{1c}.martlet.v1\
-                .ListNodesRequest\u{1a}\u{1d}.martlet.v1.ListNodesResponse\u{12}K\n\nRemoveN\
-                ode\u{12}\u{1d}.martlet.v1.RemoveNodeRequest\u{1a}\u{1e}.martlet.v1.RemoveNo\
-                deResponse\u{12}T\n\u{d}CancelRemoval\u{12}\u{20}.martlet.v1.CancelRemovalRe\
-                quest\u{1a}!.martlet.v1.CancelRemovalResponseb\u{6}proto3
+                \n\u{5}votes\u{18}\u{8}\u{20}\u{1}(\u{3}\u{12}\u{e}\n\u{6}broker\u{18}\u{9}\
+                \u{20}\u{1}(\u{3}\"\u{12}\n\u{10}ListNodesRequest\";\n\u{11}ListNodesRespons\
+                e\u{12}&\n\u{5}nodes\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.NodeSumma\
+                ry\".\n\u{11}RemoveNodeRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\
+                \u{12}\u{d}\n\u{5}force\u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{14}\n\u{12}RemoveNod\
+                eResponse\"\"\n\u{14}CancelRemovalRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\
+                \u{1}(\u{4}\"\u{17}\n\u{15}CancelRemovalResponse2\u{f4}\u{1}\n\u{5}Nodes\
+                \u{12}H\n\u{9}ListNodes\u{12}\u{1c}.martlet.v1.ListNodesRequest\u{1a}\u{1d}.\
+                martlet.v1.ListNodesResponse\u{12}K\n\nRemoveNode\u{12}\u{1d}.martlet.v1.Rem\
+                oveNodeRequest\u{1a}\u{1e}.martlet.v1.RemoveNodeResponse\u{12}T\n\u{d}Cancel\
+                Removal\u{12}\u{20}.martlet.v1.CancelRemovalRequest\u{1a}!.martlet.v1.Cancel\
+                RemovalResponseb\u{6}proto3
                 """
         ),
     ]
