@@ -108,9 +108,9 @@ def _words(checks):
         "a missing file": ([*start, "--config", "/no/file"], "cannot read /no/file", 64, None),
         "a folder that cannot be":
             ([*start, "--data-dir", "/dev/null/x"], "cannot use /dev/null/x", 1, None),
-        "nobody there": (["kv", "get", "a", "--endpoints", none], "no node answers", 69, None),
+        "nobody there": (["kv", "get", "a", "--endpoints", none], "cannot connect to", 69, None),
         "no such host":
-            (["kv", "get", "a", "--endpoints", "no.such.invalid:1"], "no node answers", 69, None),
+            (["kv", "get", "a", "--endpoints", "no.such.invalid:1"], "cannot connect to", 69, None),
         "no endpoint": (["kv", "get", "a", "--endpoints", ""], "'' is not an address", 64, None),
         "TLS": (["kv", "get", "a", "--endpoints", "https://a:1"], "asks for TLS", 64, "--cacert"),
         "no time": (["kv", "get", "a", "--timeout", "0"], "--timeout 0", 64, None),
@@ -157,12 +157,8 @@ def _node(checks, folder):
         _directories(checks, folder, "third", cluster)
         _keys(checks, etcd)
         command_line_streams.compare(checks, kafka, run, refused)
-        # The HTTP port's answer is no HTTP/2, or is lost as the port closes the connection.
         wrong = run("kv", "get", "a", "--endpoints", http)
-        if wrong[2] == 69:
-            refused(checks, "the wrong port", wrong, "no node answers", 69)
-        else:
-            refused(checks, "the wrong port", wrong, "the answer makes no sense", 1)
+        refused(checks, "the wrong port", wrong, f"{http} is an HTTP port", 69)
         code, log = node.end()
         checks.check("command line, Ctrl-C ends a node in order", code == 0, log)
         checks.check("command line, and it says so", "msg=stopped" in log, log)

@@ -1,17 +1,16 @@
 public import NIOSSL
 
-/// How a client comes to a cluster's nodes, and as whom.
+/// A client's timeout, TLS settings and credentials.
 public struct ClientAccess: Sendable {
-    /// How long a node may take to answer.
+    /// The timeout of each connection attempt and request.
     public var timeoutSeconds: Int64
 
-    /// Nil for plain text.
+    /// Nil for plaintext.
     public var tls: NIOSSLContext?
 
-    /// Nil where nodes ask nobody who he is.
+    /// Nil for anonymous access.
     public var user: User?
 
-    /// Who shows that he knows his password.
     public struct User: Sendable {
         public var name: String
         public var password: String
@@ -29,7 +28,7 @@ public struct ClientAccess: Sendable {
     }
 }
 
-/// A password is in no log.
+/// Keeps the password out of logs.
 extension ClientAccess.User: CustomStringConvertible {
     public var description: String { "user \(name)" }
 }

@@ -1,13 +1,32 @@
-/// Why a call did not succeed.
+/// Why a call to the etcd API failed.
 public enum ClientError: Error, Sendable, Equatable {
-    /// No node could be reached; certainly nothing was done.
+    /// No endpoint accepted a connection, so no request was sent. One entry per endpoint.
+    case connectionFailed([ConnectionFailure])
+
+    /// The request was not sent.
     case unreachable(String)
 
-    /// The server said no: a gRPC status code and its message.
+    /// The server rejected the request with this gRPC status code and message.
     case refused(code: Int, String)
 
-    /// No answer in time, or the connection was lost: a write may or may not have been done.
+    /// No response arrived in time. A write may or may not have been applied.
     case timedOut
 
-    case malformedAnswer(String)
+    /// The connection or stream ended before the response. A write may or may not have been applied.
+    case connectionLost
+
+    case invalidResponse(String)
+}
+
+extension ClientError: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .connectionFailed(let failures): failures.map(\.description).joined(separator: "; ")
+        case .unreachable(let reason): reason
+        case .refused(_, let message): message
+        case .timedOut: "the request timed out"
+        case .connectionLost: "the connection was lost"
+        case .invalidResponse(let reason): "invalid response: \(reason)"
+        }
+    }
 }

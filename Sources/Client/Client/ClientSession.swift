@@ -60,7 +60,7 @@ final class ClientSession: ChannelInboundHandler, ChannelOutboundHandler {
 
     func channelInactive(context: ChannelHandlerContext) {
         self.context = nil
-        failAll(.timedOut)
+        failAll(.connectionLost)
         context.fireChannelInactive()
     }
 
@@ -114,16 +114,13 @@ final class ClientSession: ChannelInboundHandler, ChannelOutboundHandler {
         _ answers: Answers
     ) {
         guard let context, context.channel.isActive else {
-            return Self.end(
-                answers,
-                .unreachable("the connection was closed at once: is it the port of etcd's clients?")
-            )
+            return Self.end(answers, .unreachable("the server closed the connection"))
         }
         var request = OutgoingRequest(path: ByteSlice(method.path), authority: authority)
         request.fields = fields
         request.secrets = token.map { [HeaderField("token", $0)] } ?? []
         guard let stream = http.startRequest(request) else {
-            return Self.end(answers, .unreachable("the server takes no more calls"))
+            return Self.end(answers, .unreachable("the server is not accepting new requests"))
         }
         var call = Call(
             reader: GRPCMessageReader(limit: Self.messageBytesMax),
@@ -208,7 +205,7 @@ extension ClientSession: HTTP2EventSink {
             calls[stream.rawValue] = call
         } catch {
             calls[stream.rawValue] = call
-            finish(stream, .malformedAnswer(error.message))
+            finish(stream, .invalidResponse(error.message))
         }
     }
 
@@ -216,12 +213,12 @@ extension ClientSession: HTTP2EventSink {
         finish(stream, Self.outcome(trailers.grpcStatus, trailers.grpcMessage))
     }
 
-    func streamReset(_ stream: StreamID, _ code: HTTP2ErrorCode) { finish(stream, .timedOut) }
+    func streamReset(_ stream: StreamID, _ code: HTTP2ErrorCode) { finish(stream, .connectionLost) }
 
-    func connectionFailed(_ failure: HTTP2Failure) { failAll(.malformedAnswer(failure.reason)) }
+    func connectionFailed(_ failure: HTTP2Failure) { failAll(.invalidResponse(failure.reason)) }
 
     private static func outcome(_ status: GRPCStatusCode?, _ message: String) -> ClientError? {
-        guard let status else { return .malformedAnswer("no gRPC status") }
+        guard let status else { return .invalidResponse("no gRPC status") }
         return status == .ok ? nil : .refused(code: Int(status.rawValue), message)
     }
 }

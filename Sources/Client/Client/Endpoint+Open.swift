@@ -3,53 +3,72 @@ internal import NIOPosix
 internal import NIOSSL
 internal import Sockets
 
-#if canImport(Glibc)
-internal import Glibc
-#endif
-
 extension Endpoint {
-    /// A connection with a session of its own, in plain text unless `tls` says how else.
+    /// How a protocol starts: what to send first, and how to recognize the response.
+    struct Handshake: Sendable {
+        /// Empty if the session sends the first bytes itself.
+        var greeting: [UInt8] = []
+
+        /// Receives the first `HandshakeHandler.prefixBytes` bytes of the response.
+        var accepts: @Sendable ([UInt8]) -> Bool
+    }
+
+    /// Connects, in plaintext if `tls` is nil, and waits for the server's first response.
     func open<Session: ChannelInboundHandler & SendableMetatype>(
         timeoutSeconds: Int64,
         tls: NIOSSLContext?,
+        handshake: Handshake,
         _ makeSession: @escaping @Sendable () -> Session
-    ) async throws -> (channel: any Channel, session: NIOLoopBound<Session>) {
+    ) async throws(ConnectionFailure) -> (channel: any Channel, session: NIOLoopBound<Session>) {
         let hostname = hostname
         let loop = MultiThreadedEventLoopGroup.singleton.next()
-        let made = NIOLoopBoundBox<Session?>.makeEmptyBox(eventLoop: loop)
-        let channel = try await ClientBootstrap(group: loop)
-            .resolver(HostLookup(host: host, port: port, on: loop))
-            .connectTimeout(.seconds(timeoutSeconds))
-            .channelOption(.tcpOption(.tcp_nodelay), value: 1)
-            .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture {
-                    try Keepalive.enable(on: channel)
-                    let pipeline = channel.pipeline.syncOperations
-                    if let tls {
-                        try pipeline.addHandler(
-                            NIOSSLClientHandler(context: tls, serverHostname: hostname)
-                        )
+        let channel: any Channel
+        let handlers: (session: NIOLoopBound<Session>, handshake: NIOLoopBound<HandshakeHandler>)
+        do {
+            // A host with several addresses gets one channel per attempt, so the handlers are looked
+            // up on the channel that connected.
+            let made = NIOLoopBoundBox<[ObjectIdentifier: (Session, HandshakeHandler)]?>
+                .makeEmptyBox(eventLoop: loop)
+            let connected = try await ClientBootstrap(group: loop)
+                .resolver(HostLookup(host: host, port: port, on: loop))
+                .connectTimeout(.seconds(timeoutSeconds))
+                .channelOption(.tcpOption(.tcp_nodelay), value: 1)
+                .channelInitializer { channel in
+                    channel.eventLoop.makeCompletedFuture {
+                        try Keepalive.enable(on: channel)
+                        let pipeline = channel.pipeline.syncOperations
+                        if let tls {
+                            try pipeline.addHandler(
+                                NIOSSLClientHandler(context: tls, serverHostname: hostname)
+                            )
+                        }
+                        let first = HandshakeHandler(timeout: .seconds(timeoutSeconds), handshake)
+                        let session = makeSession()
+                        try pipeline.addHandlers(first, session)
+                        var all = made.value ?? [:]
+                        all[ObjectIdentifier(channel)] = (session, first)
+                        made.value = all
                     }
-                    let session = makeSession()
-                    try pipeline.addHandler(session)
-                    made.value = session
                 }
-            }
-            .connect(host: host, port: port).get()
-        let session = try await loop.submit {
-            guard let session = made.value else { throw ChannelError.ioOnClosedChannel }
-            return NIOLoopBound(session, eventLoop: loop)
-        }.get()
-        return (channel, session)
-    }
-
-    /// Why there is no connection, in the system's own words.
-    static func sentence(_ error: any Error) -> String {
-        switch error {
-        case let error as IOError: String(cString: strerror(error.errnoCode))
-        case let error as NIOConnectionError:
-            error.connectionErrors.first.map { sentence($0.error) } ?? "the name has no address"
-        default: "\(error)"
+                .connect(host: host, port: port).get()
+            channel = connected
+            handlers = try await loop.submit {
+                guard let found = made.value?[ObjectIdentifier(connected)] else {
+                    throw ChannelError.ioOnClosedChannel
+                }
+                return (
+                    NIOLoopBound(found.0, eventLoop: loop), NIOLoopBound(found.1, eventLoop: loop)
+                )
+            }.get()
+        } catch {
+            throw ConnectionFailure(self, ConnectionFailure.Reason(connectError: error))
         }
+        let first = handlers.handshake
+        let failure: ConnectionFailure.Reason? = await withCheckedContinuation { continuation in
+            loop.execute { first.value.wait { continuation.resume(returning: $0) } }
+        }
+        guard let failure else { return (channel, handlers.session) }
+        channel.close(promise: nil)
+        throw ConnectionFailure(self, failure)
     }
 }

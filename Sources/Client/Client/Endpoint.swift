@@ -1,7 +1,7 @@
 internal import NIOCore
 
-/// Where a node listens for clients, of etcd or of Kafka.
-public struct Endpoint: Sendable, Hashable {
+/// The address of a node's etcd or Kafka listener.
+public struct Endpoint: Sendable, Hashable, CustomStringConvertible {
     public var host: String
     public var port: Int
 
@@ -10,9 +10,13 @@ public struct Endpoint: Sendable, Hashable {
         self.port = port
     }
 
+    public var description: String { authority }
+
     var authority: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 
-    /// What a certificate must name; nil for an address, which is compared as such.
+    /// The name to verify in the certificate.
+    ///
+    /// Nil for an IP address, which NIOSSL checks itself.
     var hostname: String? {
         (try? SocketAddress(ipAddress: host, port: 0)) == nil ? host : nil
     }

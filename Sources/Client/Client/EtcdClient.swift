@@ -14,30 +14,37 @@ public struct EtcdClient: Sendable {
     private let session: NIOLoopBound<ClientSession>
     private let timeoutSeconds: Int64
 
-    /// Connects to the first of the endpoints that answers.
+    /// Connects to the first endpoint that responds, and logs in if `access` has a user.
     ///
-    /// All calls are about `keyspace`, by its name; nil is the one that a cluster begins with.
+    /// All calls use `keyspace`; nil means the default keyspace.
     public static func connect(
         to endpoints: [Endpoint],
         keyspace: String? = nil,
         _ access: ClientAccess = ClientAccess()
     ) async throws(ClientError) -> EtcdClient {
-        var reason = "no endpoint was given"
+        var failures: [ConnectionFailure] = []
         for endpoint in endpoints {
-            do {
-                return try await connect(to: endpoint, keyspace, access)
-            } catch let error as ClientError {
-                // Another node would not know the user any better.
-                if case .refused = error { throw error }
-                reason = "\(endpoint.authority): \(error)"
+            let client: EtcdClient
+            do throws(ConnectionFailure) {
+                client = try await open(endpoint, keyspace, access)
             } catch {
-                reason = "\(endpoint.authority): \(Endpoint.sentence(error))"
+                failures.append(error)
+                continue
+            }
+            do throws(ClientError) {
+                if let user = access.user { try await client.logIn(as: user) }
+                return client
+            } catch {
+                await client.close()
+                // Every other node would reject the login too.
+                if case .refused = error { throw error }
+                failures.append(ConnectionFailure(endpoint, .network("login failed: \(error)")))
             }
         }
-        throw .unreachable(reason)
+        throw .connectionFailed(failures)
     }
 
-    /// Runs `body` with a connection that is closed behind it, whatever comes of it.
+    /// Runs `body` with a connection, and closes it afterwards.
     public static func withConnection<Value>(
         to endpoints: [Endpoint],
         keyspace: String? = nil,
@@ -55,46 +62,51 @@ public struct EtcdClient: Sendable {
         }
     }
 
-    private static func connect(
-        to endpoint: Endpoint,
+    private static func open(
+        _ endpoint: Endpoint,
         _ keyspace: String?,
         _ access: ClientAccess
-    ) async throws -> EtcdClient {
+    ) async throws(ConnectionFailure) -> EtcdClient {
         let authority = endpoint.authority
         let opened = try await endpoint.open(
             timeoutSeconds: access.timeoutSeconds,
-            tls: access.tls
+            tls: access.tls,
+            // A server's first frame is SETTINGS, type 4, on stream 0 (RFC 9113, section 3.4).
+            handshake: Endpoint.Handshake { $0[3] == 4 && $0.suffix(4) == [0, 0, 0, 0] }
         ) {
             ClientSession(authority: authority, keyspace: keyspace)
         }
-        let client = EtcdClient(
+        return EtcdClient(
             channel: opened.channel,
             session: opened.session,
             timeoutSeconds: access.timeoutSeconds
         )
-        if let user = access.user { try await client.logIn(as: user) }
-        return client
     }
 
-    /// The token that the password gives goes with every call from here on.
+    /// Obtains a token and sends it with every later call.
     private func logIn(as user: ClientAccess.User) async throws(ClientError) {
-        do throws(ClientError) {
-            let token = try await token(of: user)
-            let session = session
-            channel.eventLoop.execute { session.value.token = token }
-        } catch {
-            await close()
-            throw error
-        }
+        let token = try await token(of: user)
+        let session = session
+        channel.eventLoop.execute { session.value.token = token }
     }
 
-    /// By which the cluster knows the user for some minutes, and for as long as it is used.
-    public func token(of user: ClientAccess.User) async throws(ClientError) -> ByteSlice {
-        let response: AuthenticateResponse = try await call(
-            .authenticate,
-            AuthenticateRequest(name: user.name, password: user.password)
-        )
-        return ByteSlice(response.token)
+    /// Logs in and returns the token, which expires after some minutes without use.
+    ///
+    /// Returns nil if authentication is disabled, so that the same credentials work before and after
+    /// it is enabled.
+    public func token(of user: ClientAccess.User) async throws(ClientError) -> ByteSlice? {
+        do throws(ClientError) {
+            let response: AuthenticateResponse = try await call(
+                .authenticate,
+                AuthenticateRequest(name: user.name, password: user.password)
+            )
+            return ByteSlice(response.token)
+        } catch {
+            guard case .refused(_, "etcdserver: authentication is not enabled") = error else {
+                throw error
+            }
+            return nil
+        }
     }
 
     /// One request, one answer.
@@ -122,7 +134,7 @@ public struct EtcdClient: Sendable {
             case .failed(let error): throw error
             }
         }
-        guard let response else { throw .malformedAnswer("an answer without a message") }
+        guard let response else { throw .invalidResponse("the response has no message") }
         return response
     }
 
@@ -164,7 +176,7 @@ public struct EtcdClient: Sendable {
         do throws(DecodeError) {
             return try Response(decoding: bytes)
         } catch {
-            throw .malformedAnswer("\(error)")
+            throw .invalidResponse("\(error)")
         }
     }
 

@@ -14,14 +14,6 @@ public struct CLIError: Error, CustomStringConvertible {
         self.kind = kind
     }
 
-    public static func unreachable(_ endpoints: String, _ reason: String) -> CLIError {
-        CLIError(
-            failure: "no node answers at \(endpoints)",
-            cause: reason,
-            fix: "martlet start --dev   (or name your nodes: --endpoints HOST:PORT)"
-        )
-    }
-
     public enum Kind: Sendable {
         case addressInUse
 

@@ -1,41 +1,64 @@
 import ArgumentParser
+import Configuration
 
 #if canImport(Glibc)
 import Glibc
 #endif
 
-/// The one binary.
+/// Parses the command line, runs the command and reports its failure.
 @main
 enum Program {
     static func main() async {
-        let words = Array(CommandLine.arguments.dropFirst())
-        if let complaint = CommandWords.complaint(words, under: Martlet.self) {
-            Output.printError(complaint)
+        do {
+            try await run(SettingsArguments.forward(Array(CommandLine.arguments.dropFirst())))
+        } catch let failure as CommandFailure {
+            Output.printError(failure.error)
+            exit(failure.exitCode.rawValue)
+        } catch let error as CLIError {
+            Output.printError(error)
             exit(ExitCode.usage.rawValue)
+        } catch {
+            let code = Martlet.exitCode(for: error)
+            guard code != .success, !(error is ExitCode) else { Martlet.exit(withError: error) }
+            // The parser's messages quote the arguments.
+            let lines = Martlet.fullMessage(for: error).split(separator: "\n")
+            Output.writeError(lines.map { TerminalText.escape(String($0)) + "\n" }.joined())
+            exit(code.rawValue)
         }
-        await Martlet.main(SettingsArguments.forward(words))
+    }
+
+    private static func run(_ words: [String]) async throws {
+        try CommandPath.check(words, under: Martlet.self)
+        var command = try await Martlet.asyncParseAsRoot(words)
+        for warning in RepeatedOptions.warnings(in: words, of: type(of: command)) {
+            Output.warn(warning)
+        }
+        if var command = command as? any AsyncParsableCommand {
+            try await command.run()
+        } else {
+            try command.run()
+        }
     }
 }
 
-/// Server and command line.
+/// The root command.
 struct Martlet: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "martlet",
-        abstract:
-            "Coordination and event streams in one binary, over etcd's and Kafka's protocols.",
+        abstract: "A key-value store and event log that serves the etcd and Kafka protocols.",
         discussion: """
             First steps:
-              martlet start --dev          one node on loopback, no configuration
+              martlet start --dev          run one local node without configuration
               martlet kv put hello world   (or: etcdctl put hello world)
-              martlet topic create orders && martlet produce orders hello   (or: kcat -P …)
-              martlet demo                 three nodes on loopback
+              martlet topic create orders && martlet produce orders hello
+              martlet demo                 run three local nodes
+              martlet context create       save a cluster's endpoints and credentials
             """,
         version: Version.text,
         subcommands: [
-            Start.self, Config.self, Demo.self, KV.self, Keyspaces.self, Topics.self, Produce.self,
-            Consume.self,
-            ConsumerGroups.self, Users.self, Cluster.self, Snapshot.self, Bench.self,
-            VersionCommand.self,
+            Start.self, Config.self, Demo.self, Contexts.self, KV.self, Keyspaces.self, Topics.self,
+            Produce.self, Consume.self, ConsumerGroups.self, Users.self, Cluster.self,
+            Snapshot.self, Bench.self, VersionCommand.self,
         ]
     )
 }

@@ -114,7 +114,7 @@ def _one_keyspace(checks):
         checks.check("damage: whoever replaces a node hears which keyspace takes nobody in",
                      run.returncode == 1 and "the keyspace two is halted" in run.stderr
                      and "martlet keyspace drop two" in run.stderr, (run.stdout, run.stderr))
-        martlet("keyspace", "drop", "two")
+        martlet("keyspace", "drop", "two", "--yes")
         new.start()
         run = martlet("cluster", "replace", "n3", new.peer)
         checks.check("damage: and goes on once it is dropped",

@@ -160,7 +160,7 @@ def by_command(checks, cluster):
                  "v\n")
     code, out, _ = martlet(cluster, "keyspace", "list", "-o", "json")
     checks.check("martlet keyspace list -o json", '"name":"team-7"' in out, out)
-    code, out, _ = martlet(cluster, "keyspace", "drop", "team-7")
+    code, out, _ = martlet(cluster, "keyspace", "drop", "team-7", "--yes")
     checks.equal("martlet keyspace drop", (code, out), (0, "dropped keyspace team-7\n"))
     code, _, complaint = martlet(cluster, "kv", "get", "k", "--keyspace", "team-7")
     checks.check("a dropped keyspace is unknown",

@@ -326,7 +326,7 @@ def replaced_while_one_is_down(checks):
             new = cluster.new_node(name)
             early = martlet(node, "replace", old.name, new.peer, "--wait", "1")
             checks.check(f"membership: {old.name} stays while nobody has its place",
-                         early[0] == 124 and "nobody was removed" in early[2]
+                         early[0] == 124 and "no member was removed" in early[2]
                          and before.keys() <= members(node).keys(), early)
             new.start()
             code, text, error = martlet(node, "replace", old.name, new.peer)

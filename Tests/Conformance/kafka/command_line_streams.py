@@ -29,7 +29,7 @@ def compare(checks, kafka, run, refused):
     equal("a topic is deleted", martlet("topic", "delete", "copy"), b"deleted topic copy\n")
     refused(checks, "and gone", martlet("topic", "describe", "copy"), "there is no topic 'copy'", 1)
     refused(checks, "no node of Kafka's", run("topic", "list", "--endpoints", address()),
-            "no node answers", 69)
+            "cannot connect to", 69)
 
 
 def _topics(checks, martlet, refused, equal):
@@ -104,10 +104,10 @@ def _records(checks, martlet, refused, equal, kafka):
     equal("some from a place on", martlet("consume", "copy", "--from", "1001", "-n", "1"), b"one\n")
     equal("those of a time to come", martlet("consume", "copy", "--from", "2100-01-01"), b"")
     refused(checks, "a record too large", martlet("produce", "copy", given=b"x" * 2_000_000),
-            "1 record not taken", 1)
+            "1 record rejected", 1)
     refused(checks, "a misspelt topic to read", martlet("consume", "cpoy"), "no topic 'cpoy'", 1, "copy")
     refused(checks, "a line that is no record", martlet("produce", "copy", "--input", "json", given=b"x\n"),
-            "a line is no record: x", 64)
+            "line 1: not a JSON object: x", 64)
 
 
 def _groups(checks, martlet, refused, equal, kafka):

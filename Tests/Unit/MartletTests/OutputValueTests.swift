@@ -17,6 +17,14 @@ struct OutputValueTests {
         )
     }
 
+    @Test func controlCharactersAreEscaped() {
+        let text = "é\n\u{1b}\u{7f}\u{9b}\u{202e}"
+        #expect(OutputValue.text(text).json == #""é\n\u001b\u007f\u009b\u202e""#)
+        #expect(
+            Table.lines([[text, "x"], ["a", ""]]) == [#"é\n\x1b\x7f\u009b\u202e  x"#, "a"]
+        )
+    }
+
     @Test func yamlIsInBlocks() {
         #expect(
             Self.sample.yaml == """

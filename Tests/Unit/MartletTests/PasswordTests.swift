@@ -12,12 +12,13 @@ import Testing
         return try Password.read(from: file.path)
     }
 
-    @Test(arguments: ["a b=", "a b=\n", "a b=\r\nanother\r\n"])
+    @Test(arguments: ["a b=", "a b=\n", "a b=\r\nanother\r\n", "\u{feff}a b=\r"])
     func itIsTheFirstLineOfAFile(text: String) throws {
         #expect(try password(in: text) == "a b=")
     }
 
-    @Test func anEmptyLineIsNone() {
-        #expect(throws: CLIError.self) { try password(in: "\nsecret\n") }
+    @Test(arguments: ["\nsecret\n", "", "s\0e\0"])
+    func emptyAndBinaryLinesAreRejected(text: String) {
+        #expect(throws: CLIError.self) { try password(in: text) }
     }
 }

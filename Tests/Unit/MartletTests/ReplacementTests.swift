@@ -53,7 +53,7 @@ import Testing
             try Replacement(of: "n3", at: "http://10.0.0.3:2380", among: members)
         }
         #expect(
-            complaint.failure.hasSuffix("has the address http://10.0.0.3:2380 itself, and votes")
+            complaint.failure.hasSuffix("is already a voting member at http://10.0.0.3:2380")
         )
     }
 }

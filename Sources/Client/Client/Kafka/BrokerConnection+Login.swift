@@ -4,14 +4,14 @@ internal import KafkaWire
 internal import SASLWire
 
 extension BrokerConnection {
-    /// By SCRAM: who listens, or only says that it is the node, does not learn the password.
+    /// Logs in with SCRAM, which reveals the password to neither an eavesdropper nor the server.
     func authenticate(as user: ClientAccess.User) async throws(KafkaClientError) {
         let mechanism = SCRAMMechanism.sha256
         let handshake: SASLHandshakeResponse = try await call(
             SASLHandshakeRequest(mechanism: mechanism.name)
         )
         try handshake.errorCode.check(
-            about: "the node takes \(handshake.mechanisms.joined(separator: ", ")), not "
+            about: "the broker supports \(handshake.mechanisms.joined(separator: ", ")), but not "
                 + mechanism.name
         )
         let client = SCRAMClient(
@@ -20,19 +20,19 @@ extension BrokerConnection {
             password: ByteSlice(user.password),
             nonce: Self.nonce()
         )
-        let challenge = try await say(client.firstMessage, as: user)
+        let challenge = try await exchange(client.firstMessage, as: user)
         let proof: (message: ByteSlice, expected: ByteSlice)
         do throws(SASLError) {
             proof = try client.answer(to: challenge)
         } catch {
-            throw .malformedAnswer(error.sentence)
+            throw .invalidResponse(error.sentence)
         }
-        guard try await say(proof.message, as: user) == proof.expected else {
-            throw .malformedAnswer("the node does not know \(user), though it says so")
+        guard try await exchange(proof.message, as: user) == proof.expected else {
+            throw .invalidResponse("the broker's SCRAM signature is invalid")
         }
     }
 
-    private func say(
+    private func exchange(
         _ message: ByteSlice,
         as user: ClientAccess.User
     ) async throws(KafkaClientError) -> ByteSlice {

@@ -2,7 +2,7 @@ internal import Bytes
 internal import KafkaWire
 internal import NIOCore
 
-/// A connection to a node, which has said what it serves.
+/// A connection to a broker whose API versions are known.
 struct BrokerConnection: Sendable {
     let endpoint: Endpoint
     private let channel: any Channel
@@ -16,12 +16,19 @@ struct BrokerConnection: Sendable {
         _ endpoint: Endpoint,
         _ access: ClientAccess
     ) async throws(KafkaClientError) -> BrokerConnection {
+        let request = frame(APIVersionsRequest(), 0)
+        // Longer than the handshake's timeout, which must be the one that reports a silent server.
+        let timeout = TimeAmount.seconds(access.timeoutSeconds + 1)
         var connection: BrokerConnection
-        do {
+        do throws(ConnectionFailure) {
             let opened = try await endpoint.open(
                 timeoutSeconds: access.timeoutSeconds,
-                tls: access.tls
-            ) { KafkaSession() }
+                tls: access.tls,
+                // The response has a size and then the first correlation ID, 1.
+                handshake: Endpoint.Handshake { $0[4..<8] == [0, 0, 0, 1] }
+            ) {
+                KafkaSession(opening: (request, timeout))
+            }
             connection = BrokerConnection(
                 endpoint: endpoint,
                 channel: opened.channel,
@@ -29,9 +36,12 @@ struct BrokerConnection: Sendable {
                 timeoutSeconds: access.timeoutSeconds
             )
         } catch {
-            throw .unreachable("\(endpoint.authority): \(Endpoint.sentence(error))")
+            throw .connectionFailed([error])
         }
-        let served: APIVersionsResponse = try await connection.call(APIVersionsRequest())
+        let (session, loop) = (connection.session, connection.channel.eventLoop)
+        let answers = try? await loop.submit { session.value.openingAnswer }.get()
+        let answer = await answers?.first { _ in true } ?? .failure(.connectionLost)
+        let served: APIVersionsResponse = try response(in: answer.get(), 0)
         try served.errorCode.check(about: "ApiVersions")
         for api in served.apiKeys where api.minVersion <= api.maxVersion {
             connection.versions[api.apiKey] = api.minVersion...api.maxVersion
@@ -61,12 +71,11 @@ struct BrokerConnection: Sendable {
 
     /// The latest version that both sides speak.
     func version(of api: KafkaAPI) throws(KafkaClientError) -> Int16 {
-        guard api != .apiVersions else { return 0 }
         let ours = api.versions.lowerBound...api.lastVersionSpoken
         guard let theirs = versions[api.rawValue], theirs.overlaps(ours) else {
             throw .refused(
                 .unsupportedVersion,
-                "\(endpoint.authority) does not serve \(api.name) as this client speaks it"
+                "\(endpoint.authority) supports no version of \(api.name) that this client does"
             )
         }
         return min(ours.upperBound, theirs.upperBound)
@@ -91,6 +100,13 @@ struct BrokerConnection: Sendable {
         heldFor milliseconds: Int32 = 0,
         answer: @escaping @Sendable (KafkaSession.Answer) -> Void
     ) {
+        let frame = Self.frame(request, version)
+        let session = session
+        let timeout = TimeAmount.seconds(timeoutSeconds) + .milliseconds(Int64(milliseconds))
+        channel.eventLoop.execute { session.value.send(frame, timeout: timeout, answer: answer) }
+    }
+
+    private static func frame(_ request: some KafkaMessage, _ version: Int16) -> [ByteSlice] {
         var writer = KafkaWriter()
         let header = KafkaRequestHeader(
             api: type(of: request).api,
@@ -99,10 +115,7 @@ struct BrokerConnection: Sendable {
             clientID: "martlet"
         )
         writer.request(request, header)
-        let frame = writer.take()
-        let session = session
-        let timeout = TimeAmount.seconds(timeoutSeconds) + .milliseconds(Int64(milliseconds))
-        channel.eventLoop.execute { session.value.send(frame, timeout: timeout, answer: answer) }
+        return writer.take()
     }
 
     static func response<Response: KafkaMessage>(
@@ -114,7 +127,7 @@ struct BrokerConnection: Sendable {
             _ = try reader.responseHeader(of: Response.api, version: version)
             return try Response(decoding: &reader, version: version)
         } catch {
-            throw .malformedAnswer("\(Response.api.name): \(error)")
+            throw .invalidResponse("\(Response.api.name): \(error)")
         }
     }
 }

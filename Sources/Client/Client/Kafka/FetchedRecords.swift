@@ -26,10 +26,10 @@ struct FetchedRecords: Equatable {
             do throws(BatchError) {
                 batch = try RecordBatch(rest[0..<byteCount])
             } catch {
-                throw .malformedAnswer("a batch in partition \(answer.index): \(error)")
+                throw .invalidResponse("a batch in partition \(answer.index): \(error)")
             }
             guard batch.hasSoundChecksum else {
-                throw .malformedAnswer(
+                throw .invalidResponse(
                     "the batch at \(batch.header.baseOffset) of partition \(answer.index) is damaged"
                 )
             }
@@ -48,7 +48,7 @@ struct FetchedRecords: Equatable {
         do throws(CompressionError) {
             payload = try batch.decompressedPayload()
         } catch {
-            throw .malformedAnswer("the batch at \(batch.header.baseOffset): \(error)")
+            throw .invalidResponse("the batch at \(batch.header.baseOffset): \(error)")
         }
         var reader = batch.records(in: payload)
         do throws(DecodeError) {
@@ -56,7 +56,7 @@ struct FetchedRecords: Equatable {
                 if record.offset.number >= position { records.append(record) }
             }
         } catch {
-            throw .malformedAnswer("a record behind \(batch.header.baseOffset): \(error)")
+            throw .invalidResponse("a record in the batch at \(batch.header.baseOffset): \(error)")
         }
     }
 }

@@ -53,7 +53,7 @@ final class GroupMembership {
             return true
         default:
             connection = nil
-            return error.passes
+            return error.isRetriable
         }
     }
 
@@ -100,7 +100,7 @@ final class GroupMembership {
             return try ConsumerAssignment(decoding: assignment).assignedPartitions
                 .filter { $0.name == ByteSlice(topic) }.flatMap(\.partitions).sorted()
         } catch {
-            throw .malformedAnswer("what group '\(group)' assigns: \(error)")
+            throw .invalidResponse("the assignment of group '\(group)': \(error)")
         }
     }
 

@@ -23,7 +23,7 @@ extension KafkaClient {
             )
             let response: DescribeConfigsResponse = try await call(request, at: broker)
             guard let found = response.resources.first else {
-                throw KafkaClientError.malformedAnswer("DescribeConfigs without the broker")
+                throw KafkaClientError.invalidResponse("DescribeConfigs without the broker")
             }
             try found.errorCode.check(found.errorMessage, about: "broker \(broker)")
             return found.configs.filter { !$0.readOnly }.sorted { $0.name < $1.name }

@@ -35,7 +35,7 @@ extension KafkaClient {
         let request = DescribeGroupsRequest(groups: [ByteSlice(name)])
         let response: DescribeGroupsResponse = try await call(request, at: coordinator)
         guard let group = response.groups.first else {
-            throw .malformedAnswer("DescribeGroups without the group")
+            throw .invalidResponse("DescribeGroups lacks the requested group")
         }
         guard group.errorCode != .groupIDNotFound else { return nil }
         try group.errorCode.check(group.errorMessage, about: "group '\(name)'")
@@ -57,7 +57,7 @@ extension KafkaClient {
             return nil
         }
         guard let group = response.groups.first else {
-            throw .malformedAnswer("ConsumerGroupDescribe without the group")
+            throw .invalidResponse("ConsumerGroupDescribe lacks the requested group")
         }
         guard group.errorCode != .groupIDNotFound else { return nil }
         try group.errorCode.check(group.errorMessage, about: "group '\(name)'")

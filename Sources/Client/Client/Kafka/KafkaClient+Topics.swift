@@ -9,7 +9,7 @@ extension KafkaClient {
     ) async throws(KafkaClientError) -> MetadataResponse.Topic {
         let response = try await metadata(of: [name])
         guard var topic = response.topics.first else {
-            throw .malformedAnswer("Metadata without the topic that it was asked for")
+            throw .invalidResponse("Metadata lacks the requested topic")
         }
         try topic.errorCode.check(about: "topic '\(name)'")
         topic.partitions.sort { $0.index < $1.index }
@@ -50,7 +50,7 @@ extension KafkaClient {
         )
         let response: CreateTopicsResponse = try await call(request)
         guard let created = response.topics.first else {
-            throw .malformedAnswer("CreateTopics without the topic")
+            throw .invalidResponse("CreateTopics lacks the requested topic")
         }
         try created.errorCode.check(created.errorMessage, about: "topic '\(name)'")
         return created
@@ -130,7 +130,7 @@ extension KafkaClient {
             DescribeConfigsRequest(resources: [resource])
         )
         guard let found = response.resources.first else {
-            throw .malformedAnswer("DescribeConfigs without the topic")
+            throw .invalidResponse("DescribeConfigs lacks the requested topic")
         }
         try found.errorCode.check(found.errorMessage, about: "topic '\(name)'")
         return found.configs

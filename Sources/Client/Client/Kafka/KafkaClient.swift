@@ -34,7 +34,7 @@ public actor KafkaClient {
     ) async throws -> Value {
         let client = KafkaClient(endpoints, access)
         do {
-            _ = try await client.metadata(of: [])
+            try await client.bootstrap()
             let value = try await body(client)
             await client.close()
             return value
@@ -42,6 +42,23 @@ public actor KafkaClient {
             await client.close()
             throw error
         }
+    }
+
+    /// Learns the cluster's brokers.
+    ///
+    /// A broker that requires a login answers ApiVersions and closes the connection at any other
+    /// request. A broker that crashed in between would not do that twice.
+    private func bootstrap() async throws(KafkaClientError) {
+        for _ in 0..<2 {
+            do throws(KafkaClientError) {
+                _ = try await metadata(of: [])
+                return
+            } catch {
+                guard error == .connectionLost else { throw error }
+                await close()
+            }
+        }
+        throw access.user == nil ? .loginRequired : .connectionLost
     }
 
     private func close() async {
@@ -80,16 +97,16 @@ public actor KafkaClient {
     private func anyConnection() async throws(KafkaClientError) -> BrokerConnection {
         if let open = connections.values.first(where: \.isOpen) { return open }
         let known = nodes.values.filter { !endpoints.contains($0) }
-        var reason = "no endpoint was given"
+        var failures: [ConnectionFailure] = []
         for endpoint in endpoints + known {
             do throws(KafkaClientError) {
                 return try await connection(to: endpoint)
             } catch {
-                guard case .unreachable(let why) = error else { throw error }
-                reason = why
+                guard case .connectionFailed(let more) = error else { throw error }
+                failures += more
             }
         }
-        throw .unreachable(reason)
+        throw .connectionFailed(failures)
     }
 
     private func connection(
@@ -123,7 +140,7 @@ public actor KafkaClient {
 
     private func endpoint(of node: Int32) throws(KafkaClientError) -> Endpoint {
         guard let endpoint = nodes[node] else {
-            throw .refused(.leaderNotAvailable, "no node is known by the number \(node)")
+            throw .refused(.leaderNotAvailable, "broker \(node) is not available")
         }
         return endpoint
     }
@@ -137,7 +154,7 @@ public actor KafkaClient {
             do throws(KafkaClientError) {
                 return try await body()
             } catch {
-                guard error.passes, NIODeadline.now() < end, await Pause.beforeNextTry() else {
+                guard error.isRetriable, NIODeadline.now() < end, await Pause.beforeNextTry() else {
                     throw error
                 }
             }

@@ -1,32 +1,41 @@
 public import KafkaWire
 
-/// Why a request to Kafka's port did not succeed.
+/// Why a Kafka request failed.
 public enum KafkaClientError: Error, Sendable, Equatable {
-    /// No node could be reached; certainly nothing was done.
+    /// No endpoint accepted a connection, so no request was sent. One entry per endpoint.
+    case connectionFailed([ConnectionFailure])
+
+    /// The broker requires a SASL login, and the client has no user.
+    case loginRequired
+
+    /// The request was not sent.
     case unreachable(String)
 
-    /// The server said no: Kafka's code, and a sentence about it.
+    /// The broker rejected the request with this error code and message.
     case refused(KafkaErrorCode, String)
 
-    /// No answer in time, or the connection was lost: a write may or may not have been done.
+    /// No response arrived in time. A write may or may not have been applied.
     case timedOut
 
-    case malformedAnswer(String)
+    /// The connection ended before the response. A write may or may not have been applied.
+    case connectionLost
+
+    case invalidResponse(String)
 
     /// Whether the same request may succeed a moment later, such as after an election.
     ///
-    /// Kafka counts an unknown topic among what passes; but most are misspelt.
-    var passes: Bool {
+    /// Kafka treats an unknown topic as retriable, but it is usually a typo.
+    var isRetriable: Bool {
         switch self {
         case .refused(let code, _): code.isRetriable && code != .unknownTopicOrPartition
-        case .unreachable, .timedOut: true
-        case .malformedAnswer: false
+        case .connectionFailed, .unreachable, .timedOut, .connectionLost: true
+        case .loginRequired, .invalidResponse: false
         }
     }
 }
 
 extension KafkaErrorCode {
-    /// Throws what an answer says of a part of it, in the server's words if it has any.
+    /// Throws unless this is `none`, with the broker's message if it sent one.
     func check(_ message: String? = nil, about subject: String) throws(KafkaClientError) {
         guard self != KafkaErrorCode.none else { return }
         let message = message.flatMap { $0.isEmpty ? nil : $0 }

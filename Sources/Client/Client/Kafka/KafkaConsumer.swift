@@ -107,7 +107,7 @@ public final class KafkaConsumer {
                 BrokerConnection.response(in: reply.answer.get(), reply.version)
             )
         } catch {
-            guard error.passes, await Pause.beforeNextTry() else { throw error }
+            guard error.isRetriable, await Pause.beforeNextTry() else { throw error }
             try await findLeaders()
             return []
         }

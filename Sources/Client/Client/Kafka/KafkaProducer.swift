@@ -121,7 +121,7 @@ public final class KafkaProducer {
             guard outboxes.indices.contains(Int(partition)) else {
                 throw .refused(
                     .unknownTopicOrPartition,
-                    "topic '\(topic)' has partitions 0 to \(outboxes.count - 1), no \(partition)"
+                    "topic '\(topic)' has no partition \(partition), only 0 to \(outboxes.count - 1)"
                 )
             }
             return Int(partition)
@@ -208,7 +208,7 @@ extension KafkaProducer {
                 hasFailed = !settle(part, answer) || hasFailed
             }
         } catch {
-            guard error.passes else { throw error }
+            guard error.isRetriable else { throw error }
             for part in reply.parts { outboxes[part.partition].settle(part.number, .again) }
             hasFailed = true
         }
@@ -263,7 +263,7 @@ extension KafkaProducer {
                 leaders[Int(partition.index)] = partition.leaderID
             }
         } catch {
-            guard error.passes else { throw error }
+            guard error.isRetriable else { throw error }
         }
     }
 }
@@ -280,7 +280,7 @@ extension KafkaClient {
                     transactionTimeoutMs: timeoutMilliseconds
                 )
             )
-            try response.errorCode.check(about: "a producer's number")
+            try response.errorCode.check(about: "producer ID")
             return (ProducerID(response.producerID), ProducerEpoch(response.producerEpoch))
         }
     }

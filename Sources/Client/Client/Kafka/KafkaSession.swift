@@ -22,7 +22,24 @@ final class KafkaSession: ChannelInboundHandler {
     private var received = ByteBuffer()
     private var context: ChannelHandlerContext?
 
+    private let opening: (frame: [ByteSlice], timeout: TimeAmount)?
+    private let openingResponse = AsyncStream.makeStream(of: Answer.self)
+
+    /// `opening` is a request to send as soon as the TCP connection exists.
+    init(opening: (frame: [ByteSlice], timeout: TimeAmount)? = nil) { self.opening = opening }
+
+    /// Yields the response to the opening request.
+    var openingAnswer: AsyncStream<Answer> { openingResponse.stream }
+
     func handlerAdded(context: ChannelHandlerContext) { self.context = context }
+
+    func channelActive(context: ChannelHandlerContext) {
+        if let opening {
+            let continuation = openingResponse.continuation
+            send(opening.frame, timeout: opening.timeout) { continuation.yield($0) }
+        }
+        context.fireChannelActive()
+    }
 
     /// Sends a request's frame; `answer` hears once what came of it, without the frame's length.
     func send(
@@ -59,7 +76,7 @@ final class KafkaSession: ChannelInboundHandler {
         if received.readableBytes == 0 { received = bytes } else { received.writeBuffer(&bytes) }
         while let length = received.getInteger(at: received.readerIndex, as: Int32.self) {
             guard (4...KafkaWire.Limits.frameBytesMax).contains(Int(length)) else {
-                return end(.malformedAnswer("it has \(length) bytes"))
+                return end(.invalidResponse("invalid frame size \(length)"))
             }
             guard received.readableBytes >= 4 + Int(length) else {
                 return received.reserveCapacity(4 + Int(length))
@@ -73,7 +90,7 @@ final class KafkaSession: ChannelInboundHandler {
     private func take(_ frame: [UInt8]) {
         let correlationID = frame.prefix(4).reduce(into: Int32(0)) { $0 = $0 << 8 | Int32($1) }
         guard let call = calls.first, call.correlationID == correlationID else {
-            return end(.malformedAnswer("it answers what was not asked"))
+            return end(.invalidResponse("unexpected correlation ID"))
         }
         calls.removeFirst()
         call.deadline.cancel()
@@ -82,7 +99,7 @@ final class KafkaSession: ChannelInboundHandler {
 
     func channelInactive(context: ChannelHandlerContext) {
         self.context = nil
-        end(.timedOut)
+        end(.connectionLost)
         context.fireChannelInactive()
     }
 

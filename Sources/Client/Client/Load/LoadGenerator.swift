@@ -74,7 +74,8 @@ private struct Share: Sendable {
                     }
                     .connect(host: endpoint.host, port: endpoint.port).get()
             } catch {
-                throw ClientError.unreachable("\(endpoint.authority): \(error)")
+                let reason = ConnectionFailure.Reason(connectError: error)
+                throw ClientError.connectionFailed([ConnectionFailure(endpoint, reason)])
             }
         }
         return Share(loop: loop, bound: bound, numbers: numbers)

@@ -192,7 +192,8 @@ private struct Lane: Sendable {
                     break
                 }
                 report.note(refusal)
-                guard refusal.passes, NIODeadline.now() < giveUp, await Pause.beforeNextTry() else {
+                guard refusal.isRetriable, NIODeadline.now() < giveUp, await Pause.beforeNextTry()
+                else {
                     report.errors += 1
                     break
                 }

@@ -1,10 +1,12 @@
 import ArgumentParser
 
-/// The flags of a node's log, which goes to standard error.
+/// The logging options of `demo`.
+///
+/// The log goes to standard error.
 struct LogOptions: ParsableArguments {
-    @Option(help: "How much is logged: debug, info, warn or error. (default: info)")
+    @Option(help: "The log level: debug, info, warn or error. (default: error)")
     var logLevel: String?
 
-    @Option(help: "How: text (key=value) or json. (default: text)")
+    @Option(help: "The log format: text (key=value) or json. (default: text)")
     var logFormat: String?
 }

@@ -1,7 +1,7 @@
 import ArgumentParser
 import EtcdFront
 
-/// What this build calls itself.
+/// The version of this build.
 enum Version {
     static let number = "0.1.0"
 
@@ -14,5 +14,12 @@ struct VersionCommand: ParsableCommand {
         abstract: "Print the version."
     )
 
-    func run() { print(Version.text) }
+    @OptionGroup var output: OutputOptions
+
+    func run() {
+        output.show(
+            ["version": .text(Version.number), "etcd_api": .text("\(ServerVersion.etcd)")],
+            message: Version.text
+        )
+    }
 }

@@ -58,9 +58,9 @@ def wait_until(condition, what="the condition", timeout=60, ignore=(), interval=
 
 
 def environment(extra=None):
-    """The caller's environment without proxies: everything under test is on loopback."""
+    """The caller's environment without proxies and contexts: everything under test is on loopback."""
     inherited = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")}
-    return inherited | (extra or {})
+    return inherited | {"MARTLET_CONTEXTS": os.devnull, "MARTLET_CONTEXT": ""} | (extra or {})
 
 
 def run(*command, check=True, input="", timeout=120, env=None, cwd=None):

@@ -77,7 +77,7 @@ struct KafkaSessionTests {
         let pair = try Pair()
         pair.send()
         try pair.receive([UInt8]("HTTP/1.1".utf8))
-        #expect(pair.answers.texts == ["malformedAnswer(\"it has 1213486160 bytes\")"])
+        #expect(pair.answers.texts == ["invalidResponse(\"invalid frame size 1213486160\")"])
     }
 
     @Test func whoWaitsTooLongHearsThatNothingIsKnown() throws {

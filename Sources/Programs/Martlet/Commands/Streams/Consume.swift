@@ -9,16 +9,16 @@ import Synchronization
 
 struct Consume: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Print the records of a topic: all that there are, or also those to come.",
+        abstract: "Print a topic's records up to its current end, or follow it.",
         discussion: """
             Examples:
-              martlet consume orders                              values, a line each
-              martlet consume orders --from -10 --follow          the last ten, and what comes
+              martlet consume orders                              one value per line
+              martlet consume orders --from -10 --follow          the last ten, then new records
               martlet consume orders --from 15m --format '%T %k %v\\n'
-              martlet consume orders --group billing -o json      where the group was, and commits
+              martlet consume orders --group billing -o json      resume and commit as a group
 
-            --from takes \(RecordPlace.words).
-            --format knows \(RecordFormat.words).
+            --from takes \(RecordPosition.syntax).
+            --format expands \(RecordFormat.syntax).
             """
     )
 
@@ -27,55 +27,62 @@ struct Consume: AsyncParsableCommand {
 
     @Option(
         parsing: .unconditional,
-        help: "Where to begin; with --group where it has committed nothing."
+        help: "Where to start. With --group, it applies to partitions without a committed offset."
     )
-    var from = RecordPlace.start
+    var from = RecordPosition.start
 
-    @Option(help: "Only this partition; may be given repeatedly.")
+    @Option(name: .shortAndLong, help: "Read only this partition. Repeatable.")
     var partition: [Int32] = []
 
-    @Option(name: .shortAndLong, help: "Read as a member of this consumer group, and commit.")
+    @Option(name: .shortAndLong, help: "Join this consumer group and commit offsets.")
     var group: String?
 
-    @Flag(name: .shortAndLong, help: "Go on with what comes, until Ctrl-C.")
+    @Flag(name: .shortAndLong, help: "Wait for new records until interrupted.")
     var follow = false
 
-    @Option(name: .customShort("n"), help: "End after so many records.")
+    @Option(name: .customShort("n"), help: "Stop after this many records.")
     var count: Int?
 
-    @Flag(help: "Also what open transactions may still take back, and what was aborted.")
+    @Flag(help: "Include records of open and aborted transactions.")
     var uncommitted = false
 
-    @Option(name: .shortAndLong, help: "table, json (an object a line) or yaml; else values alone.")
+    @Option(
+        name: .shortAndLong,
+        help: "The output format; json is one object per line. (default: raw values)"
+    )
     var output: OutputFormat?
 
     @Option(help: "A template for each record.")
     var format: String?
 
-    @OptionGroup var brokers: Brokers
+    @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
     func validate() throws {
         if output != nil, format != nil {
-            throw ValidationError("--output and --format contradict each other.")
+            throw ValidationError("--output and --format cannot be combined.")
         }
         if group != nil, !partition.isEmpty {
             throw ValidationError(
-                "A group shares out its partitions itself: leave --partition away."
+                "--group and --partition cannot be combined: the group assigns the partitions."
             )
         }
         if let count, count < 1 {
-            throw ValidationError("-n takes a number of records, at least 1.")
+            throw ValidationError("-n must be at least 1.")
         }
     }
 
     func run() async throws {
-        let format = try Output.usage { () throws(CLIError) in try recordFormat() }
-        let ending = Ending()
-        // A member that leaves in order spares the others the wait until it is taken for dead.
-        let trap = SignalTrap { isFirst in isFirst ? ending.begin() : ending.force() }
-        try await brokers.withClient { client in
-            if output == .table { _ = Output.write(Array(RecordFormat.tableHead.utf8)) }
-            try await read(with: client, as: format, until: ending)
+        let format = try recordFormat()
+        let stop = StopRequest()
+        // Leaving the group spares its other members the wait for the session timeout.
+        let trap = SignalTrap { isFirst in if isFirst { stop.request() } else { Output.endAtOnce() }
+        }
+        try await kafka.withClient { client in
+            if output == .table { _ = Output.write(Array(RecordFormat.tableHeader.utf8)) }
+            // Records on the terminal show the progress themselves, as may the reader of a pipe.
+            try await Progress.during("reading \(topic)", if: Output.isFile) {
+                try await read(with: client, as: format, until: stop)
+            }
         }
         withExtendedLifetime(trap) {}
     }
@@ -93,7 +100,7 @@ struct Consume: AsyncParsableCommand {
     private func read(
         with client: KafkaClient,
         as format: RecordFormat,
-        until ending: Ending
+        until stop: StopRequest
     ) async throws {
         let starts = try await from.offsets(in: topic, partitions: partition, of: client)
         let wanted = partition.isEmpty ? nil : partition
@@ -109,11 +116,14 @@ struct Consume: AsyncParsableCommand {
         do {
             try await consumer.begin()
             var printer = RecordPrinter(topic: topic, format: format, left: count ?? .max)
-            while !ending.hasBegun, follow || consumer.isBefore(ends) {
+            while !stop.isRequested, follow || consumer.isBefore(ends) {
                 let batches = try await consumer.next()
-                let goesOn = printer.print(batches, upTo: ends)
+                let wantsMore = printer.print(batches, upTo: ends)
+                Progress.update(
+                    "read \(Count.of((count ?? .max) - printer.left, "record")) from \(topic)"
+                )
                 try await consumer.commit(except: printer.unwritten)
-                guard goesOn else { break }
+                guard wantsMore else { break }
             }
             await consumer.close()
         } catch {
@@ -124,30 +134,28 @@ struct Consume: AsyncParsableCommand {
 }
 
 extension KafkaConsumer {
-    /// Whether some partition that it reads has records before these ends.
+    /// Whether an assigned partition has unread records before its end offset.
     fileprivate func isBefore(_ ends: [Int32: Int64]) -> Bool {
         positions.contains { $0.value < ends[$0.key] ?? 0 }
     }
 }
 
-/// Whether the command is to end; set by a signal, on whatever thread.
-private final class Ending: Sendable {
+/// Set by a signal handler, on any thread.
+private final class StopRequest: Sendable {
     private let flag = Atomic(false)
 
-    var hasBegun: Bool { flag.load(ordering: .relaxed) }
+    var isRequested: Bool { flag.load(ordering: .relaxed) }
 
-    func begin() { flag.store(true, ordering: .relaxed) }
-
-    func force() { Output.endAtOnce() }
+    func request() { flag.store(true, ordering: .relaxed) }
 }
 
-/// Writes records and knows how far it has come.
+/// Prints records up to a limit.
 private struct RecordPrinter {
     let topic: String
     let format: RecordFormat
     var left: Int
 
-    /// The first record of a partition that came and was not written.
+    /// By partition, the offset of the first record that was fetched but not printed.
     private(set) var unwritten: [Int32: Int64] = [:]
 
     init(topic: String, format: RecordFormat, left: Int) {
@@ -156,9 +164,9 @@ private struct RecordPrinter {
         self.left = left
     }
 
-    /// False when there is no more to be written, or nobody who reads it.
+    /// Returns false once the limit is reached or standard output is closed.
     ///
-    /// Records behind `ends` came after the command was begun; a partition without an end has none.
+    /// Records from `ends` on were produced after the command started, and are skipped.
     mutating func print(_ batches: [KafkaConsumer.Batch], upTo ends: [Int32: Int64]) -> Bool {
         var bytes: [UInt8] = []
         for batch in batches {

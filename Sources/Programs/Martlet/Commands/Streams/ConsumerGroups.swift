@@ -7,7 +7,7 @@ import KafkaWire
 struct ConsumerGroups: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "group",
-        abstract: "See consumer groups, have them go on elsewhere, delete them.",
+        abstract: "Inspect, reset and delete consumer groups.",
         discussion: """
             Examples:
               martlet group describe billing
@@ -17,16 +17,32 @@ struct ConsumerGroups: AsyncParsableCommand {
         subcommands: [List.self, Describe.self, Reset.self, Delete.self]
     )
 
+    /// Active members keep their own positions, and would overwrite or recreate the offsets.
+    private static func requireEmpty(
+        _ name: String,
+        _ client: KafkaClient,
+        mustExist: Bool
+    ) async throws {
+        let group = try await client.group(name)
+        guard group != nil || !mustExist else {
+            throw KafkaClientError.refused(.groupIDNotFound, "there is no group '\(name)'")
+        }
+        guard let members = group?.members, !members.isEmpty else { return }
+        throw CommandFailure(
+            failure: "group '\(name)' has \(Count.of(members.count, "member"))",
+            cause: "only an empty group can be reset or deleted",
+            fix: "stop them first: martlet group describe \(name)"
+        )
+    }
+
     struct List: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Each group and its state.")
+        static let configuration = CommandConfiguration(abstract: "List the consumer groups.")
 
-        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
-        var output = OutputFormat.table
-
-        @OptionGroup var brokers: Brokers
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await brokers.withClient { client in
+            try await kafka.withClient { client in
                 let groups = try await client.groups()
                 let value = OutputValue.list(
                     groups.map { group in
@@ -36,7 +52,7 @@ struct ConsumerGroups: AsyncParsableCommand {
                         ]
                     }
                 )
-                value.show(as: output) {
+                value.show(as: output.format) {
                     Table.show(
                         [["GROUP", "STATE", "PROTOCOL"]]
                             + groups.map { [$0.groupID.text, $0.groupState, $0.groupType] }
@@ -48,69 +64,66 @@ struct ConsumerGroups: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete a group without members, with all that it has committed."
+            abstract: "Delete an empty group and its committed offsets."
         )
 
-        @Argument(help: "Its name.")
+        @Argument(help: "The group's name.")
         var name: String
 
-        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
-        var output = OutputFormat.table
-
-        @OptionGroup var deletion: Deletion
-        @OptionGroup var brokers: Brokers
+        @OptionGroup var output: OutputOptions
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await brokers.withClient { client in
-                guard !deletion.dryRun else {
+            try await kafka.withClient { client in
+                guard !confirmation.dryRun else {
+                    try await ConsumerGroups.requireEmpty(name, client, mustExist: true)
                     let offsets = try await client.committedOffsets(of: name)
                     let value: OutputValue = [
                         "name": .text(name), "deleted": .flag(false),
                         "partitions": .number(Int64(offsets.count)),
                     ]
-                    return value.show(as: output) {
+                    return value.show(as: output.format) {
                         let partitions = Count.of(offsets.count, "partition")
-                        print("would delete group \(name): committed in \(partitions)")
+                        Output.message("would delete group \(name): offsets of \(partitions)")
                     }
                 }
-                try deletion.confirm("group", name)
+                try confirmation.askForName("group", name)
                 try await client.deleteGroup(name)
                 let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
-                value.show(as: output) { print("deleted group \(name)") }
+                value.show(as: output.format) { Output.message("deleted group \(name)") }
             }
         }
     }
 
     struct Reset: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Have a group go on from another place; it must have no members.",
-            discussion: "--to takes \(RecordPlace.words).",
+            abstract: "Reset the committed offsets of an empty group.",
+            discussion: "--to takes \(RecordPosition.syntax).",
             aliases: ["reset-offsets"]
         )
 
         @Argument(help: "The group's name.")
         var name: String
 
-        @Option(help: "The topic of which it is to read on.")
+        @Option(name: .shortAndLong, help: "The topic whose offsets are reset.")
         var topic: String
 
-        @Option(help: "Only this partition; may be given repeatedly.")
+        @Option(name: .shortAndLong, help: "Reset only this partition. Repeatable.")
         var partition: [Int32] = []
 
-        @Option(parsing: .unconditional, help: "From where.")
-        var to: RecordPlace
+        @Option(parsing: .unconditional, help: "The new position.")
+        var to: RecordPosition
 
-        @Flag(help: "Only show what would change.")
-        var dryRun = false
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
-        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
-        var output = OutputFormat.table
-
-        @OptionGroup var brokers: Brokers
+        private var dryRun: Bool { confirmation.dryRun }
 
         func run() async throws {
-            try await brokers.withClient { client in
-                try await checkIsIdle(client)
+            try await kafka.withClient { client in
+                try await ConsumerGroups.requireEmpty(name, client, mustExist: false)
                 let present = try await client.committedOffsets(of: name)
                     .filter { $0.topic == topic }
                 let wanted = try await to.offsets(
@@ -119,6 +132,8 @@ struct ConsumerGroups: AsyncParsableCommand {
                     of: client
                 ).sorted { $0.key < $1.key }
                 if !dryRun {
+                    let partitions = Count.of(wanted.count, "partition")
+                    try confirmation.ask("Reset group \(name) in \(partitions) of \(topic)?")
                     let offsets = wanted.map {
                         CommittedOffset(topic: topic, partition: $0.key, offset: $0.value)
                     }
@@ -130,20 +145,6 @@ struct ConsumerGroups: AsyncParsableCommand {
                 }
                 show(rows)
             }
-        }
-
-        /// Members go on from where they are, whatever is committed beside them.
-        private func checkIsIdle(_ client: KafkaClient) async throws {
-            let members = try await client.group(name)?.members ?? []
-            guard !members.isEmpty else { return }
-            Output.printError(
-                CLIError(
-                    failure: "group '\(name)' has \(Count.of(members.count, "member"))",
-                    cause: "only a group whose members are stopped can go on from another place",
-                    fix: "stop them first: martlet group describe \(name)"
-                )
-            )
-            throw ExitCode.failure
         }
 
         private func show(_ rows: [(partition: Int32, before: Int64?, offset: Int64)]) {
@@ -159,7 +160,7 @@ struct ConsumerGroups: AsyncParsableCommand {
                     }
                 ),
             ]
-            value.show(as: output) {
+            value.show(as: output.format) {
                 Table.show(
                     [["PARTITION", "BEFORE", dryRun ? "WOULD BE" : "NOW"]]
                         + rows.map {

@@ -7,19 +7,17 @@ import KafkaWire
 extension ConsumerGroups {
     struct Describe: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "How far a group has come in each partition, how far it lags, who reads it."
+            abstract: "Show a group's committed offsets, lag and members by partition."
         )
 
         @Argument(help: "The group's name.")
         var name: String
 
-        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
-        var output = OutputFormat.table
-
-        @OptionGroup var brokers: Brokers
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await brokers.withClient { client in
+            try await kafka.withClient { client in
                 guard let group = try await client.group(name) else {
                     throw KafkaClientError.refused(.groupIDNotFound, "there is no group '\(name)'")
                 }
@@ -30,10 +28,11 @@ extension ConsumerGroups {
                     "members": .list(group.members.map(\.described)),
                     "partitions": .list(rows.map(\.value)),
                 ]
-                value.show(as: output) {
+                value.show(as: output.format) {
                     let members = Count.of(group.members.count, "member")
-                    print("group \(name): \(group.state), \(members)\n")
-                    Table.show([GroupProgress.heads] + rows.map(\.cells))
+                    Output.message("group \(name): \(group.state), \(members)")
+                    print("")
+                    Table.show([GroupProgress.header] + rows.map(\.cells))
                 }
             }
         }
@@ -49,7 +48,7 @@ extension ConsumerGroups {
                 let committed = offsets.filter { $0.topic == topic }
                 let owned = owners[topic] ?? [:]
                 let partitions = Set(committed.map(\.partition)).union(owned.keys).sorted()
-                // What was committed outlives the topic for a while.
+                // Committed offsets can outlive their topic.
                 let ends = try? await client.offsets(of: .end, in: topic, partitions: partitions)
                 for partition in partitions {
                     rows.append(
@@ -69,7 +68,7 @@ extension ConsumerGroups {
 }
 
 private struct GroupProgress {
-    static let heads = ["TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER"]
+    static let header = ["TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER"]
 
     let topic: String
     let partition: Int32
@@ -98,7 +97,7 @@ private struct GroupProgress {
 }
 
 extension DescribedGroup {
-    /// Who reads what, by topic and partition.
+    /// The member ID by topic and partition.
     fileprivate var owners: [String: [Int32: String]] {
         var owners: [String: [Int32: String]] = [:]
         for member in members {

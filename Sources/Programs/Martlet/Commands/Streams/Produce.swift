@@ -1,7 +1,8 @@
-import Configuration
 import ArgumentParser
 import Bytes
 import Client
+import Configuration
+import KafkaWire
 import Streams
 
 #if canImport(Glibc)
@@ -10,69 +11,89 @@ import Glibc
 
 struct Produce: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Write records to a topic: arguments, or lines of standard input.",
+        abstract: "Write records to a topic, from arguments or from lines of standard input.",
         discussion: """
-            Each record is written once, and on a majority's disks before the command ends.
-              martlet produce orders 'first' 'second'
-              martlet produce orders --key-separator : < orders.txt
+            The producer is idempotent, and waits until a majority of replicas has stored each record.
+
+            Examples:
+              martlet produce orders first second
+              martlet produce orders --key-separator '\\t' < orders.tsv
               martlet consume orders -o json | martlet produce copy --input json
-              martlet produce settings -k colour --null       (deletes the key when compacted)
+              martlet produce settings -k color --null
             """
     )
 
     @Argument(help: "The topic's name.")
     var topic: String
 
-    @Argument(help: "Values of records; lines of standard input if there are none.")
+    @Argument(help: "The records. (default: the lines of standard input)")
     var values: [String] = []
 
-    // `--key` is that of a certificate, here as everywhere.
-    @Option(name: [.customShort("k"), .long], help: "The key of all records.")
+    // `--key` is the TLS private key.
+    @Option(name: [.customShort("k"), .long], help: "The key of every record.")
     var recordKey: String?
 
-    @Option(help: "What parts keys from values in lines.")
+    @Option(
+        help: "Split each line into key and value at this text; \\t, \\0 and \\xNN are expanded."
+    )
     var keySeparator: String?
 
     @Option(
         name: [.customShort("H"), .long],
-        help: "A header of all records, NAME=VALUE; repeatedly."
+        help: ArgumentHelp("A header for every record. Repeatable.", valueName: "name=value")
     )
     var header: [String] = []
 
-    @Option(help: "The partition; else by the key, as Kafka's client for Java has it, or by turns.")
+    @Option(
+        name: .shortAndLong,
+        help: "The partition. (default: by the key's hash, or round-robin)"
+    )
     var partition: Int32?
 
-    @Option(
-        help: "What a line is: lines (a value each) or json (as 'consume -o json' writes them)."
-    )
+    @Option(help: "The input format: a value per line, or JSON as 'consume -o json' prints it.")
     var input = RecordInput.Format.lines
 
-    @Option(help: "How batches are compressed: none, gzip, snappy, lz4 or zstd.", transform: codec)
+    @Flag(help: "Split at line feeds only; keep carriage returns and byte order marks.")
+    var raw = false
+
+    @Option(
+        name: [.customShort("z"), .long],
+        help: "The compression codec: none, gzip, snappy, lz4 or zstd.",
+        transform: codec
+    )
     var compression = CompressionCodec.none
 
-    @Flag(help: "One record without a value.")
+    @Flag(help: "Write one tombstone: a record with a null value.")
     var null = false
 
-    @Option(name: .shortAndLong, help: "How the outcome is written: table, json or yaml.")
-    var output = OutputFormat.table
-
-    @OptionGroup var brokers: Brokers
+    @OptionGroup var output: OutputOptions
+    @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
     func validate() throws {
-        if null, !values.isEmpty { throw ValidationError("--null is a record without a value.") }
+        if null, !values.isEmpty { throw ValidationError("--null cannot be combined with values.") }
         if recordKey != nil, keySeparator != nil {
-            throw ValidationError("--record-key and --key-separator contradict each other.")
+            throw ValidationError("--record-key and --key-separator cannot be combined.")
         }
     }
 
     func run() async throws {
-        try await brokers.withClient { client in
+        if input == .json, keySeparator != nil {
+            Output.warn("--key-separator has no effect with --input json")
+        }
+        try await kafka.withClient { client in
             let producer = try await KafkaProducer(client, topic: topic, codec: compression)
+            let isTyped = !null && values.isEmpty && isatty(STDIN_FILENO) == 1
+            if isTyped { Output.writeError("Enter one record per line; finish with Ctrl-D.\n") }
             do {
-                try await write(to: producer)
+                try await Progress.during("writing to \(topic)", if: !isTyped) {
+                    try await write(to: producer)
+                }
                 await producer.close()
             } catch {
                 await producer.close()
+                if error is KafkaClientError, producer.recordCount > 0 {
+                    Output.note("at least \(Self.written(producer.recordCount)) before this error")
+                }
                 throw error
             }
             try report(producer)
@@ -82,37 +103,56 @@ struct Produce: AsyncParsableCommand {
     private func write(to producer: KafkaProducer) async throws {
         let input = RecordInput(
             format: input,
-            keySeparator: Array((keySeparator ?? "").utf8),
+            keySeparator: RecordInput.separator(keySeparator ?? ""),
+            isRaw: raw,
             key: recordKey.map { ByteSlice($0) },
             partition: partition,
             headers: header.map { Self.header($0) }
         )
-        if null || !values.isEmpty {
-            for value in null ? [nil] : values.map(Optional.some) {
-                var record = try input.record(from: [])
-                record.value = value.map { ByteSlice($0) }
-                try await producer.send(record)
+        var sender = LineSender(input: input, producer: producer)
+        do {
+            if null {
+                try await producer.send(input.record(value: nil))
+            } else if values.isEmpty {
+                try await sendStandardInput(with: &sender)
+            } else {
+                try await sender.send(values.map { ArraySlice($0.utf8) })
             }
-            return try await producer.flush()
-        }
-        if isatty(STDIN_FILENO) == 1 {
-            Output.writeError("A record a line; Ctrl-D ends.\n")
-        }
-        var lines = InputLines()
-        while let more = try lines.next() {
-            for line in more { try await producer.send(try input.record(from: line)) }
-            // Whoever types, or writes a line now and then, has each written at once.
-            if lines.mustWait { try await producer.flush() }
+        } catch var error as CLIError {
+            // Every line before the invalid one is written, so the user knows where to resume.
+            try await producer.flush()
+            error.fix = "\(Self.written(producer.recordCount)) before this error; \(error.fix)"
+            throw error
         }
         try await producer.flush()
+        if let first = sender.firstUnsplit {
+            Output.warn(
+                "wrote \(Count.of(sender.unsplitCount, "record")) without a key, starting at line "
+                    + "\(first): the separator '\(keySeparator ?? "")' was not found"
+            )
+        }
+    }
+
+    private func sendStandardInput(with sender: inout LineSender) async throws {
+        var reader = LineReader(isRaw: raw, alternative: "add --raw to keep the bytes unchanged")
+        while let lines = try reader.next() {
+            try await sender.send(lines)
+            // Lines that trickle in are written at once.
+            if reader.wouldBlock { try await sender.producer.flush() }
+            Progress.update("wrote \(Count.of(sender.producer.recordCount, "record")) to \(topic)")
+        }
+    }
+
+    private static func written(_ count: Int) -> String {
+        "\(Count.of(count, "record")) \(count == 1 ? "was" : "were") written"
     }
 
     private static func codec(_ name: String) throws -> CompressionCodec {
-        let names = CompressionCodec.allCases.map { "\($0)" }
-        guard let place = names.firstIndex(of: name) else {
-            throw ValidationError("--compression is one of \(names.joined(separator: ", ")).")
+        guard let codec = CompressionCodec.allCases.first(where: { "\($0)" == name }) else {
+            let names = CompressionCodec.allCases.map { "\($0)" }
+            throw ValidationError("expected one of \(names.joined(separator: ", "))")
         }
-        return CompressionCodec.allCases[place]
+        return codec
     }
 
     private static func header(_ word: String) -> (name: ByteSlice, value: ByteSlice?) {
@@ -120,9 +160,9 @@ struct Produce: AsyncParsableCommand {
         return (ByteSlice(String(parts[0])), parts.count > 1 ? ByteSlice(String(parts[1])) : nil)
     }
 
-    private func report(_ producer: KafkaProducer) throws {
+    private func report(_ producer: KafkaProducer) throws(CommandFailure) {
         let tallies = producer.tallies.sorted { $0.key < $1.key }
-        let count = tallies.reduce(0) { $0 + $1.value.records }
+        let count = producer.recordCount
         let value: OutputValue = [
             "topic": .text(topic), "records": .number(Int64(count)),
             "partitions": .list(
@@ -136,19 +176,57 @@ struct Produce: AsyncParsableCommand {
                 }
             ),
         ]
-        value.show(as: output) {
+        value.show(as: output.format) {
             guard count > 0 || producer.refusal == nil else { return }
             let partitions = Count.of(tallies.count, "partition")
-            print("wrote \(Count.of(count, "record")) to \(topic), \(partitions)")
+            Output.message("wrote \(Count.of(count, "record")) to \(topic), \(partitions)")
         }
         guard let refusal = producer.refusal else { return }
-        Output.printError(
-            CLIError(
-                failure: "\(Count.of(refusal.records, "record")) not taken: \(refusal.reason)",
-                cause: "the server refused a batch that held them (\(refusal.code))",
-                fix: "martlet topic describe \(topic)   (shows what the topic takes)"
-            )
+        throw CommandFailure(
+            failure: "\(Count.of(refusal.records, "record")) rejected: \(refusal.reason)",
+            cause: "the server rejected a batch (\(refusal.code))",
+            fix: "check the topic's settings: martlet topic describe \(topic)"
         )
-        throw ExitCode.failure
     }
+}
+
+/// Sends lines as records, and keeps track of their numbers.
+private struct LineSender {
+    let input: RecordInput
+    let producer: KafkaProducer
+    var lineNumber = 0
+
+    /// The lines in which the key separator was missing.
+    var unsplitCount = 0
+    var firstUnsplit: Int?
+
+    mutating func send(_ lines: [ArraySlice<UInt8>]) async throws {
+        let expectsKeys = input.format == .lines && !input.keySeparator.isEmpty
+        for line in lines {
+            lineNumber += 1
+            guard let record = try record(from: line) else { continue }
+            if expectsKeys, record.key == nil {
+                unsplitCount += 1
+                firstUnsplit = firstUnsplit ?? lineNumber
+            }
+            try await producer.send(record)
+        }
+    }
+
+    private func record(from line: ArraySlice<UInt8>) throws(CLIError) -> ProducedRecord? {
+        do throws(JSONRecord.Invalid) {
+            return try input.record(from: line)
+        } catch {
+            throw CLIError(
+                failure: "line \(lineNumber): \(error.problem)",
+                cause: error.expected,
+                fix: "correct the line and resume from it: tail -n +\(lineNumber) FILE"
+            )
+        }
+    }
+}
+
+extension KafkaProducer {
+    /// How many records the brokers have acknowledged.
+    fileprivate var recordCount: Int { tallies.values.reduce(0) { $0 + $1.records } }
 }

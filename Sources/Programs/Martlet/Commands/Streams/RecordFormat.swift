@@ -5,9 +5,12 @@ import EtcdWire
 import Model
 import Streams
 
-/// How records are written: as a template says, or as an object each.
+/// How `consume` prints a record.
 enum RecordFormat: Equatable {
     case template([Part])
+
+    /// Tab-separated columns, with control characters escaped.
+    case table
     case json
     case yaml
 
@@ -18,18 +21,11 @@ enum RecordFormat: Equatable {
 
     static let value = RecordFormat.template([.value, .text([0x0a])])
 
-    /// For people: a line each, columns parted by tabs.
-    static let table = RecordFormat.template([
-        .partition, .text([0x09]), .offset, .text([0x09]), .time, .text([0x09]), .key,
-        .text([0x09]),
-        .value, .text([0x0a]),
-    ])
+    static let tableHeader = "PARTITION\tOFFSET\tTIME\tKEY\tVALUE\n"
 
-    static let tableHead = "PARTITION\tOFFSET\tTIME\tKEY\tVALUE\n"
-
-    static let words =
+    static let syntax =
         "%t topic, %p partition, %o offset, %T time, %s milliseconds since 1970, %k key, %v value, "
-        + "%h headers, %% percent, \\n line feed, \\t tab, \\0 zero"
+        + "%h headers, %% percent, \\n line feed, \\t tab, \\0 NUL"
 
     private static let letters: [Character: Part] = [
         "t": .topic, "p": .partition, "o": .offset, "T": .time, "s": .timestamp, "k": .key,
@@ -40,7 +36,7 @@ enum RecordFormat: Equatable {
         "n": "\n", "t": "\t", "r": "\r", "0": "\0", "\\": "\\",
     ]
 
-    /// Reads a template; says which sign it does not know.
+    /// Parses the value of `--format`.
     init(template: String) throws(CLIError) {
         var parts: [Part] = []
         var text = ""
@@ -56,12 +52,12 @@ enum RecordFormat: Equatable {
                     text = ""
                     parts.append(part)
                 } else {
-                    throw Self.complaint(template, "%\(letter.map(String.init) ?? "")")
+                    throw Self.invalid(template, "%\(letter.map(String.init) ?? "")")
                 }
             case "\\":
                 let letter = rest.popFirst()
                 guard let escaped = letter.flatMap({ Self.escapes[$0] }) else {
-                    throw Self.complaint(template, "\\\(letter.map(String.init) ?? "")")
+                    throw Self.invalid(template, "\\\(letter.map(String.init) ?? "")")
                 }
                 text += escaped
             default: text.append(character)
@@ -71,10 +67,10 @@ enum RecordFormat: Equatable {
         self = .template(parts)
     }
 
-    private static func complaint(_ template: String, _ sign: String) -> CLIError {
+    private static func invalid(_ template: String, _ sequence: String) -> CLIError {
         CLIError(
-            failure: "'\(sign)' means nothing in --format '\(template)'",
-            cause: "there are \(words)",
+            failure: "unknown sequence '\(sequence)' in --format '\(template)'",
+            cause: "the sequences are \(syntax)",
             fix: "--format '%k\\t%v\\n'"
         )
     }
@@ -83,6 +79,13 @@ enum RecordFormat: Equatable {
         switch self {
         case .template(let parts):
             for part in parts { Self.write(part, record, topic, partition, into: &bytes) }
+        case .table:
+            let data = [record.key, record.value].map {
+                TerminalText.escape(bytes: $0?.array ?? [])
+            }
+            let cells = ["\(partition)", "\(record.offset)", UTCTime.text(record.timestamp)] + data
+            bytes += cells.joined(separator: "\t").utf8
+            bytes.append(0x0a)
         case .json:
             bytes += Self.object(record, topic, partition).json.utf8
             bytes.append(0x0a)
@@ -133,7 +136,7 @@ enum RecordFormat: Equatable {
         if record.headers.count > 0 {
             let headers = record.headers.map { header in
                 OutputValue.fields([
-                    OutputValue.Field(name: "name", value: .text(header.name.text)),
+                    RecordText.field("name", header.name),
                     RecordText.field("value", header.value),
                 ])
             }
@@ -143,7 +146,7 @@ enum RecordFormat: Equatable {
     }
 }
 
-/// Bytes in JSON: as text where they are some, else in base64 under a name that says so.
+/// Bytes in JSON: a string if they are UTF-8, or else base64 in a field with a suffix.
 enum RecordText {
     static let base64Suffix = "_base64"
 

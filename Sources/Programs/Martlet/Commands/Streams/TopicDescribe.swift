@@ -5,22 +5,19 @@ import KafkaWire
 extension Topics {
     struct Describe: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract:
-                "A topic's partitions – who leads them, where they begin and end – and settings."
+            abstract: "Show a topic's partitions, leaders, offsets and settings."
         )
 
         @Argument(help: "The topic's name.")
         var name: String
 
-        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
-        var output = OutputFormat.table
-
-        @OptionGroup var brokers: Brokers
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await brokers.withClient { client in
+            try await kafka.withClient { client in
                 let topic = try await client.topic(name)
-                // Partitions without a leader have offsets, which nobody can tell.
+                // Only a partition's leader can report its offsets.
                 let isLed = topic.leaderless == 0
                 let starts = isLed ? try await client.offsets(of: .start, in: name) : [:]
                 let ends = isLed ? try await client.offsets(of: .end, in: name) : [:]
@@ -33,9 +30,10 @@ extension Topics {
                     "partitions": .list(rows.map(\.value)),
                     "settings": .list(settings.map(\.described)),
                 ]
-                value.show(as: output) {
-                    print("topic \(name), ID \(topic.topicID)\n")
-                    Table.show([PartitionRow.heads] + rows.map(\.cells))
+                value.show(as: output.format) {
+                    Output.message("topic \(name), ID \(topic.topicID)")
+                    print("")
+                    Table.show([PartitionRow.header] + rows.map(\.cells))
                     print("")
                     Table.show(
                         [["SETTING", "VALUE", "SET BY"]]
@@ -48,7 +46,7 @@ extension Topics {
 }
 
 private struct PartitionRow {
-    static let heads = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END", "IN-SYNC"]
+    static let header = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END", "IN-SYNC"]
 
     let partition: MetadataResponse.Partition
     let start: Int64?
@@ -80,7 +78,7 @@ private struct PartitionRow {
 }
 
 extension DescribeConfigsResponse.Config {
-    /// Kafka's number for a setting that was given to the topic itself.
+    /// Whether the source is DYNAMIC_TOPIC_CONFIG.
     private var isOwn: Bool { configSource == 1 }
 
     fileprivate var origin: String { isOwn ? "topic" : "default" }

@@ -7,10 +7,10 @@ import KafkaWire
 struct Topics: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "topic",
-        abstract: "Create, see, change and delete topics.",
+        abstract: "Create, inspect, change and delete topics.",
         discussion: """
             Examples:
-              martlet topic create orders --partitions 12 --set retention.ms=86400000
+              martlet topic create orders -p 12 -r 3 --set retention.ms=86400000
               martlet topic describe orders
               martlet topic set orders retention.ms= --partitions 24
               martlet topic list -o json
@@ -21,31 +21,30 @@ struct Topics: AsyncParsableCommand {
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(abstract: "Create a topic.")
 
-        @Argument(help: "Its name: 1 to 249 of a-z A-Z 0-9 . _ -")
+        @Argument(help: "The topic's name: 1 to 249 characters of a-z A-Z 0-9 . _ -")
         var name: String
 
-        @Option(help: "How many partitions; the cluster's default if it is not said.")
-        var partitions: Int32 = -1
+        @Option(name: .shortAndLong, help: "The partition count. (default: the cluster's)")
+        var partitions: Int32?
 
-        @Option(help: "On how many nodes each partition is; the cluster's default, 3 at most.")
-        var replicas: Int16 = -1
+        @Option(name: .shortAndLong, help: "The replication factor. (default: the cluster's)")
+        var replicas: Int16?
 
-        @OptionGroup var settings: TopicSettingWords
+        @OptionGroup var settings: TopicSettingOptions
 
-        @Flag(help: "Only say whether it could be.")
+        @Flag(help: "Validate the request without creating the topic.")
         var dryRun = false
 
-        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
-        var output = OutputFormat.table
-
-        @OptionGroup var brokers: Brokers
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await brokers.withClient { client in
+            settings.warnOfDuplicates()
+            try await kafka.withClient { client in
                 let created = try await client.createTopic(
                     name,
-                    partitions: partitions,
-                    replicas: replicas,
+                    partitions: partitions ?? -1,
+                    replicas: replicas ?? -1,
                     settings: settings.all.map { ($0.name, $0.value ?? "") },
                     isDryRun: dryRun
                 )
@@ -54,11 +53,11 @@ struct Topics: AsyncParsableCommand {
                     "partitions": .number(Int64(created.numPartitions)),
                     "replicas": .number(Int64(created.replicationFactor)),
                 ]
-                value.show(as: output) {
-                    guard !dryRun else { return print("topic \(name) could be created") }
+                value.show(as: output.format) {
+                    guard !dryRun else { return Output.message("topic \(name) could be created") }
                     let partitions = Count.of(Int(created.numPartitions), "partition")
                     let nodes = Count.of(Int(created.replicationFactor), "node")
-                    print("created topic \(name): \(partitions) on \(nodes) each")
+                    Output.message("created topic \(name): \(partitions) on \(nodes) each")
                 }
             }
         }
@@ -66,19 +65,17 @@ struct Topics: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Each topic: its partitions, on how many nodes they are, who leads none."
+            abstract: "List the topics."
         )
 
-        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
-        var output = OutputFormat.table
-
-        @OptionGroup var brokers: Brokers
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await brokers.withClient { client in
+            try await kafka.withClient { client in
                 let topics = try await client.metadata(of: nil).topics
                     .sorted { ($0.name ?? "") < ($1.name ?? "") }
-                OutputValue.list(topics.map(\.summary)).show(as: output) {
+                OutputValue.list(topics.map(\.summary)).show(as: output.format) {
                     Table.show(
                         [["TOPIC", "PARTITIONS", "REPLICAS", "WITHOUT LEADER"]]
                             + topics.map {
@@ -95,22 +92,20 @@ struct Topics: AsyncParsableCommand {
 
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete a topic with all its records, for good."
+            abstract: "Permanently delete a topic and its records."
         )
 
-        @Argument(help: "Its name.")
+        @Argument(help: "The topic's name.")
         var name: String
 
-        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
-        var output = OutputFormat.table
-
-        @OptionGroup var deletion: Deletion
-        @OptionGroup var brokers: Brokers
+        @OptionGroup var output: OutputOptions
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
-            try await brokers.withClient { client in
+            try await kafka.withClient { client in
                 let partitions = try await client.topic(name).partitions
-                guard !deletion.dryRun else {
+                guard !confirmation.dryRun else {
                     let ends = try await client.offsets(of: .end, in: name)
                     let starts = try await client.offsets(of: .start, in: name)
                     let records = ends.reduce(0) { $0 + $1.value - (starts[$1.key] ?? 0) }
@@ -118,17 +113,17 @@ struct Topics: AsyncParsableCommand {
                         "name": .text(name), "deleted": .flag(false),
                         "partitions": .number(Int64(partitions.count)), "records": .number(records),
                     ]
-                    return value.show(as: output) {
-                        print(
+                    return value.show(as: output.format) {
+                        Output.message(
                             "would delete topic \(name): \(Count.of(partitions.count, "partition")),"
                                 + " \(Count.of(Int(records), "record"))"
                         )
                     }
                 }
-                try deletion.confirm("topic", name)
+                try confirmation.askForName("topic", name)
                 try await client.deleteTopic(name)
                 let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
-                value.show(as: output) { print("deleted topic \(name)") }
+                value.show(as: output.format) { Output.message("deleted topic \(name)") }
             }
         }
     }
@@ -136,37 +131,41 @@ struct Topics: AsyncParsableCommand {
     struct Change: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "set",
-            abstract: "Change a topic's settings, or give it more partitions.",
-            discussion: "NAME= without a value gives a setting its default again.",
+            abstract: "Change a topic's settings, or add partitions.",
+            discussion: "NAME= with an empty value restores a setting's default.",
             aliases: ["alter"]
         )
 
         @Argument(help: "The topic's name.")
         var name: String
 
-        @OptionGroup var settings: TopicSettingWords
+        @OptionGroup var settings: TopicSettingOptions
 
-        @Option(help: "How many partitions it is to have; never fewer.")
+        @Option(name: .shortAndLong, help: "The new partition count. It can only be increased.")
         var partitions: Int32?
 
-        @Flag(help: "Only say whether it could be.")
-        var dryRun = false
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
-        @Option(name: .shortAndLong, help: "How it is written: table, json or yaml.")
-        var output = OutputFormat.table
-
-        @OptionGroup var brokers: Brokers
+        private var dryRun: Bool { confirmation.dryRun }
 
         func validate() throws {
             guard !settings.all.isEmpty || partitions != nil else {
                 throw ValidationError(
-                    "Nothing is to be changed: give NAME=VALUE, or --partitions N."
+                    "Nothing to change: give NAME=VALUE or --partitions N."
                 )
             }
         }
 
         func run() async throws {
-            try await brokers.withClient { client in
+            settings.warnOfDuplicates()
+            try await kafka.withClient { client in
+                if !dryRun, let setting = settings.all.first(where: \.mayDeleteRecords) {
+                    try confirmation.ask(
+                        "Changing \(setting.name) can delete records of \(name). Continue?"
+                    )
+                }
                 if !settings.all.isEmpty {
                     let settings = settings.all.map { ($0.name, $0.value) }
                     try await client.setTopic(name, settings, isDryRun: dryRun)
@@ -175,40 +174,20 @@ struct Topics: AsyncParsableCommand {
                     try await client.growTopic(name, to: partitions, isDryRun: dryRun)
                 }
                 let value: OutputValue = ["name": .text(name), "changed": .flag(!dryRun)]
-                value.show(as: output) {
-                    print(dryRun ? "topic \(name) could be changed" : "changed topic \(name)")
+                value.show(as: output.format) {
+                    Output.message(
+                        dryRun ? "topic \(name) could be changed" : "changed topic \(name)"
+                    )
                 }
             }
         }
     }
 }
 
-/// Settings as `create` and `set` both take them, with `--set` or without.
-struct TopicSettingWords: ParsableArguments {
-    @Argument(help: ArgumentHelp("Settings, NAME=VALUE.", valueName: "settings"))
-    var bare: [TopicSettingWord] = []
-
-    @Option(name: .customLong("set"), help: "A setting, NAME=VALUE; may be given repeatedly.")
-    var marked: [TopicSettingWord] = []
-
-    var all: [TopicSettingWord] { bare + marked }
-}
-
-/// `NAME=VALUE`; nothing behind the sign stands for the default.
-struct TopicSettingWord: ExpressibleByArgument {
-    var name: String
-    var value: String?
-
-    init?(argument: String) {
-        let parts = argument.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-        guard parts.count == 2, !parts[0].isEmpty else { return nil }
-        name = String(parts[0])
-        value = parts[1].isEmpty ? nil : String(parts[1])
-    }
-}
-
 extension MetadataResponse.Topic {
-    /// On how many nodes its partitions are; new ones may differ while they move.
+    /// The replication factor.
+    ///
+    /// Partitions may differ during a reassignment.
     var replicas: Int { partitions.map(\.replicaNodes.count).max() ?? 0 }
 
     var leaderless: Int { partitions.count { $0.leaderID < 0 } }

@@ -1,0 +1,127 @@
+import Client
+import Configuration
+import Controller
+import EtcdWire
+import KeyspaceModel
+
+/// The peer address and start command of a member that is being added.
+enum NewMember {
+    static func url(of peer: String) throws(CLIError) -> String {
+        let url = peer.contains("://") ? peer : "http://\(peer)"
+        guard PeerURL(url) != nil else { throw Address.invalid(peer, option: "the peer address") }
+        return url
+    }
+
+    /// The command that starts the new node.
+    static func startCommand(at url: String, joining target: EtcdTarget) -> String {
+        let peer = url.split(separator: "/").last.map(String.init) ?? url
+        let scheme = target.connection.settings.tls.isEnabled ? Address.secureScheme : ""
+        let join = target.connection.addresses.map { "\(scheme)\($0)" }.joined(separator: ",")
+        return "martlet start --name NAME --data-dir DIR --etcd HOST:PORT --kafka HOST:PORT "
+            + "--peer \(peer) --join \(join)"
+    }
+}
+
+extension Member {
+    var hex: String { String(id, radix: 16) }
+
+    var label: String { name.isEmpty ? "member \(hex)" : "\(name) (\(hex))" }
+
+    /// The advertised etcd address.
+    ///
+    /// Nil if the member has never started.
+    var endpoint: Endpoint? {
+        guard let host = clientURLs.first?.split(separator: "/").last,
+            let address = Address(String(host))
+        else { return nil }
+        return Endpoint(host: address.host, port: address.port)
+    }
+
+    /// The JSON or YAML result of a command: the member, and whether `action` took place.
+    func result(_ action: String, _ isDone: Bool) -> OutputValue {
+        ["name": .text(name), "id": .text(hex), action: .flag(isDone)]
+    }
+}
+
+extension [Member] {
+    /// The member with that name or ID.
+    ///
+    /// Nil if there is none, or if several have the name.
+    func first(named name: String) -> Member? {
+        let byName = filter { $0.name == name }
+        if byName.count == 1 { return byName[0] }
+        return first { $0.id == UInt64(name, radix: 16) }
+    }
+
+    func named(_ name: String) throws(CLIError) -> Member {
+        if let member = first(named: name) { return member }
+        throw CLIError(
+            failure: "there is no member '\(name)'",
+            cause: "the members are \(map(\.label).joined(separator: ", "))",
+            fix: "martlet cluster status"
+        )
+    }
+}
+
+extension EtcdClient {
+    /// A linearizable read of the member list.
+    func memberList() async throws(ClientError) -> MemberListResponse {
+        try await call(.memberList, MemberListRequest(linearizable: true))
+    }
+
+    func listNodes() async throws(ClientError) -> [NodeSummary] {
+        let response: ListNodesResponse = try await call(.listNodes, ListNodesRequest())
+        return response.nodes
+    }
+
+    /// The member with that name or ID.
+    func member(_ name: String) async throws -> Member {
+        try await memberList().members.named(name)
+    }
+
+    func addMember(
+        _ url: String,
+        learner isLearner: Bool,
+        isReplacement: Bool = false
+    ) async throws(ClientError) -> Member {
+        let response: MemberAddResponse = try await call(
+            .memberAdd,
+            MemberAddRequest(peerURLs: [url], isLearner: isLearner, isReplacement: isReplacement)
+        )
+        guard let member = response.member else {
+            throw .invalidResponse("MemberAdd returned no member")
+        }
+        return member
+    }
+
+    /// Promotes a learner, and waits until it votes in every group that the connected node knows.
+    ///
+    /// Until then, the loss of another node could cost a group its majority.
+    func promote(
+        _ member: Member,
+        isResuming: Bool = false,
+        until deadline: ContinuousClock.Instant,
+        output: OutputOptions
+    ) async throws(ClientError) {
+        var isPromoted = isResuming
+        while true {
+            do throws(ClientError) {
+                let _: MemberPromoteResponse = try await call(
+                    .memberPromote,
+                    MemberPromoteRequest(id: member.id)
+                )
+                return
+            } catch {
+                // The last group may have added the vote between two requests.
+                if isPromoted, error.isRejection("can only promote a learner member") { return }
+                guard error.isRejection("promote it again to wait on"), .now < deadline else {
+                    throw error
+                }
+                if !isPromoted {
+                    output.step("promoted \(member.label); waiting until it votes in every group")
+                }
+                isPromoted = true
+            }
+        }
+    }
+}

@@ -1,0 +1,89 @@
+import ArgumentParser
+import Client
+import Configuration
+
+/// Connection settings with their files loaded, and the errors that both protocols share.
+struct Connection {
+    let settings: ConnectionSettings
+    let addresses: [Endpoint]
+    let access: ClientAccess
+
+    init(_ settings: ConnectionSettings) throws(CLIError) {
+        if let note = settings.note { Output.note(note) }
+        self.settings = settings
+        addresses = try settings.addresses()
+        access = try settings.access()
+    }
+
+    /// The command that shows the cluster's state.
+    var statusCommand: String {
+        let isKafkaFlag = settings.service == .kafka && settings.origin == .flag
+        return "martlet cluster status" + (isKafkaFlag ? " --endpoints HOST:2379" : settings.flags)
+    }
+
+    var timedOut: CommandFailure {
+        CommandFailure(
+            .timedOut,
+            failure: "no response within \(settings.timeoutSeconds) s",
+            cause: "the cluster may have no leader or be overloaded; a write may still be applied",
+            fix: "raise --timeout, or check the cluster: \(statusCommand)"
+        )
+    }
+
+    var connectionLost: CommandFailure {
+        CommandFailure(
+            .timedOut,
+            failure: "the connection was closed before the response arrived",
+            cause: "the node stopped, or the network failed; a write may still be applied",
+            fix: "try again, or check the cluster: \(statusCommand)"
+        )
+    }
+
+    var loginRequired: CommandFailure {
+        CommandFailure(
+            .denied,
+            failure: "the \(settings.service.rawValue) port requires a login",
+            cause: "authentication is enabled, and no user was given",
+            fix: settings.advice(adding: "--user NAME --password-file FILE")
+        )
+    }
+
+    var loginFailed: CommandFailure {
+        let password = access.user?.password ?? ""
+        let hasSpace = [password.first, password.last].contains { $0?.isWhitespace == true }
+        let source =
+            switch settings.password {
+            case .file(let path): "the first line of \(path)"
+            case .text: "MARTLET_PASSWORD"
+            case .prompt: "the password"
+            }
+        let users = settings.service == .etcd ? "etcdctl user list" : "martlet user list"
+        return CommandFailure(
+            .denied,
+            failure: "authentication failed for user \(settings.user ?? "")",
+            cause: "the user name or password is wrong"
+                + (hasSpace ? "; the password starts or ends with whitespace" : ""),
+            fix: "check \(source); the etcd and Kafka ports have separate users (\(users))"
+        )
+    }
+
+    func unreachable(_ reason: String) -> CommandFailure {
+        CommandFailure(
+            .unavailable,
+            failure: "cannot connect to \(settings.endpoints)",
+            cause: reason,
+            fix: settings.origin == .builtIn
+                ? "start a node (martlet start --dev), or name yours with --endpoints or a context"
+                : "check that the nodes are running, and check \(settings.endpointsOption)"
+        )
+    }
+
+    func invalidResponse(_ reason: String) -> CommandFailure {
+        CommandFailure(
+            failure: "invalid response: \(reason)",
+            cause:
+                "the server at \(settings.endpoints) violated the \(settings.service.rawValue) protocol",
+            fix: "check \(settings.endpointsOption) and the server's log"
+        )
+    }
+}

@@ -1,0 +1,102 @@
+import Client
+import Configuration
+
+/// Where and how a command connects, after flags and context are combined.
+///
+/// No file has been read yet.
+struct ConnectionSettings {
+    /// Where the endpoints came from.
+    enum Origin: Equatable {
+        case builtIn
+        case flag
+        case context(String)
+    }
+
+    enum PasswordSource: Equatable {
+        case file(String)
+        case text(String)
+        case prompt
+    }
+
+    let service: Service
+    let timeoutSeconds: Int
+
+    /// Comma-separated, as the user wrote them.
+    var endpoints: String
+    var origin = Origin.builtIn
+    var tls = ClientTLS()
+    var user: String?
+    var password = PasswordSource.prompt
+
+    /// The context's keyspace.
+    var keyspace: String?
+
+    /// Explains which of the context's fields were ignored.
+    var note: String?
+
+    init(service: Service, timeoutSeconds: Int) {
+        self.service = service
+        self.timeoutSeconds = timeoutSeconds
+        endpoints = "127.0.0.1:\(service.defaultPort)"
+    }
+
+    /// The flags with which a suggested command reaches the same cluster.
+    var flags: String {
+        switch origin {
+        case .builtIn: ""
+        case .flag: " --endpoints \(endpoints)"
+        case .context(let name): " --context \(name)"
+        }
+    }
+
+    /// How to apply `options`: to the context if the endpoints came from one, or else to the command.
+    func advice(adding options: String) -> String {
+        guard case .context(let name) = origin else { return "add \(options)" }
+        return "martlet context set \(name) \(options)"
+    }
+
+    /// The option that sets the endpoints.
+    var endpointsOption: String {
+        guard case .context = origin else { return "--endpoints" }
+        return "--\(service.contextField.rawValue)"
+    }
+
+    func addresses() throws(CLIError) -> [Endpoint] {
+        try EndpointList.parse(
+            endpoints,
+            of: service,
+            option: endpointsOption,
+            hasTLS: tls.isEnabled
+        )
+    }
+
+    /// Reads the TLS files and the password, which may prompt.
+    func access() throws(CLIError) -> ClientAccess {
+        ClientAccess(
+            timeoutSeconds: Int64(timeoutSeconds),
+            tls: try tls.context(protocols: service == .etcd ? ["h2"] : []),
+            user: try credentials()
+        )
+    }
+
+    private func credentials() throws(CLIError) -> ClientAccess.User? {
+        guard let user, !user.isEmpty else { return nil }
+        let text: String? =
+            switch password {
+            case .file(let path): try Password.read(from: path)
+            case .text(let text): text
+            case .prompt: try Password.prompt(for: user)
+            }
+        guard let text else {
+            let hasPassword = user.contains(":")
+            throw CLIError(
+                failure: "no password for user \(user.prefix { $0 != ":" })",
+                cause: hasPassword
+                    ? "--user NAME:PASSWORD is not supported, because other local users can read arguments"
+                    : "neither --password-file nor MARTLET_PASSWORD is set, and there is no terminal",
+                fix: advice(adding: "--password-file FILE") + ", or set MARTLET_PASSWORD"
+            )
+        }
+        return ClientAccess.User(name: user, password: text)
+    }
+}

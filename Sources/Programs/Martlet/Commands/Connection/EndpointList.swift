@@ -1,0 +1,43 @@
+import Client
+import Configuration
+
+/// The two client protocols.
+enum Service: String, CaseIterable {
+    case etcd
+    case kafka = "Kafka"
+
+    var defaultPort: Int { self == .etcd ? 2379 : 9092 }
+    var contextField: Context.Field { self == .etcd ? .etcdEndpoints : .kafkaEndpoints }
+}
+
+/// Comma-separated `HOST:PORT` addresses.
+///
+/// Those of etcd may be URLs.
+enum EndpointList {
+    static func split(_ text: String) -> [String] {
+        text.split { $0 == "," || $0.isWhitespace }.map(String.init)
+    }
+
+    static func parse(
+        _ text: String,
+        of service: Service,
+        option: String,
+        hasTLS: Bool
+    ) throws(CLIError) -> [Endpoint] {
+        var endpoints: [Endpoint] = []
+        for part in split(text).isEmpty ? [text] : split(text) {
+            let plain = service == .etcd ? try Address.hostAndPort(part[...], byTLS: hasTLS) : part
+            guard !plain.contains("/"), let address = Address(plain) else {
+                let rest = part.firstRange(of: "://").map { String(part[$0.upperBound...]) } ?? part
+                let example = [rest, "\(rest):\(service.defaultPort)"].compactMap { Address($0) }
+                throw CLIError(
+                    failure: "'\(plain)' is not an address",
+                    cause: "\(option) takes HOST:PORT,... with ports from 1 to 65535",
+                    fix: "\(option) \(example.first?.description ?? "HOST:\(service.defaultPort)")"
+                )
+            }
+            endpoints.append(Endpoint(host: address.host, port: address.port))
+        }
+        return endpoints
+    }
+}

@@ -1,0 +1,94 @@
+import ArgumentParser
+import Client
+import Configuration
+
+/// A cluster's etcd port and a keyspace.
+struct EtcdTarget {
+    let connection: Connection
+
+    /// Always sent as a header, so it also applies when a command connects to other members.
+    let keyspace: String?
+
+    /// Connects to the first of `endpoints` that responds, with the same credentials and keyspace.
+    func withClient<Value>(
+        at endpoints: [Endpoint],
+        _ body: (EtcdClient) async throws -> Value
+    ) async throws -> Value {
+        try await EtcdClient.withConnection(
+            to: endpoints,
+            keyspace: keyspace,
+            connection.access,
+            body
+        )
+    }
+
+    func explain(_ error: ClientError) async -> CommandFailure {
+        switch error {
+        case .connectionFailed(let failures):
+            await ConnectionDiagnosis(connection: connection).explain(failures)
+        case .unreachable(let reason): connection.unreachable(reason)
+        case .refused(let code, let message): rejection(code, message)
+        case .timedOut: connection.timedOut
+        case .connectionLost: connection.connectionLost
+        case .invalidResponse(let reason): connection.invalidResponse(reason)
+        }
+    }
+
+    private func rejection(_ code: Int, _ message: String) -> CommandFailure {
+        let error = ClientError.refused(code: code, message)
+        let user = connection.access.user?.name
+        if error.isRejection("user name is empty"), user == nil { return connection.loginRequired }
+        if error.isRejection("invalid user ID or password") { return connection.loginFailed }
+        guard !error.isDenial else {
+            return CommandFailure(
+                .denied,
+                failure: message,
+                cause: "the user's roles do not permit this request, or the login has expired",
+                fix:
+                    "use another --user, or check the roles: etcdctl user get \(user ?? "NAME") --detail"
+            )
+        }
+        // Martlet's own messages may end with advice.
+        let parts =
+            message.hasPrefix("martlet: ")
+            ? message.split(separator: "; ", maxSplits: 1).map(String.init) : [message]
+        let fix =
+            if parts.count == 2 {
+                parts[1]
+            } else if message.hasPrefix("martlet: "), message.contains("keyspace") {
+                "martlet keyspace list\(connection.settings.flags)"
+            } else if message.hasSuffix("requested lease not found") {
+                "list the leases: etcdctl lease list"
+            } else if Self.permanentCodes.contains(code) {
+                "correct the request; retrying it will not help"
+            } else {
+                connection.statusCommand
+            }
+        return CommandFailure(
+            message.hasPrefix("etcdserver: request timed out") ? .timedOut : .failure,
+            failure: parts[0],
+            cause: "the server rejected the request (gRPC status \(code))",
+            fix: fix
+        )
+    }
+
+    /// InvalidArgument, NotFound, AlreadyExists, FailedPrecondition and OutOfRange.
+    private static let permanentCodes: Set = [3, 5, 6, 9, 11]
+}
+
+extension ClientError {
+    /// Whether the server's message ends with `text`, which is how etcd's clients match errors too.
+    func isRejection(_ text: String) -> Bool {
+        guard case .refused(_, let message) = self else { return false }
+        return message.hasSuffix(text)
+    }
+
+    /// Whether the request failed for lack of a login or a permission.
+    var isDenial: Bool {
+        let messages = [
+            "user name is empty", "invalid user ID or password", "permission denied",
+            "invalid auth token",
+        ]
+        return messages.contains(where: isRejection)
+    }
+}

@@ -1,0 +1,124 @@
+import ArgumentParser
+import Bytes
+import Client
+import Configuration
+import KafkaWire
+
+/// The connection options of commands that use the Kafka port.
+struct KafkaOptions: ParsableArguments {
+    @Option(
+        name: [.long, .customLong("brokers")],
+        help: ArgumentHelp(
+            "The Kafka endpoints, tried in order. Repeatable. (default: 127.0.0.1:9092)",
+            valueName: "host:port,..."
+        )
+    )
+    var endpoints: [String] = []
+
+    @OptionGroup var shared: ConnectionOptions
+
+    /// Connects and runs `body`, converting client errors to messages and exit codes.
+    func withClient(_ body: (KafkaClient) async throws -> Void) async throws {
+        try await withConnection { client, _ in try await body(client) }
+    }
+
+    /// Like `withClient`, for commands that open connections of their own.
+    func withConnection(_ body: (KafkaClient, Connection) async throws -> Void) async throws {
+        let connection = try Connection(shared.settings(for: .kafka, endpoints: endpoints))
+        do {
+            try await KafkaClient.withConnection(to: connection.addresses, connection.access) {
+                client in
+                do {
+                    try await body(client, connection)
+                } catch KafkaClientError.refused(.unknownTopicOrPartition, let message) {
+                    throw await Self.unknownTopic(message, client)
+                }
+            }
+        } catch let error as KafkaClientError {
+            throw await Self.explain(error, connection)
+        }
+    }
+
+    /// Suggests a similar topic name.
+    private static func unknownTopic(
+        _ message: String,
+        _ client: KafkaClient
+    ) async -> CommandFailure {
+        let topics = try? await client.metadata(of: nil).topics.compactMap(\.name?.text)
+        let named = message.split(separator: "'").dropFirst().first.map(String.init) ?? ""
+        guard topics?.contains(named) != true else {
+            return CommandFailure(
+                failure: message,
+                cause: "the topic exists, but the partition does not",
+                fix: "martlet topic describe \(named)"
+            )
+        }
+        let similar = Suggestion.nearest(to: named, among: topics ?? [])
+        return CommandFailure(
+            failure: "there is no topic '\(named)'",
+            cause: similar.map { "did you mean '\($0)'?" }
+                ?? "the cluster has \(Count.of(topics?.count ?? 0, "topic")), none with that name",
+            fix: similar.map { "martlet topic describe \($0)" } ?? "martlet topic create \(named)"
+        )
+    }
+
+    private static func explain(
+        _ error: KafkaClientError,
+        _ connection: Connection
+    ) async -> CommandFailure {
+        switch error {
+        case .connectionFailed(let failures):
+            await ConnectionDiagnosis(connection: connection).explain(failures)
+        case .loginRequired: connection.loginRequired
+        case .unreachable(let reason): connection.unreachable(reason)
+        case .refused(.saslAuthenticationFailed, _): connection.loginFailed
+        case .refused(let code, let message):
+            CommandFailure(
+                exitCode(code),
+                failure: message,
+                cause: "the server rejected the request (\(code))",
+                fix: fix(code, message, connection)
+            )
+        case .timedOut: connection.timedOut
+        case .connectionLost: connection.connectionLost
+        case .invalidResponse(let reason): connection.invalidResponse(reason)
+        }
+    }
+
+    private static func exitCode(_ code: KafkaErrorCode) -> ExitCode {
+        switch code {
+        case .topicAuthorizationFailed, .groupAuthorizationFailed, .clusterAuthorizationFailed:
+            .denied
+        case .requestTimedOut: .timedOut
+        default: .failure
+        }
+    }
+
+    private static func fix(
+        _ code: KafkaErrorCode,
+        _ message: String,
+        _ connection: Connection
+    ) -> String {
+        switch code {
+        case .topicAlreadyExists: "martlet topic list"
+        case .invalidConfig:
+            similarSetting(in: message).map { "\($0)=VALUE" } ?? "correct the value"
+        case .nonEmptyGroup, .unknownMemberID: "stop its members first: martlet group describe NAME"
+        case .groupIDNotFound: "martlet group list"
+        case _ where exitCode(code) == .denied: "use another --user"
+        case _ where code.isRetriable:
+            "try again, or check the cluster: \(connection.statusCommand)"
+        default: "correct the request; retrying it will not help"
+        }
+    }
+
+    /// The message for an unknown setting lists the valid ones.
+    private static func similarSetting(in message: String) -> String? {
+        guard let named = message.split(separator: "'").first else { return nil }
+        let known = message.dropFirst(named.count).split { " ,:".contains($0) }
+        return Suggestion.nearest(
+            to: String(named),
+            among: known.map(String.init).filter { $0.contains(".") }
+        )
+    }
+}

@@ -1,0 +1,81 @@
+import ArgumentParser
+import Bytes
+import Configuration
+
+#if canImport(Glibc)
+import Glibc
+#endif
+
+/// Standard output and standard error.
+///
+/// Messages have their control characters escaped; data does not.
+enum Output {
+    /// Whether standard output is redirected to a regular file.
+    static var isFile: Bool {
+        var status = stat()
+        return fstat(STDOUT_FILENO, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+    }
+
+    /// Prints one line of text on standard output.
+    static func message(_ text: String) {
+        Progress.erase()
+        print(TerminalText.escape(text))
+        flush()
+    }
+
+    static func warn(_ text: String) { writeError("warning: \(TerminalText.escape(text))\n") }
+
+    static func note(_ text: String) { writeError("note: \(TerminalText.escape(text))\n") }
+
+    static func printError(_ error: CLIError) {
+        let escaped = CLIError(
+            failure: TerminalText.escape(error.failure),
+            cause: TerminalText.escape(error.cause),
+            fix: TerminalText.escape(error.fix)
+        )
+        writeError("\(escaped)\n")
+    }
+
+    /// Runs `body`, and reports its error as a usage error.
+    static func usage<Value>(
+        _ body: () throws(CLIError) -> Value
+    ) throws(ExitCode) -> Value {
+        do throws(CLIError) {
+            return try body()
+        } catch {
+            printError(error)
+            throw .usage
+        }
+    }
+
+    /// Prints the bytes unchanged, followed by a line feed.
+    static func line(_ bytes: ByteSlice) {
+        bytes.withUnsafeBytes { for byte in $0 { putchar(Int32(byte)) } }
+        putchar(0x0a)
+    }
+
+    /// Writes the bytes unbuffered.
+    ///
+    /// Returns false if the reader has gone.
+    static func write(_ bytes: [UInt8], to descriptor: Int32 = STDOUT_FILENO) -> Bool {
+        var rest = bytes[...]
+        while !rest.isEmpty {
+            let count = Glibc.write(descriptor, [UInt8](rest), rest.count)
+            guard count > 0 || errno == EINTR else { return false }
+            rest = rest.dropFirst(max(0, count))
+        }
+        return true
+    }
+
+    /// Exits without cleaning up, as after a second Ctrl-C.
+    static func endAtOnce() -> Never { _exit(130) }
+
+    static func flush() { fflush(nil) }
+
+    /// Writes unescaped text to standard error, after any buffered output.
+    static func writeError(_ text: String) {
+        Progress.erase()
+        flush()
+        _ = write(Array(text.utf8), to: STDERR_FILENO)
+    }
+}

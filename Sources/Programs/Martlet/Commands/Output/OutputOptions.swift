@@ -1,0 +1,34 @@
+import ArgumentParser
+
+enum OutputFormat: String, ExpressibleByArgument, CaseIterable {
+    case table
+    case json
+    case yaml
+
+    /// `text` and etcdctl's `simple` are synonyms of `table`.
+    init?(argument: String) {
+        self.init(rawValue: ["text", "simple"].contains(argument) ? "table" : argument)
+    }
+}
+
+/// The `-o` option.
+struct OutputOptions: ParsableArguments {
+    @Option(name: [.customShort("o"), .customLong("output")], help: "The output format.")
+    var format = OutputFormat.table
+
+    /// Prints `value` as JSON or YAML, or else the message.
+    func show(_ value: OutputValue, message: String) {
+        value.show(as: format) { Output.message(message) }
+    }
+
+    /// Prints `value` as JSON or YAML, or else the rows, of which the first is the header.
+    func show(_ value: OutputValue, table rows: [[String]]) {
+        value.show(as: format) { Table.show(rows) }
+    }
+
+    /// Reports an intermediate step: on standard error if standard output is JSON or YAML.
+    func step(_ text: String) {
+        guard format != .table else { return Output.message(text) }
+        Output.writeError(TerminalText.escape(text) + "\n")
+    }
+}

@@ -1,0 +1,32 @@
+import ArgumentParser
+import Configuration
+
+/// An error with its exit code.
+///
+/// A bare `CLIError` that leaves a command is a usage error.
+struct CommandFailure: Error {
+    var error: CLIError
+    var exitCode: ExitCode
+
+    init(_ error: CLIError, _ exitCode: ExitCode = .failure) {
+        self.error = error
+        self.exitCode = exitCode
+    }
+
+    init(_ exitCode: ExitCode = .failure, failure: String, cause: String, fix: String) {
+        self.init(CLIError(failure: failure, cause: cause, fix: fix), exitCode)
+    }
+}
+
+/// The codes of docs/reference/cli.md. 64, 69 and 77 come from sysexits.h, and 124 from timeout(1).
+extension ExitCode {
+    /// `cluster status` found a node that is down.
+    static let degraded = ExitCode(2)
+
+    /// The node has left its cluster permanently, so restarting it is pointless.
+    static let removed = ExitCode(3)
+    static let usage = ExitCode(64)
+    static let unavailable = ExitCode(69)
+    static let denied = ExitCode(77)
+    static let timedOut = ExitCode(124)
+}

@@ -1,0 +1,55 @@
+import ArgumentParser
+import Configuration
+import Testing
+
+@testable import Martlet
+
+struct CommandLineTests {
+    @Test(arguments: [
+        (["strt"], "martlet start"), (["Start", "--dev"], "martlet start"),
+        (["kv", "gte", "a"], "martlet kv get"), (["cluster", "stauts"], "martlet cluster status"),
+        (["frobnicate"], "martlet --help"),
+    ])
+    func aMistypedCommandGetsASuggestion(_ words: [String], fix: String) {
+        let error = #expect(throws: CLIError.self) {
+            try CommandPath.check(words, under: Martlet.self)
+        }
+        #expect(error?.fix == fix)
+    }
+
+    @Test(arguments: [
+        [], ["--help"], ["help", "start"], ["kv"], ["kv", "get", "strt"], ["kv", "--help"],
+        ["start", "--dev"], ["version"],
+    ])
+    func otherCommandLinesAreLeftToTheParser(_ words: [String]) throws {
+        try CommandPath.check(words, under: Martlet.self)
+    }
+
+    @Test(arguments: [
+        ("t --timeout 1 --timeout=2", ["--timeout"]), ("t -o json --output yaml", ["--output"]),
+        ("t -fn 1 -n 2 -g a -g b", ["--group", "-n"]), ("t -p 1 -p 2", []),
+        ("t --endpoints a:1 --endpoints b:1", []), ("t --from -n -n 1", []),
+        ("t -n 1 -- -n 2", []), ("t --follow --follow", []),
+    ])
+    func repeatedSingleValueOptionsAreReported(_ line: String, names: [String]) {
+        let words = line.split(separator: " ").map(String.init)
+        #expect(
+            RepeatedOptions.warnings(in: words, of: Consume.self)
+                == names.map { "\($0) was given 2 times; using the last value" }
+        )
+    }
+
+    @Test(
+        arguments: [
+            ("77", LeaseArgument.exact(77)), ("-5", .exact(-5)), ("0x4d", .exact(77)),
+            ("000000000000004d", .exact(77)), ("694D77AA9E38260F", .exact(0x694d_77aa_9e38_260f)),
+            ("7587848943239472143", .exact(7_587_848_943_239_472_143)),
+            ("0000000000000077", .ambiguous(decimal: 77, hexadecimal: 0x77)),
+            ("0000000000000007", .exact(7)), ("", nil), ("0x", nil), ("lease", nil),
+            ("99999999999999999999", nil),
+        ] as [(String, LeaseArgument?)]
+    )
+    func leaseIDs(_ text: String, parsed: LeaseArgument?) {
+        #expect(LeaseArgument(argument: text) == parsed)
+    }
+}
