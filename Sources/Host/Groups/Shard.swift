@@ -310,6 +310,7 @@ public final class Shard {
         passTickForLevels()
         passTickForHistory()
         goOnCompacting()
+        resumeTransfersThatBlockFlushes()
         passTicks()
         passTickForSnapshotQueue()
         journal.passTick(tick)

@@ -29,6 +29,21 @@ private struct Lane: Hashable {
 }
 
 extension Shard {
+    /// Gives the throttle's allowance first to partitions whose snapshot file is half sent.
+    ///
+    /// Such a partition cannot be flushed, so its producers are soon rejected. Behind the transfer of a
+    /// large keyspace it would stay that way until that transfer ends.
+    func resumeTransfersThatBlockFlushes() {
+        for (id, ticket) in snapshotQueue.entries where throttle.isOpen {
+            guard let group = place(of: id).map({ groups[$0] }),
+                let place = group.snapshots.outgoing.firstIndex(where: {
+                    $0.ticket == ticket && $0.received < $0.fileEnd
+                })
+            else { continue }
+            readIfThrottled(place, in: group)
+        }
+    }
+
     /// Gives what the throttle lets go to the oldest.
     func passTickForSnapshotQueue() {
         guard !snapshotQueue.entries.isEmpty else { return }

@@ -94,6 +94,43 @@ import Testing
         #expect(second.allSatisfy { $0.mark == newest[$0.group] })
     }
 
+    @Test func aHalfSentPartitionGoesBeforeAKeyspace() throws {
+        let chunkBytes = Limits.snapshotChunkBytes
+        let slow = Self(bytesPerSecond: chunkBytes)
+        let (partition, mark) = try #require(slow.begun().first)
+        let node = slow.cluster[1]
+        let shard = node.shard
+        shard.completed(
+            .snapshotRead(
+                partition,
+                mark,
+                offset: 0,
+                totalBytes: 1 << 20,
+                bytes: ByteSlice([UInt8](repeating: 0, count: chunkBytes)),
+                target: ReplicaID(3)
+            )
+        )
+        let progress = SnapshotProgress(
+            index: mark.index,
+            received: UInt64(chunkBytes),
+            verdict: .more
+        )
+        shard.accept(
+            progress,
+            from: NodeID(3),
+            in: shard.groups[try #require(shard.place(of: partition))]
+        )
+        let keyspace = try #require(shard.place(of: .defaultKeyspace))
+        shard.beginSnapshot(mark, to: ReplicaID(3), in: shard.groups[keyspace])
+        shard.touch(keyspace)
+
+        slow.cluster.tick(45)
+        let reads = node.snapshotJobs.compactMap { job -> GroupID? in
+            if case .read(let group, _, _, _) = job { group } else { nil }
+        }
+        #expect(reads == [partition, .defaultKeyspace])
+    }
+
     /// A chunk's worth a second.
     @Test func theThrottleCountsWhatIsSent() throws {
         let slow = Self(bytesPerSecond: Limits.snapshotChunkBytes)

@@ -29,6 +29,10 @@ extension SimulationOptions {
         shard.snapshotEntries = random.pick([10, 40])
         shard.raft.catchUpEntries = 10
         shard.snapshotBytesPerSecond = random.pick([100_000, 1_000_000])
+        // A keyspace's chunk is charged in full, so with tiny chunks it would grow faster than it is sent.
+        if shard.snapshotBytesPerSecond < 1_000_000 {
+            snapshotChunkBytes = max(snapshotChunkBytes, 10_000)
+        }
     }
 
     /// Whether replicas of partitions move between nodes in this run.
