@@ -190,8 +190,8 @@ let modules: [Module] = [
             "Bytes", "Client", "Configuration", "Controller", "Credentials", "Environment",
             "EtcdFront", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
-            "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry", "Transport",
-            "YAML",
+            "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
+            "Transport", "YAML",
         ],
         packages: [argumentParser, nioCore, nioHTTP1, nioPosix, nioSSL]
     ),

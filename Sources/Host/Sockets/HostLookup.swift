@@ -16,7 +16,7 @@ public struct HostLookup: Resolver, Sendable {
         let host: String
         let reason: String
 
-        public var description: String { "the name '\(host)' has no address: \(reason)" }
+        public var description: String { "cannot resolve host '\(host)': \(reason)" }
     }
 
     /// Starts the lookup, which occupies a thread until the system resolver answers or times out.

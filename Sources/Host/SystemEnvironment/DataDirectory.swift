@@ -46,7 +46,8 @@ public final class DataDirectory: Sendable {
         cluster: (_ origin: String?) -> ClusterID,
         node: NodeID,
         name: String,
-        peers: String? = nil
+        peers: String? = nil,
+        members: String? = nil
     ) throws(DataDirectoryError) -> DataDirectory {
         // A directory that a node has already used holds acknowledged data, whatever else is in it.
         if let found = ForeignData.find(in: path), try !isUsed(path), try shards(in: path).isEmpty {
@@ -62,7 +63,8 @@ public final class DataDirectory: Sendable {
                 cluster: cluster,
                 node: node,
                 name: name,
-                peers: peers
+                peers: peers,
+                members: members
             )
             return DataDirectory(identity, path: path, lock: lock)
         } catch {
@@ -94,18 +96,19 @@ public final class DataDirectory: Sendable {
         }
     }
 
-    /// What a node that joined a running cluster was told then; nil if the directory is new, or one of
-    /// a node that founded its cluster.
-    public static func joined(in path: String) throws(DataDirectoryError) -> JoinedNode? {
+    /// What the directory records of its node's membership; nil if no node has used it.
+    public static func membership(in path: String) throws(DataDirectoryError) -> RecordedMembership?
+    {
         let file = "\(path)/node.json"
         guard let text = try read(file, in: path) else { return nil }
         guard let identity = NodeIdentity(text) else { throw .malformed(file) }
-        guard let peers = identity.peers else { return nil }
-        return JoinedNode(
+        return RecordedMembership(
             cluster: identity.cluster,
             node: identity.node,
-            name: identity.name,
-            peers: peers
+            members: identity.members,
+            peers: identity.peers,
+            others: identity.others,
+            origin: identity.origin
         )
     }
 
@@ -197,7 +200,8 @@ public final class DataDirectory: Sendable {
         cluster: (_ origin: String?) -> ClusterID,
         node: NodeID,
         name: String,
-        peers: String?
+        peers: String?,
+        members: String?
     ) throws(DataDirectoryError) -> NodeIdentity {
         let file = "\(path)/node.json"
         var identity = NodeIdentity(cluster: cluster(nil), node: node, name: name, boots: 1)
@@ -222,6 +226,7 @@ public final class DataDirectory: Sendable {
             // Without it nobody knows whose they are, nor how often the node was started.
             throw .identityMissing(file)
         }
+        identity.record(members: members)
         if identity.incarnation == .unknown {
             identity.incarnation = Incarnation(max(1, SystemRandomSource().next()))
         }
@@ -307,23 +312,6 @@ public final class DataDirectory: Sendable {
         guard descriptor >= 0 else { return false }
         defer { close(descriptor) }
         return martlet_sync_all(descriptor) == 0
-    }
-}
-
-/// A node that joined a running cluster, as its data directory knows it.
-public struct JoinedNode: Sendable, Equatable {
-    public var cluster: ClusterID
-    public var node: NodeID
-    public var name: String
-
-    /// As it was given to `DataDirectory.open`.
-    public var peers: String
-
-    public init(cluster: ClusterID, node: NodeID, name: String, peers: String) {
-        self.cluster = cluster
-        self.node = node
-        self.name = name
-        self.peers = peers
     }
 }
 

@@ -30,10 +30,12 @@ public final class NewDataDirectory: Sendable {
         to cluster: ClusterID,
         node: NodeID,
         name: String,
-        origin: String
+        origin: String,
+        members: String? = nil
     ) throws(DataDirectoryError) {
         var identity = NodeIdentity(cluster: cluster, node: node, name: name, boots: 0)
         identity.origin = origin
+        identity.record(members: members)
         try DataDirectory.write(identity.text, to: "\(path)/node.json", in: path)
     }
 }

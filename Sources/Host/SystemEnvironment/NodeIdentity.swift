@@ -22,6 +22,9 @@ struct NodeIdentity: Equatable {
     /// Its settings name nobody, and a damaged disk may not either.
     var others: String?
 
+    /// The initial members, for starts whose settings no longer name them.
+    private(set) var members: String?
+
     /// Why the other nodes have refused this one; nil if they have not.
     ///
     /// They know in memory alone that the disk has forgotten promises; so it is written down here, for
@@ -41,7 +44,16 @@ struct NodeIdentity: Equatable {
         self.boots = boots
     }
 
+    /// A list too long for the file is left out; the node's settings must then keep naming the members.
+    mutating func record(members: String?) {
+        self.members = members
+        if text.utf8.count + Limits.refusalLengthMax * 2 > Limits.identityBytesMax {
+            self.members = nil
+        }
+    }
+
     var text: String {
+        let members = members.map { ",\n  \"members\": \"\(Self.escaped($0))\"" } ?? ""
         let origin = origin.map { ",\n  \"origin\": \"\(Self.escaped($0))\"" } ?? ""
         let peers = peers.map { ",\n  \"peers\": \"\(Self.escaped($0))\"" } ?? ""
         let others = others.map { ",\n  \"others\": \"\(Self.escaped($0))\"" } ?? ""
@@ -54,7 +66,7 @@ struct NodeIdentity: Equatable {
               "node": "\(String(node.number, radix: 16))",
               "name": "\(Self.escaped(name))",
               "boots": \(boots),
-              "incarnation": "\(incarnation)"\(origin)\(peers)\(others)\(refusal)
+              "incarnation": "\(incarnation)"\(origin)\(members)\(peers)\(others)\(refusal)
             }
 
             """
@@ -73,6 +85,7 @@ struct NodeIdentity: Equatable {
         self.init(cluster: ClusterID(cluster), node: NodeID(node), name: name, boots: boots)
         self.format = format
         origin = fields["origin"]
+        members = fields["members"]
         peers = fields["peers"]
         others = fields["others"]
         refusal = fields["refused"]

@@ -6,17 +6,17 @@ internal import NIOSSL
 import Glibc
 #endif
 
-/// Why no connection came about, or a port could not be listened on, in the system's own words.
+/// Describes a failure to connect or listen, using the system's error text.
 public enum ConnectionFailure {
     public static func sentence(of error: any Error) -> String {
         switch error {
         case let error as IOError: String(cString: strerror(error.errnoCode))
         case let error as NIOConnectionError:
             error.connectionErrors.first.map { sentence(of: $0.error) }
-                ?? "the name '\(error.host)' has no address"
-        case SocketAddressError.unknown(let host, _): "the name '\(host)' has no address"
+                ?? "cannot resolve host '\(error.host)'"
+        case SocketAddressError.unknown(let host, _): "cannot resolve host '\(host)'"
         case let error as SocketAddressError.UnknownHost:
-            "the name '\(error.host)' has no address"
+            "cannot resolve host '\(error.host)'"
         case NIOSSLError.handshakeFailed(.sslError(let stack)):
             "TLS handshake failed: \(reasons(in: stack))"
         case BoringSSLError.sslError(let stack): "TLS error: \(reasons(in: stack))"

@@ -40,7 +40,7 @@ final class PeerGreeter: ChannelInboundHandler {
         let bound = NIOLoopBound((self, context), eventLoop: context.eventLoop)
         let deadline = context.eventLoop.scheduleTask(in: timings.hello) {
             let (greeter, context) = bound.value
-            greeter.close(context, "no answer to the hello")
+            greeter.close(context, "timed out waiting for the peer handshake")
         }
         state = .awaitingAnswer(deadline: deadline)
         link.dialled(context.channel)
@@ -109,7 +109,7 @@ final class PeerGreeter: ChannelInboundHandler {
 
     private func ping(_ context: ChannelHandlerContext) {
         guard NIODeadline.now() - lastHeard < timings.silence else {
-            return close(context, "the peer is silent")
+            return close(context, "timed out waiting for a ping response")
         }
         pingedAt = pingedAt ?? .now()
         context.writeAndFlush(wrapOutboundOut(.ping), promise: nil)

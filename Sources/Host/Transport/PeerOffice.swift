@@ -10,6 +10,7 @@ final class PeerOffice: Sendable {
     let own: NodeID
     let timings: PeerTimings
     let deliver: @Sendable (NodeID, ByteSlice) -> Void
+    let roster: (@Sendable () -> EventLoopFuture<MemberRoster?>)?
     private let connectionsMax: Int
     private let directory: Mutex<Directory>
     private let tell: @Sendable (PeerFact) -> Void
@@ -24,6 +25,7 @@ final class PeerOffice: Sendable {
         cluster = settings.cluster
         own = settings.own
         timings = settings.timings
+        roster = settings.roster
         connectionsMax = settings.connectionsMax
         directory = Mutex(Directory(peers: settings.peers.filter { $0.node != settings.own }))
         self.deliver = deliver
@@ -47,6 +49,8 @@ final class PeerOffice: Sendable {
     func host(of node: NodeID) -> String? {
         directory.withLock { $0.peers.first { $0.node == node }?.host }
     }
+
+    var hosts: [String] { directory.withLock { $0.peers.map(\.host) } }
 
     /// Others are let in from now on; the connections of those who are not any more are closed.
     func admitOnly(_ peers: [PeerAddress], removed: Set<NodeID>) {

@@ -10,8 +10,11 @@ final class PeerReceiver: ChannelInboundHandler {
     typealias OutboundOut = ByteBuffer
 
     private enum State {
-        /// Becomes `receiving` with a hello that fits, or `closed`.
+        /// Becomes `receiving` or `answeringQuery` with a valid hello, or `closed`.
         case awaitingHello
+
+        /// Further input is ignored until the joining node closes the connection.
+        case answeringQuery
 
         case receiving(from: NodeID)
         case closed
@@ -62,7 +65,10 @@ final class PeerReceiver: ChannelInboundHandler {
     private func receiveHello(in bytes: inout ByteBufferView, _ context: ChannelHandlerContext) {
         do throws(PeerRefusal) {
             guard let hello = try assembler.hello(from: &bytes) else { return }
-            if let host = office.host(of: hello.source), !hasCertificate(for: host, context) {
+            if hello.isMemberQuery, let roster = office.roster {
+                return answerQuery(hello, with: roster, context)
+            }
+            if let host = office.host(of: hello.source), !hasCertificate(for: [host], context) {
                 return close(
                     context,
                     "the certificate of node \(hello.source) does not name '\(host)'"
@@ -83,14 +89,41 @@ final class PeerReceiver: ChannelInboundHandler {
         }
     }
 
-    /// Whether the peer's certificate names its host or its source address; true without TLS.
+    private func answerQuery(
+        _ hello: PeerHello,
+        with roster: () -> EventLoopFuture<MemberRoster?>,
+        _ context: ChannelHandlerContext
+    ) {
+        guard hasCertificate(for: office.hosts, context) else {
+            return close(
+                context,
+                "the certificate of a joining node names neither a member's host nor its source address"
+            )
+        }
+        state = .answeringQuery
+        let bound = NIOLoopBound((self, context), eventLoop: context.eventLoop)
+        roster().hop(to: context.eventLoop).whenSuccess { roster in
+            let (receiver, context) = bound.value
+            guard case .answeringQuery = receiver.state else { return }
+            guard let roster else {
+                return receiver.close(context, "the member list is not available yet")
+            }
+            receiver.answer(hello, .welcome, context)
+            var buffer = ByteBuffer()
+            buffer.writeFrame(ByteSlices(roster.encoded))
+            context.writeAndFlush(receiver.wrapOutboundOut(buffer), promise: nil)
+        }
+    }
+
+    /// Whether the peer's certificate names one of the hosts or its source address; true without TLS.
     ///
     /// The signature alone is not enough, because the same authority may sign client certificates.
-    private func hasCertificate(for host: String, _ context: ChannelHandlerContext) -> Bool {
+    private func hasCertificate(for hosts: [String], _ context: ChannelHandlerContext) -> Bool {
         guard let tls else { return true }
         guard let certificate = tls.peerCertificate else { return false }
         let names = CertificateNames(certificate)
-        return names.covers(host) || context.remoteAddress?.ipAddress.map(names.covers) == true
+        return hosts.contains(where: names.covers)
+            || context.remoteAddress?.ipAddress.map(names.covers) == true
     }
 
     private func answer(
@@ -138,11 +171,11 @@ final class PeerReceiver: ChannelInboundHandler {
         do throws(DecodeError) {
             let source = try PeerFrameReader(frame).source
             guard source == node else {
-                close(context, "node \(node) sent a frame in the name of node \(source)")
+                close(context, "node \(node) sent a frame with the source ID of node \(source)")
                 return false
             }
         } catch {
-            close(context, "node \(node) sent a frame that is damaged: \(error)")
+            close(context, "node \(node) sent a corrupt frame: \(error)")
             return false
         }
         office.deliver(node, frame)
@@ -154,10 +187,13 @@ final class PeerReceiver: ChannelInboundHandler {
         switch state {
         case .awaitingHello:
             guard silence >= office.timings.hello else { return }
-            close(context, "a connection without a hello")
+            close(context, "timed out waiting for the peer handshake")
+        case .answeringQuery:
+            guard silence >= office.timings.silence else { return }
+            close(context, "a joining node did not close its connection")
         case .receiving(let node):
             guard silence >= office.timings.silence else { return }
-            close(context, "node \(node) is silent")
+            close(context, "timed out waiting for data from node \(node)")
         case .closed:
             return
         }

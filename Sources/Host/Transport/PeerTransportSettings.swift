@@ -1,6 +1,8 @@
 public import Model
+public import NIOCore
+public import PeerWire
 
-/// Whom a node's transport talks to, and as whom.
+/// A node's identity, listen address and initial peers.
 public struct PeerTransportSettings: Sendable {
     public var cluster: ClusterID
     public var own: NodeID
@@ -17,6 +19,9 @@ public struct PeerTransportSettings: Sendable {
 
     /// The number of accepted connections that may be open at once.
     public var connectionsMax = Limits.acceptedConnectionsMax
+
+    /// Supplies the answer to a joining node's `MemberQuery`; without it, the query is rejected.
+    public var roster: (@Sendable () -> EventLoopFuture<MemberRoster?>)?
 
     var timings = PeerTimings()
 

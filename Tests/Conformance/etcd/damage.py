@@ -264,7 +264,7 @@ def _at_rest(checks):
         node.start()
         cluster.wait_ready([node])
         checks.equal("damage: a restart finds nothing damaged",
-                     "damage on the disk" in node.log[logged:], False)
+                     "found corrupt data on disk" in node.log[logged:], False)
         same(checks, cluster, "after rot at rest")
 
 
@@ -294,7 +294,7 @@ def repaired(checks, cluster, node, what):
     checks.equal(f"damage: no group is damaged any more ({what})",
                  node.metric("martlet_groups_damaged"), 0)
     checks.check(f"damage: the log says what was damaged ({what})",
-                 "damage on the disk" in node.log[logged:], node.log[logged:])
+                 "found corrupt data on disk" in node.log[logged:], node.log[logged:])
     same(checks, cluster, f"after the repair of the {what}")
     node.end()
     node.start()

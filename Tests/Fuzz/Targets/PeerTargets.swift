@@ -10,6 +10,7 @@ import RaftCore
 extension FuzzTarget {
     static let peerTargets: [FuzzTarget] = [
         FuzzTarget("peer-hello", samples: { [hello] }, peerHello),
+        FuzzTarget("member-roster", bytesPerByte: 16, samples: { [roster] }, memberRoster),
         // An entry is 64 bytes, for three on the wire; `entriesPerAppendMax` bounds them.
         FuzzTarget("peer-frame", bytesPerByte: 128, samples: peerFrameSamples, peerFrame),
         FuzzTarget("peer-stream", bytesPerByte: 16, samples: peerStreamSamples, peerStream),
@@ -29,6 +30,23 @@ extension FuzzTarget {
             run.expect(PeerHello.canBegin(with: bytes), "a hello that cannot begin")
             let again = try? PeerHello(decoding: hello.encoded)
             run.expect(again == hello, "\(hello) came back changed")
+        }
+    }
+
+    private static let roster = MemberRoster(
+        appliedIndex: LogIndex(9),
+        members: [
+            MemberRoster.Member(id: NodeID(1), name: "n1", peerURL: "https://n1:2380"),
+            MemberRoster.Member(id: NodeID(2), name: "", peerURL: "https://n2:2380"),
+        ]
+    ).encoded
+
+    private static func memberRoster(_ input: ByteSlice, _ run: FuzzRun) {
+        for bytes in [input, input[0..<max(0, input.count - 4)].sealed] {
+            let decoded = run.decoding(of: bytes) { try? MemberRoster(decoding: bytes) }
+            guard let decoded else { continue }
+            let again = try? MemberRoster(decoding: decoded.encoded)
+            run.expect(again == decoded, "\(decoded) changed in a round trip")
         }
     }
 

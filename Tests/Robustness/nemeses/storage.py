@@ -199,7 +199,7 @@ class BitFlips(Nemesis):
                 self.note(f"bits of {node.name}'s {file.name} flipped")
             node.start()
             self.cluster.wait_ready([node])
-            self.effects += "damage on the disk" in node.log[logged:]
+            self.effects += "found corrupt data on disk" in node.log[logged:]
             while node.metric("martlet_groups_damaged") and self.pause(0.1, until):
                 pass
             if node.metric("martlet_groups_damaged"):

@@ -66,20 +66,19 @@ import Testing
             name: "n9",
             peers: "1@a:2380,2@[::1]:2380"
         )
-        let joined = JoinedNode(
+        let joined = RecordedMembership(
             cluster: ClusterID(7),
             node: NodeID(9),
-            name: "n9",
             peers: "1@a:2380,2@[::1]:2380"
         )
-        #expect(try DataDirectory.joined(in: path) == joined)
+        #expect(try DataDirectory.membership(in: path) == joined)
         _ = try DataDirectory.open(
             path,
             cluster: { _ in ClusterID(7) },
             node: NodeID(9),
             name: "n9"
         )
-        #expect(try DataDirectory.joined(in: path) == joined, "also after another start")
+        #expect(try DataDirectory.membership(in: path) == joined, "also after another start")
     }
 
     /// The others may all have restarted by then, and know nothing of the disk any more.
@@ -99,10 +98,24 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        ("n1=a:2380,n2=b:2380", true), (String(repeating: "n=a:1,", count: 1_000), false),
+    ])
+    func initialMembersAreRecordedIfTheyFit(_ members: String, _ fits: Bool) throws {
+        _ = try DataDirectory.open(
+            path,
+            cluster: { _ in ClusterID(7) },
+            node: NodeID(9),
+            name: "n1",
+            members: members
+        )
+        #expect(try DataDirectory.membership(in: path)?.members == (fits ? members : nil))
+    }
+
     @Test func aNodeThatFoundedItsClusterHasNotJoined() throws {
         _ = try open()
         #expect(try DataDirectory.isUsed(path))
-        #expect(try DataDirectory.joined(in: path) == nil)
+        #expect(try DataDirectory.membership(in: path)?.peers == nil)
     }
 
     @Test func whoJoinedAFounderIsKnownToItsNextStarts() throws {
@@ -119,7 +132,7 @@ import Testing
             #expect(next.incarnation == incarnation)
         }
         #expect(try open().boots == 4)
-        #expect(try DataDirectory.joined(in: path) == nil)
+        #expect(try DataDirectory.membership(in: path)?.peers == nil)
     }
 
     /// On a full disk nothing new can be had, but what is there can be written over.

@@ -58,7 +58,8 @@ struct Station {
         peer: NodeID,
         at peerPort: Int? = nil,
         tls: Certificates? = nil,
-        timings: PeerTimings = PeerTimings()
+        timings: PeerTimings = PeerTimings(),
+        roster: MemberRoster? = nil
     ) async throws {
         let inbox = Inbox()
         var settings = PeerTransportSettings(
@@ -70,6 +71,11 @@ struct Station {
             tls: try tls.map { try PeerTLS($0.configuration()) }
         )
         settings.timings = timings
+        if let roster {
+            settings.roster = {
+                MultiThreadedEventLoopGroup.singleton.next().makeSucceededFuture(roster)
+            }
+        }
         transport = PeerTransport(
             settings,
             on: MultiThreadedEventLoopGroup.singleton,

@@ -247,7 +247,7 @@ import Testing
     @Test func aFrameInTheNameOfAnotherNodeCloses() async throws {
         var buffer = ByteBuffer()
         buffer.writeFrame(ByteSlices(frame(of: NodeID(9), number: 1, payloadBytes: 3)))
-        try await refusal(of: buffer, containing: "in the name of node 9")
+        try await refusal(of: buffer, containing: "with the source ID of node 9")
     }
 }
 
@@ -263,7 +263,11 @@ import Testing
         let peer = try await idlePeer(takesBytes: true)
         let port = try #require(peer.localAddress?.port)
         let sender = try await Station(first, peer: second, at: port, timings: impatient)
-        #expect(await sender.inbox.fact(.disconnected(from: second, "the peer is silent")))
+        #expect(
+            await sender.inbox.fact(
+                .disconnected(from: second, "timed out waiting for a ping response")
+            )
+        )
         try await sender.stop()
         try await peer.close()
     }
@@ -272,7 +276,11 @@ import Testing
         let receiver = try await Station(second, peer: first, timings: impatient)
         let client = try await client(of: receiver.port)
         try await client.writeAndFlush(hello(from: first, to: second))
-        #expect(await receiver.inbox.fact(.refused("connection from 127.0.0.1: node 1 is silent")))
+        #expect(
+            await receiver.inbox.fact(
+                .refused("connection from 127.0.0.1: timed out waiting for data from node 1")
+            )
+        )
         try await client.closeFuture.get()
         try await receiver.stop()
     }
@@ -282,7 +290,7 @@ import Testing
         let client = try await client(of: receiver.port)
         #expect(
             await receiver.inbox.fact(
-                .refused("connection from 127.0.0.1: a connection without a hello")
+                .refused("connection from 127.0.0.1: timed out waiting for the peer handshake")
             )
         )
         try await client.closeFuture.get()

@@ -47,6 +47,9 @@ public struct NodeConfiguration: Sendable {
     /// The snapshot that the cluster was restored from, from `node.json`.
     public var origin: String?
 
+    /// The cluster's ID from `node.json`, if it takes precedence over the settings.
+    private var recordedCluster: ClusterID?
+
     public var log: LogSettings
 
     /// Logged once at the start.
@@ -147,11 +150,43 @@ public struct NodeConfiguration: Sendable {
         return configuration
     }
 
+    /// The initial members as `node.json` records them: `NAME=HOST:PORT,…`, or only this node if it joined.
+    public var membersText: String {
+        let own = Member(name: name, peer: peerAdvertised ?? peer)
+        return (admission == nil ? members : [own]).map(\.text).joined(separator: ",")
+    }
+
+    /// Replaces etcd's `--initial-*` settings with what a used data directory records of its first start.
+    ///
+    /// `members` is an earlier `membersText`. If an older version left none, the founders must be the ones
+    /// that the settings name, or this node alone.
+    public func ignoringInitialSettings(
+        cluster: ClusterID,
+        members text: String?
+    ) -> NodeConfiguration {
+        var configuration = self
+        let own = Member(name: name, peer: peerAdvertised ?? peer)
+        if let recorded = text.flatMap(Member.list) {
+            configuration.members = recorded
+            configuration.recordedCluster = cluster
+            let first = admission == nil ? recorded.first { $0.name == name } : recorded.first
+            guard !configuration.firstPeers.isEmpty else { return configuration }
+            // Without --listen-peer-urls, the dropped settings were the only source of this address.
+            configuration.peer = peer ?? first?.peer
+            configuration.peerAdvertised = peerAdvertised ?? first?.peer
+            return configuration
+        }
+        configuration.etcdBootstrap?.token = nil
+        if configuration.cluster == cluster { return configuration }
+        configuration.members = [own]
+        return configuration.cluster == cluster ? configuration : self
+    }
+
     /// Derives the cluster's ID from the founders' names, the token and the restored snapshot.
     ///
     /// A restored cluster gets a new ID, so nodes of the old one cannot connect to it.
     public func cluster(from origin: String?) -> ClusterID {
-        if let admission { return admission.cluster }
+        if let known = admission?.cluster ?? recordedCluster { return known }
         var text = "cluster:" + members.map(\.name).joined(separator: ",")
         if let origin {
             text += "\nrestored:\(origin)"
@@ -159,6 +194,27 @@ public struct NodeConfiguration: Sendable {
             text += "\ntoken:\(token)"
         }
         return ClusterID(Fingerprint.of(text))
+    }
+}
+
+extension NodeConfiguration.Member {
+    /// A single node's name may contain the list's separator.
+    fileprivate var text: String {
+        name.replacing("%", with: "%25").replacing(",", with: "%2C") + "="
+            + (peer?.description ?? "")
+    }
+
+    fileprivate static func list(_ text: String) -> [Self]? {
+        var members: [Self] = []
+        for item in text.split(separator: ",") {
+            guard let equals = item.lastIndex(of: "=") else { return nil }
+            let name = String(item[..<equals]).replacing("%2C", with: ",").replacing(
+                "%25",
+                with: "%"
+            )
+            members.append(Self(name: name, peer: Address(String(item[equals...].dropFirst()))))
+        }
+        return members.isEmpty ? nil : members
     }
 }
 

@@ -7,13 +7,13 @@ import Glibc
 
 struct Demo: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Run a cluster on loopback; it is gone when the command ends."
+        abstract: "Run a temporary cluster on loopback; its data is deleted on exit."
     )
 
-    @Option(help: "How many nodes, 1 to 9.")
+    @Option(help: "The number of nodes, from 1 to 9.")
     var nodes = 3
 
-    @Option(help: "The first port; each node takes ten.")
+    @Option(help: "The first port; each node uses a range of ten.")
     var basePort = 23790
 
     @OptionGroup var log: LogOptions
@@ -39,22 +39,22 @@ struct Demo: AsyncParsableCommand {
     private func configurations(in directory: String) throws(CLIError) -> [NodeConfiguration] {
         guard (1...9).contains(nodes) else {
             throw CLIError(
-                failure: "--nodes \(nodes)",
-                cause: "a demo has 1 to 9 nodes",
+                failure: "invalid --nodes \(nodes)",
+                cause: "expected a number from 1 to 9",
                 fix: "martlet demo --nodes 3"
             )
         }
         guard (1...65_535 - nodes * 10).contains(basePort) else {
             throw CLIError(
-                failure: "--base-port \(basePort)",
-                cause: "\(nodes) nodes do not fit behind it",
+                failure: "invalid --base-port \(basePort)",
+                cause: "each node uses ten ports: expected a port from 1 to \(65_535 - nodes * 10)",
                 fix: "martlet demo --base-port 23790"
             )
         }
         func address(_ node: Int, _ offset: Int) -> Address {
             Address(host: "127.0.0.1", port: basePort + node * 10 + offset)
         }
-        // The banner is what people are to read here; who wants more asks for it.
+        // Log only errors by default, so that the banner stays visible.
         let log = try LogSettings(level: log.logLevel ?? "error", format: log.logFormat)
         let members = (0..<nodes).map { node in
             NodeConfiguration.Member(
@@ -91,7 +91,7 @@ struct Demo: AsyncParsableCommand {
         let brokers = addresses(.kafka).joined(separator: ",")
         let first = addresses(.http).first ?? ""
         return """
-            Martlet \(Version.number): \(Count.of(running.count, "node")) on loopback, gone with Ctrl-C. Try:
+            Martlet \(Version.number): \(Count.of(running.count, "node")) on loopback. Ctrl-C stops the demo and deletes its data. Try:
 
               martlet kv put --endpoints \(endpoints) hello world
               etcdctl --endpoints \(endpoints) get hello
@@ -104,7 +104,7 @@ struct Demo: AsyncParsableCommand {
     }
 }
 
-/// A directory that goes when the command ends.
+/// A directory that is deleted when the command exits.
 struct TemporaryDirectory {
     let path: String
 
@@ -114,7 +114,7 @@ struct TemporaryDirectory {
         guard mkdtemp(&template) != nil else {
             let reason = String(cString: strerror(errno))
             throw CLIError(
-                failure: "cannot make a directory in \(parent)",
+                failure: "cannot create a directory in \(parent)",
                 cause: reason,
                 fix: "TMPDIR=/somewhere/writable martlet demo"
             )
@@ -129,7 +129,7 @@ struct TemporaryDirectory {
 
     func remove() { Self.remove(path) }
 
-    /// Depth first; what cannot be removed stays for the system's own cleaning.
+    /// Depth first; entries that cannot be deleted are left behind.
     private static func remove(_ path: String) {
         if let stream = opendir(path) {
             while let entry = readdir(stream) {

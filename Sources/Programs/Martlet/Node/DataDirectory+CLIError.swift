@@ -10,7 +10,8 @@ extension DataDirectory {
                 cluster: { configuration.cluster(from: $0) },
                 node: configuration.id,
                 name: configuration.name,
-                peers: configuration.admission?.peersText
+                peers: configuration.admission?.peersText,
+                members: configuration.membersText
             )
             let log = configuration.log.open(node: configuration.name)
             for warning in directory.warnings { log.tell(warning) }

@@ -140,7 +140,7 @@ final class Node: Sendable {
     ) {
         log.tell(configuration.started)
         for damage in damages {
-            log.tell(LogRecord(.error, "damage on the disk", [.text("what", "\(damage)")]))
+            log.tell(LogRecord(.error, "found corrupt data on disk", [.text("what", "\(damage)")]))
         }
         Descriptors.waitWhenExhausted { reason in
             log.tell(

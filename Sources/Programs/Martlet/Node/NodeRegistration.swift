@@ -3,6 +3,7 @@ import Controller
 import EtcdFront
 import Groups
 import Model
+import PeerWire
 
 /// Tells the cluster who this node is, and its clients who the members are.
 ///
@@ -121,6 +122,16 @@ final class NodeRegistration {
             )
         }
         return ClusterView(cluster: configuration.cluster, members: shown)
+    }
+
+    /// The answer to a joining node; nil until this node has the cluster's metadata.
+    func roster(of shard: Shard) -> MemberRoster? {
+        guard let image = shard.metadata, image.isFounded, let status = shard.status(.control)
+        else { return nil }
+        let members = view(of: image).members.map {
+            MemberRoster.Member(id: $0.id, name: $0.name, peerURL: $0.peerURLs.first ?? "")
+        }
+        return MemberRoster(appliedIndex: status.appliedIndex, members: members)
     }
 
     /// A founder has its name from the settings; who was added has none until it has started.

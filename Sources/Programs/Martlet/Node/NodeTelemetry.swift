@@ -47,7 +47,7 @@ final class NodeTelemetry {
 
     /// The others know nothing of this node, and will not.
     func tellOutdated() {
-        log.tell(LogRecord(.error, "the other nodes are of a newer version, this one stops"))
+        log.tell(LogRecord(.error, "stopping because the cluster requires a newer version"))
         onEnd(.outdated)
     }
 

@@ -25,6 +25,7 @@ extension PeerTransport {
             tls: tls
         )
         settings.connectionsMax = Descriptors.budget.peerConnections
+        settings.roster = { mailbox.roster() }
         return PeerTransport(
             settings,
             on: group,

@@ -7,6 +7,7 @@ import Journal
 import KafkaFront
 import Model
 import NIOCore
+import PeerWire
 import SystemEnvironment
 import Telemetry
 import Transport
@@ -174,6 +175,8 @@ final class ShardLoop {
             trim: Heap.trim
         )
     }
+
+    var roster: MemberRoster? { registration.roster(of: shard) }
 
     private func showMembers() { registration.show(shard.metadata, on: front) }
 

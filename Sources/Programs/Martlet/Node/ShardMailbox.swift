@@ -2,6 +2,7 @@ import Bytes
 import Groups
 import Model
 import NIOCore
+import PeerWire
 import Telemetry
 import Transport
 import Synchronization
@@ -44,6 +45,9 @@ final class ShardMailbox: Sendable {
         guard isFirst else { return }
         loop.execute { self.receiver.value?.open(self) }
     }
+
+    /// Asks the shard for its member list, on behalf of a joining node.
+    func roster() -> EventLoopFuture<MemberRoster?> { loop.submit { self.receiver.value?.roster } }
 
     func empty() -> [Letter] {
         letters.withLock { letters in

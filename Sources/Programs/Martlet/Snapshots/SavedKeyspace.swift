@@ -72,7 +72,8 @@ struct SavedKeyspace {
                 to: configuration.cluster(from: origin),
                 node: configuration.id,
                 name: configuration.name,
-                origin: origin
+                origin: origin,
+                members: configuration.membersText
             )
         } catch {
             throw error.complaint
