@@ -34,6 +34,10 @@ struct RecordInputTests {
         }
     }
 
+    @Test func linesMayEndWithCarriageReturnsAlone() throws {
+        #expect(try Self.split([0x61, 0x0d, 0x62, 0x0d], chunk: 1) == [[0x61], [0x62]])
+    }
+
     @Test func rawInputKeepsItsBytes() throws {
         let bytes: [UInt8] = [0xff, 0xfe, 0x0d, 0x0a, 0xef, 0xbb, 0xbf, 0x0a, 0x0d]
         #expect(
@@ -46,7 +50,7 @@ struct RecordInputTests {
     @Test(
         arguments: [
             [0xff, 0xfe, 0x61], [0xff, 0xfe, 0x00, 0xdc], [0xff, 0xfe, 0, 0, 0x61, 0, 0, 0],
-            [0x61, 0x0d, 0x62, 0x0d],
+            [0x61, 0x0d, 0x62],
         ] as [[UInt8]]
     )
     func undecodableTextIsRejected(_ bytes: [UInt8]) {
@@ -65,7 +69,7 @@ struct RecordInputTests {
 
     @Test func aBlankLineIsARecordOnlyAmongPlainLines() throws {
         #expect(try RecordInput().record(from: [])?.value == ByteSlice.empty)
-        #expect(try RecordInput(keySeparator: [0x3a]).record(from: []) == nil)
+        #expect(try RecordInput(keySeparator: [0x3a]).record(from: [0x20]) == nil)
         #expect(try RecordInput(format: .json).record(from: [0x20]) == nil)
     }
 

@@ -40,7 +40,10 @@ struct JSONRecord {
             throw error
         } catch {
             let start = String(decoding: line.prefix(80), as: UTF8.self)
-            throw Invalid(problem: "not a JSON object: \(start)")
+            var invalid = Invalid(problem: "not a JSON object: \(start)")
+            if start.hasPrefix("[") { invalid.expected += "; to split an array: jq -c '.[]'" }
+            if start == "{" { invalid.expected += "; to join indented JSON: jq -c ." }
+            throw invalid
         }
     }
 

@@ -62,14 +62,27 @@ struct LineSplitter {
             )
         }
         if isEnd, !clean(partial[...]).isEmpty {
-            let isOnlyLine = lineCount + lines.count == 0
-            if !isRaw, isOnlyLine, partial.dropLast().contains(Self.carriageReturn) {
-                throw invalid("its lines end with CR alone", fix: "convert it: tr '\\r' '\\n'")
-            }
-            lines.append(partial[...])
+            lines += lineCount + lines.count == 0 ? try linesWithoutLineFeed() : [partial[...]]
         }
         lineCount += lines.count
         return isRaw ? lines : lines.map(clean)
+    }
+
+    /// Splits input that has no line feed at all.
+    ///
+    /// If it ends with CR, its lines do too.
+    private func linesWithoutLineFeed() throws(CLIError) -> [ArraySlice<UInt8>] {
+        guard !isRaw, partial.contains(Self.carriageReturn) else { return [partial[...]] }
+        guard partial.last == Self.carriageReturn else {
+            throw invalid(
+                "it contains CR but no line feed, so it may be one line or several",
+                fix: "convert it: tr '\\r' '\\n'"
+            )
+        }
+        return partial.dropLast().split(
+            separator: Self.carriageReturn,
+            omittingEmptySubsequences: false
+        )
     }
 
     /// Concatenated files have a byte order mark at the start of later lines too.

@@ -56,13 +56,13 @@ struct RecordInput {
     ///
     /// Among plain lines it is an empty value.
     func record(from line: ArraySlice<UInt8>) throws(JSONRecord.Invalid) -> ProducedRecord? {
+        let isBlank = line.allSatisfy { $0 == 0x20 || $0 == 0x09 || $0 == 0x0d }
         guard format == .lines else {
-            let isBlank = line.allSatisfy { $0 == 0x20 || $0 == 0x09 || $0 == 0x0d }
             return isBlank ? nil : try JSONRecord.parse(line, defaults: record(value: nil))
         }
-        if !keySeparator.isEmpty, line.isEmpty, !isRaw { return nil }
         guard !keySeparator.isEmpty, let range = line.firstRange(of: keySeparator) else {
-            return record(value: ByteSlice(Array(line)))
+            let isSkipped = isBlank && !keySeparator.isEmpty && !isRaw
+            return isSkipped ? nil : record(value: ByteSlice(Array(line)))
         }
         var record = record(value: ByteSlice(Array(line[range.upperBound...])))
         record.key = ByteSlice(Array(line[..<range.lowerBound]))
