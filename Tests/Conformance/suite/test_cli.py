@@ -13,7 +13,20 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
-from harness import MARTLET, PASSWORD, USER, Authority, create_topic, free_port, produce, rpc, run, wait_until
+from harness import (
+    MARTLET,
+    PASSWORD,
+    USER,
+    Authority,
+    Process,
+    create_topic,
+    etcd_program,
+    free_port,
+    produce,
+    rpc,
+    run,
+    wait_until,
+)
 from harness.system import environment
 
 
@@ -317,3 +330,21 @@ def test_an_invalid_line_stops_the_input_after_the_valid_ones(single, name):
     done = single.cli("produce", name, "--input", "json", input=lines, check=False)
     assert_error(done, 64, "line 4: unknown field 'payload'", "2 records were written")
     assert [record["value"] for record in records(single, name)] == ["a", None]
+
+
+def test_removal_warns_if_the_server_cannot_hand_over(tmp_path):
+    """etcd lacks the Nodes service, as do older Martlet servers."""
+    client, peer, new = (f"http://127.0.0.1:{free_port()}" for _ in range(3))
+    command = [
+        etcd_program("etcd"), "--data-dir", tmp_path / "etcd", "--initial-cluster", f"default={peer}",
+        "--listen-client-urls", client, "--advertise-client-urls", client,
+        "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+    ]  # fmt: skip
+    with Process(command, tmp_path / "log"):
+        bench = ("bench", "kv", "--count", "3", "--endpoints", client)
+        wait_until(lambda: martlet(*bench).returncode == 0, "etcd to serve writes")
+        flags = ("--endpoints", client, "-o", "json")
+        added = json.loads(martlet("cluster", "add", new, "--learner", *flags).stdout)
+        done = martlet("cluster", "remove", added["id"], *flags)
+    assert json.loads(done.stdout)["removed"]
+    assert done.stderr.startswith("warning: this server is too old to move replicas")
