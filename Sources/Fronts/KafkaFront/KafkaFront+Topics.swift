@@ -121,8 +121,24 @@ extension KafkaFront {
             settings
         )
         let refusal =
-            rejection(ofName: topic.name) ?? objection(to: settings, on: creation.replicationFactor)
+            rejection(ofName: topic.name) ?? missingListener
+            ?? objection(to: settings, on: creation.replicationFactor)
         return refusal.map { .failure($0) } ?? .success(creation)
+    }
+
+    /// Rejects new partitions while a voter has no Kafka listener, as clients could not reach those it leads.
+    ///
+    /// Placing them on the other nodes instead would silently lower the default replication factor.
+    private var missingListener: TopicRefusal? {
+        guard let image = shard.metadata else { return nil }
+        let names = image.stayingVoters.compactMap(image.node).filter(\.kafkaAddress.isEmpty).map(
+            \.name
+        )
+        guard !names.isEmpty else { return nil }
+        return TopicRefusal(
+            .invalidReplicaAssignment,
+            "no Kafka listener on \(names.joined(separator: ", ")): start every node with --kafka"
+        )
     }
 
     /// Why a well-formed name cannot be given to a new topic, or nil if it can.
@@ -242,7 +258,8 @@ extension KafkaFront {
         _ call: Call
     ) {
         let parts = names.map { name -> Result<ClusterRecord?, TopicRefusal> in
-            rejection(ofName: name).map { .failure($0) } ?? .success(.topicCreated(creation(name)))
+            (rejection(ofName: name) ?? missingListener).map { .failure($0) }
+                ?? .success(.topicCreated(creation(name)))
         }
         propose(parts, call) { front, _ in front.replyMetadata(request, to: call) }
     }
@@ -294,6 +311,7 @@ extension KafkaFront {
         let repeated = request.topics.map(\.name).repeated
         let parts = request.topics.map { topic -> Result<ClusterRecord?, TopicRefusal> in
             if repeated.contains(topic.name) { return .failure(.duplicate(topic.name.text)) }
+            if let missingListener { return .failure(missingListener) }
             let record: ClusterRecord
             switch placement((topic.assignments ?? []).map(\.brokerIDs)) {
             case .success(let placement):

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from harness import MARTLET, Node, consume, create_topic, produce, run
+from harness import MARTLET, Node, consume, create_topic, produce, run, wait_until
 
 
 def etcd_settings(node):
@@ -87,3 +87,26 @@ def test_help_lists_every_setting():
     names = [row["name"] for row in json.loads(show("-o", "json").stdout)]
     assert len(names) > 30
     assert [name for name in names if f"  --{name} " not in text] == []
+
+
+def test_topics_need_a_kafka_listener_on_every_node(make_cluster, monkeypatch, name):
+    cluster = make_cluster(3, secured=True, start=False)
+    monkeypatch.setattr(Node, "command", property(lambda node: [node.binary, "start", *node.flags]))
+    for node in cluster.nodes:
+        node.flags = [f"--{key}={value}" for key, value in etcd_settings(node).items()]
+        node.env = {"MARTLET_KAFKA": node.kafka}
+    create_topic(cluster.start(), "existing")
+    first, _, third = cluster.nodes
+    third.env = {}
+    third.restart()
+    wait_until(lambda: "this node has no Kafka listener" in third.log, "the node to report it")
+
+    def create():
+        return cluster.cli("topic", "create", name, node=first, check=False)
+
+    wait_until(lambda: len(cluster.brokers(first)) == 2, "the node to be unlisted")
+    assert "no Kafka listener on n3" in create().stderr
+    third.env = {"MARTLET_KAFKA": third.kafka}
+    third.restart()
+    cluster.wait_for_brokers()
+    assert create().returncode == 0

@@ -19,6 +19,9 @@ final class NodeRegistration {
     /// Told once if the cluster takes no node of this version any longer.
     private var onOutdated: (() -> Void)?
 
+    /// Called once if the cluster has topics and this node has no Kafka listener.
+    var onMissingKafkaListener: (() -> Void)?
+
     /// About once a second: an election and a commit take less.
     private static let ticksBetweenProposals = 20
 
@@ -77,6 +80,10 @@ final class NodeRegistration {
             onOutdated?()
             onOutdated = nil
             return
+        }
+        if record.kafkaAddress.isEmpty, !image.topics.isEmpty {
+            onMissingKafkaListener?()
+            onMissingKafkaListener = nil
         }
         guard let leader else { return }
         let isLeader = leader == configuration.id

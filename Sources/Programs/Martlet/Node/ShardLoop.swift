@@ -71,6 +71,10 @@ final class ShardLoop {
         trimmer = HeapTrimmer(recordMemoryBytes: configuration.recordMemoryBytes)
         diskSpace = DiskSpaceMonitor(path: configuration.dataDirectory, log: telemetry.log)
         registration = NodeRegistration(configuration) { telemetry.tellOutdated() }
+        registration.onMissingKafkaListener = {
+            let message = "the cluster has topics, but this node has no Kafka listener: add --kafka"
+            telemetry.log.tell(LogRecord(.error, message))
+        }
         directory = PeerDirectory(configuration, transport, noteJoiners: noteJoiners)
         front = EtcdFront(
             shard: shard,
