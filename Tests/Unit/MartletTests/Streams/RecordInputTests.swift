@@ -67,6 +67,16 @@ struct RecordInputTests {
         #expect(record?.value == ByteSlice("b\(expanded)c"))
     }
 
+    @Test(arguments: [(#"{"key":"a"}"#, true), (#"{"key":"a","value":null}"#, false)])
+    func anImplicitTombstoneIsReported(_ line: String, isImplicit: Bool) throws {
+        var isReported = false
+        let record = try RecordInput(format: .json).record(from: ArraySlice(line.utf8)) {
+            isReported = true
+        }
+        #expect(record?.key == "a" && record?.value == nil)
+        #expect(isReported == isImplicit)
+    }
+
     @Test func aBlankLineIsARecordOnlyAmongPlainLines() throws {
         #expect(try RecordInput().record(from: [])?.value == ByteSlice.empty)
         #expect(try RecordInput(keySeparator: [0x3a]).record(from: [0x20]) == nil)
@@ -75,7 +85,7 @@ struct RecordInputTests {
 
     @Test(arguments: [
         (#"{"key":"a","payload":"b"}"#, "unknown field 'payload'"),
-        (#"{"key":"a"}"#, "missing field 'value'"), ("{}", "missing field 'value'"),
+        ("{}", "missing field 'value'"),
         (#"{"value":"a","value_base64":null}"#, "duplicate field 'value'"),
         (#"{"value":{"id":1}}"#, "'value' is not a string"),
         (#"{"value":"a"} x"#, "unexpected text after the object"),

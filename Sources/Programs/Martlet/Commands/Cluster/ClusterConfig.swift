@@ -25,15 +25,13 @@ struct ClusterConfig: AsyncParsableCommand {
             abstract: "List the cluster settings with their values and sources."
         )
 
-        @Option(name: .shortAndLong, help: "Output format.")
-        var output = OutputFormat.table
-
+        @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
             try await kafka.withClient { client in
                 let settings = try await client.clusterSettings()
-                OutputValue.list(settings.map(\.summary)).show(as: output) {
+                OutputValue.list(settings.map(\.summary)).show(as: output.format) {
                     Table.show(
                         [["SETTING", "VALUE", "SOURCE"]]
                             + settings.map { [$0.name, $0.value ?? "-", $0.sourceName] }
@@ -49,15 +47,13 @@ struct ClusterConfig: AsyncParsableCommand {
         @Argument(help: "The setting's name.")
         var name: String
 
-        @Option(name: .shortAndLong, help: "Output format.")
-        var output = OutputFormat.table
-
+        @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         func run() async throws {
             try await kafka.withClient { client in
                 let setting = try await client.clusterSettings().setting(named: name)
-                setting.summary.show(as: output) { print(setting.value ?? "") }
+                setting.summary.show(as: output.format) { Output.message(setting.value ?? "") }
             }
         }
     }
@@ -114,18 +110,22 @@ struct ClusterConfig: AsyncParsableCommand {
 
     /// The options and the request that `set` and `unset` share.
     struct ChangeOptions: ParsableArguments {
-        @Flag(help: "Validate the change without applying it.")
-        var dryRun = false
+        @OptionGroup var confirmation: Confirmation
 
-        @Option(name: .shortAndLong, help: "Output format.")
-        var output = OutputFormat.table
-
+        @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+        private var dryRun: Bool { confirmation.dryRun }
 
         func apply(_ changes: [(name: String, value: String?)]) async throws {
             try await kafka.withClient { client in
                 let before = try await client.clusterSettings()
                 let previous = try changes.map { try before.setting(named: $0.name).value }
+                if !dryRun, let name = changes.map(\.name).first(where: Self.mayDeleteRecords) {
+                    try confirmation.ask(
+                        "Changing \(name) can delete records of every topic. Continue?"
+                    )
+                }
                 try await client.changeClusterSettings(changes, isDryRun: dryRun)
                 let rows = zip(changes, previous).map { change, previous -> OutputValue in
                     [
@@ -134,18 +134,22 @@ struct ClusterConfig: AsyncParsableCommand {
                     ]
                 }
                 let result: OutputValue = ["changed": .flag(!dryRun), "settings": .list(rows)]
-                result.show(as: output) {
+                result.show(as: output.format) {
                     for (change, previous) in zip(changes, previous) {
                         let action =
                             change.value.map { "set \(change.name) to \($0)" }
                             ?? "unset \(change.name)"
                         let old = previous.map { " (\(dryRun ? "currently" : "was") \($0))" } ?? ""
-                        print((dryRun ? "would " : "") + action + old)
+                        Output.message((dryRun ? "would " : "") + action + old)
                     }
                 }
                 guard !dryRun else { return }
                 warnOfOverridden(changes.map(\.name), in: try await client.clusterSettings())
             }
+        }
+
+        private static func mayDeleteRecords(_ name: String) -> Bool {
+            name.hasPrefix("log.retention.") || name == "log.cleanup.policy"
         }
 
         /// Warns if a setting is stored but a synonym, such as one in a finer unit, takes precedence.
@@ -159,9 +163,9 @@ struct ClusterConfig: AsyncParsableCommand {
                 where synonym.source == clusterSource && names.contains(synonym.name)
                     && synonym.name != winner.name
                 {
-                    Output.writeError(
-                        "warning: \(synonym.name) has no effect while \(winner.name) is set; "
-                            + "run: martlet cluster config unset \(winner.name)\n"
+                    Output.warn(
+                        "\(synonym.name) has no effect while \(winner.name) is set; "
+                            + "run: martlet cluster config unset \(winner.name)"
                     )
                 }
             }

@@ -199,6 +199,7 @@ private struct LineSender {
     /// The lines in which the key separator was missing.
     var unsplitCount = 0
     var firstUnsplit: Int?
+    var hasWarnedOfTombstone = false
 
     mutating func send(_ lines: [ArraySlice<UInt8>]) async throws {
         let expectsKeys = input.format == .lines && !input.keySeparator.isEmpty
@@ -213,9 +214,17 @@ private struct LineSender {
         }
     }
 
-    private func record(from line: ArraySlice<UInt8>) throws(CLIError) -> ProducedRecord? {
+    private mutating func record(from line: ArraySlice<UInt8>) throws(CLIError) -> ProducedRecord? {
         do throws(JSONRecord.Invalid) {
-            return try input.record(from: line)
+            var isTombstone = false
+            let record = try input.record(from: line) { isTombstone = true }
+            if isTombstone, !hasWarnedOfTombstone {
+                hasWarnedOfTombstone = true
+                Output.warn(
+                    "line \(lineNumber) has no 'value', so it is a tombstone that deletes its key"
+                )
+            }
+            return record
         } catch {
             throw CLIError(
                 failure: "line \(lineNumber): \(error.problem)",

@@ -20,11 +20,15 @@ struct JSONRecord {
     private static let headerFields = ["name", "value", "name_base64", "value_base64"]
 
     private var reader: JSONReader
+    private var hasValueField = false
 
     /// `topic`, `partition` and `offset` describe where the record came from, and are ignored.
+    ///
+    /// A key without a `value` field is a tombstone, and calls `onImplicitTombstone`.
     static func parse(
         _ line: ArraySlice<UInt8>,
-        defaults: ProducedRecord
+        defaults: ProducedRecord,
+        onImplicitTombstone: () -> Void
     ) throws(Invalid) -> ProducedRecord {
         guard String(validating: line, as: UTF8.self) != nil, !line.contains(0) else {
             throw Invalid(
@@ -35,7 +39,9 @@ struct JSONRecord {
         }
         var parser = JSONRecord(reader: JSONReader(Array(line)))
         do {
-            return try parser.record(defaults)
+            let record = try parser.record(defaults)
+            if !parser.hasValueField { onImplicitTombstone() }
+            return record
         } catch let error as Invalid {
             throw error
         } catch {
@@ -59,7 +65,8 @@ struct JSONRecord {
             }
         }
         guard !reader.hasMore else { throw Invalid(problem: "unexpected text after the object") }
-        guard found.contains("value") else {
+        hasValueField = found.contains("value")
+        guard hasValueField || found.contains("key") else {
             throw Invalid(
                 problem: "missing field 'value'",
                 expected: #"every record needs a value; write "value":null for a tombstone"#
