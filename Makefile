@@ -11,11 +11,14 @@ FORMATTED := Package.swift Sources Tests Tools
 # Nobody debugs what CI builds, and its hour is short.
 SYMBOLS := $(if $(CI),-debug-info-format none)
 
+# bin/martlet is stripped, so the release build skips debug information unless DEBUG_INFO=1.
+RELEASE_SYMBOLS := $(if $(DEBUG_INFO),,-debug-info-format none)
+
 # One set of flags for everything that is measured or shipped: release and bench must be the same.
 # Cross-module optimization stands in for @inlinable; exclusivity is proven by tests in debug. The
 # linker folds functions that are alike, and packs what is relocated at start where glibc knows that.
 PACKED := $(shell ldd --version | awk 'NR == 1 && $$NF >= 2.36 {print "-Xlinker -z -Xlinker pack-relative-relocs"}')
-RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(SYMBOLS) \
+RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(RELEASE_SYMBOLS) \
 	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked \
 	-Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
 BUILT := .build-release/release
