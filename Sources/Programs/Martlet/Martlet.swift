@@ -10,7 +10,8 @@ import Glibc
 enum Program {
     static func main() async {
         do {
-            try await run(SettingsArguments.forward(Array(CommandLine.arguments.dropFirst())))
+            let words = MisplacedOptions.reordered(Array(CommandLine.arguments.dropFirst()))
+            try await run(SettingsArguments.forward(words))
         } catch let failure as CommandFailure {
             Output.printError(failure.error)
             exit(failure.exitCode.rawValue)
@@ -28,8 +29,16 @@ enum Program {
     }
 
     private static func run(_ words: [String]) async throws {
-        try CommandPath.check(words, under: Martlet.self)
-        var command = try await Martlet.asyncParseAsRoot(words)
+        let (named, path) = try CommandPath.check(words, under: Martlet.self)
+        var command: any ParsableCommand
+        do {
+            command = try await Martlet.asyncParseAsRoot(words)
+        } catch {
+            if Martlet.exitCode(for: error) != .success, named.configuration.subcommands.isEmpty {
+                try MisplacedOptions.checkKnown(words, to: named, at: path)
+            }
+            throw error
+        }
         for warning in RepeatedOptions.warnings(in: words, of: type(of: command)) {
             Output.warn(warning)
         }

@@ -57,7 +57,9 @@ enum FileSource {
                 failure: "\(entry.origin): unknown key '\(entry.key)'",
                 cause: "keys are the names of the flags in 'martlet start --help'",
                 fix: SettingName.suggestion(for: entry.key).map { "did you mean '\($0)'?" }
-                    ?? "remove the key"
+                    ?? (entry.key.contains(".")
+                        ? "remove it; for Kafka's broker settings, see 'martlet cluster config'"
+                        : "remove the key")
             )
         }
     }

@@ -79,7 +79,8 @@ public struct SettingValue: Sendable, Equatable {
         throw invalid(
             "value",
             expected: "one of \(known.joined(separator: ", "))",
-            example: Suggestion.nearest(to: text, among: known) ?? known[0]
+            // Guessing could recommend the weakest choice, such as no authentication.
+            example: Suggestion.nearest(to: text, among: known) ?? known.joined(separator: "|")
         )
     }
 

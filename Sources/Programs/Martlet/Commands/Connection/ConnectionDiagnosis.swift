@@ -51,7 +51,8 @@ struct ConnectionDiagnosis {
                 failure: "the certificate of \(endpoint) is not trusted",
                 cause:
                     "it is not signed by a CA in \(settings.tls.cacert ?? "--cacert"), or it has expired",
-                fix: "set --cacert to the CA that issued it: \(show) -issuer -dates"
+                fix:
+                    "check the port, and set --cacert to the CA that issued it: \(show) -issuer -dates"
             )
         case .hostnameMismatch:
             return CommandFailure(

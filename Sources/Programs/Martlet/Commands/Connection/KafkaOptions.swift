@@ -58,7 +58,8 @@ struct KafkaOptions: ParsableArguments {
             failure: "there is no topic '\(named)'",
             cause: similar.map { "did you mean '\($0)'?" }
                 ?? "the cluster has \(Count.of(topics?.count ?? 0, "topic")), none with that name",
-            fix: similar.map { "martlet topic describe \($0)" } ?? "martlet topic create \(named)"
+            fix: similar.map { "martlet topic describe \($0)" }
+                ?? "see 'martlet topic list'; to create it: martlet topic create \(named)"
         )
     }
 
@@ -105,6 +106,8 @@ struct KafkaOptions: ParsableArguments {
             similarSetting(in: message).map { "\($0)=VALUE" } ?? "correct the value"
         case .nonEmptyGroup, .unknownMemberID: "stop its members first: martlet group describe NAME"
         case .groupIDNotFound: "martlet group list"
+        case .listenerNotFound:
+            "a partition's leader lacks this listener: give every node Kafka listeners of the same names"
         case _ where exitCode(code) == .denied: "use another --user"
         case _ where code.isRetriable:
             "try again, or check the cluster: \(connection.statusCommand)"

@@ -3,16 +3,17 @@ import Configuration
 
 /// Detects a mistyped subcommand, before the parser takes it for an argument.
 enum CommandPath {
-    /// Throws unless the words before the first flag name a command.
+    /// Returns the command that the words before the first flag name, and its full name.
+    @discardableResult
     static func check(
         _ words: [String],
         under root: any ParsableCommand.Type
-    ) throws(CLIError) {
+    ) throws(CLIError) -> (command: any ParsableCommand.Type, path: String) {
         var command = root
         var path = "martlet"
         for word in words {
             let known = command.configuration.subcommands
-            guard !known.isEmpty, !word.hasPrefix("-"), word != "help" else { return }
+            guard !known.isEmpty, !word.hasPrefix("-"), word != "help" else { break }
             guard
                 let next = known.first(where: {
                     name(of: $0) == word || $0.configuration.aliases.contains(word)
@@ -29,6 +30,7 @@ enum CommandPath {
             command = next
             path += " \(word)"
         }
+        return (command, path)
     }
 
     private static func name(of command: any ParsableCommand.Type) -> String {

@@ -27,7 +27,8 @@ struct Consume: AsyncParsableCommand {
 
     @Option(
         parsing: .unconditional,
-        help: "Where to start. With --group, it applies to partitions without a committed offset."
+        help:
+            "Where to start: start, end, an offset, -10, 15m or an RFC 3339 time. With --group, it applies to partitions without a committed offset."
     )
     var from = RecordPosition.start
 

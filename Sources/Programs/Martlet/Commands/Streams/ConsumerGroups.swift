@@ -112,7 +112,10 @@ struct ConsumerGroups: AsyncParsableCommand {
         @Option(name: .shortAndLong, help: "Reset only this partition. Repeatable.")
         var partition: [Int32] = []
 
-        @Option(parsing: .unconditional, help: "The new position.")
+        @Option(
+            parsing: .unconditional,
+            help: "The new position: start, end, an offset, -10, 15m or an RFC 3339 time."
+        )
         var to: RecordPosition
 
         @OptionGroup var confirmation: Confirmation

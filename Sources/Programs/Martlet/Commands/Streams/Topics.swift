@@ -27,7 +27,10 @@ struct Topics: AsyncParsableCommand {
         @Option(name: .shortAndLong, help: "The partition count. (default: the cluster's)")
         var partitions: Int32?
 
-        @Option(name: .shortAndLong, help: "The replication factor. (default: the cluster's)")
+        @Option(
+            name: [.short, .long, .customLong("replication-factor")],
+            help: "The replication factor. (default: the cluster's)"
+        )
         var replicas: Int16?
 
         @OptionGroup var settings: TopicSettingOptions
