@@ -16,4 +16,7 @@ extension Identifier {
     public var next: Self { Self(number + 1) }
 
     public var description: String { "\(number)" }
+
+    /// The form in which logs and the CLI show node and cluster IDs.
+    public var hex: String { String(number, radix: 16) }
 }

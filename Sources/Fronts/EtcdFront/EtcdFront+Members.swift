@@ -18,11 +18,19 @@ extension EtcdFront {
         members.count { $0 == node || isConnected($0) }
     }
 
+    /// The control group compares whole URLs, but peers ignore the scheme when they connect.
+    private func isTakenUnderOtherScheme(_ url: String) -> Bool {
+        image.members.flatMap(\.peerURLs).contains { $0 != url && PeerURL($0) == PeerURL(url) }
+    }
+
     /// Enough members have started for a quorum of those there will be; all others can be reached.
     ///
     /// A learner costs nobody the quorum. Etcd wants all others to be up for one, too; but where it is to
     /// replace who is down, that one would have to go first, and the cluster be smaller until it is ready.
     func objection(toAdding request: MemberAddRequest) -> GRPCStatus? {
+        if let url = request.peerURLs.first(where: isTakenUnderOtherScheme) {
+            return ErrorMapping.status(of: MetadataRefusal.peerURLTaken(url))
+        }
         guard !request.isLearner || !request.isReplacement else { return nil }
         let voting = image.votingMembers
         if !request.isLearner {

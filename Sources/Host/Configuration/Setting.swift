@@ -75,7 +75,7 @@ public struct Setting: Sendable, Hashable {
         "join",
         "host:port,...",
         arity: .list,
-        "etcd endpoints of the cluster to join, after 'martlet cluster add'."
+        "Peer addresses or etcd endpoints of the cluster to join, after 'martlet cluster add'."
     )
     static let peer = Setting(
         "peer",

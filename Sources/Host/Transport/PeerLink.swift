@@ -121,7 +121,7 @@ final class PeerLink: Sendable {
     private func complain(_ reason: String) {
         guard !state.value.isStopped, state.value.lastComplaint != reason else { return }
         state.value.lastComplaint = reason
-        tell(.refused("node \(peer.node) at \(peer.host):\(peer.port): \(reason)"))
+        tell(.refused("node \(peer.node.hex) at \(peer.host):\(peer.port): \(reason)"))
     }
 }
 

@@ -71,7 +71,7 @@ final class PeerReceiver: ChannelInboundHandler {
             if let host = office.host(of: hello.source), !hasCertificate(for: [host], context) {
                 return close(
                     context,
-                    "the certificate of node \(hello.source) does not name '\(host)'"
+                    "the certificate of node \(hello.source.hex) does not name '\(host)'"
                 )
             }
             let verdict = office.verdict(on: hello.source)
@@ -157,7 +157,7 @@ final class PeerReceiver: ChannelInboundHandler {
                 }
             }
         } catch {
-            return close(context, "node \(node) announced \(error)")
+            return close(context, "node \(node.hex) announced \(error)")
         }
         if isPinged { context.writeAndFlush(wrapOutboundOut(.ping), promise: nil) }
     }
@@ -171,11 +171,14 @@ final class PeerReceiver: ChannelInboundHandler {
         do throws(DecodeError) {
             let source = try PeerFrameReader(frame).source
             guard source == node else {
-                close(context, "node \(node) sent a frame with the source ID of node \(source)")
+                close(
+                    context,
+                    "node \(node.hex) sent a frame with the source ID of node \(source.hex)"
+                )
                 return false
             }
         } catch {
-            close(context, "node \(node) sent a corrupt frame: \(error)")
+            close(context, "node \(node.hex) sent a corrupt frame: \(error)")
             return false
         }
         office.deliver(node, frame)
@@ -193,7 +196,7 @@ final class PeerReceiver: ChannelInboundHandler {
             close(context, "a joining node did not close its connection")
         case .receiving(let node):
             guard silence >= office.timings.silence else { return }
-            close(context, "timed out waiting for data from node \(node)")
+            close(context, "timed out waiting for data from node \(node.hex)")
         case .closed:
             return
         }

@@ -35,15 +35,15 @@ extension PeerRefusal: CustomStringConvertible {
                 + "and this node \(ours.lowerBound) to \(ours.upperBound): upgrade "
                 + (theirs.lowerBound > ours.upperBound ? "this node." : "the peer.")
         case .otherCluster(let theirs, let ours):
-            "The peer belongs to cluster \(theirs), but this node to cluster \(ours): check the "
+            "The peer belongs to cluster \(theirs.hex), but this node to cluster \(ours.hex): check the "
                 + "peer addresses and the data directory."
         case .wrongNode(let wanted, let reached):
-            "The address of node \(wanted) was answered by node \(reached): check the "
+            "The address of node \(wanted.hex) was answered by node \(reached.hex): check the "
                 + "peer addresses."
         case .unknownNode(let node, let peer):
-            "Node \(peer) does not know node \(node): add the node to the cluster first."
+            "Node \(peer.hex) does not know node \(node.hex): add the node to the cluster first."
         case .removedNode(let node, let peer):
-            "Node \(node) was removed from the cluster, according to node \(peer): to rejoin, add it "
+            "Node \(node.hex) was removed from the cluster, according to node \(peer.hex): to rejoin, add it "
                 + "as a new member and start it with an empty data directory."
         }
     }

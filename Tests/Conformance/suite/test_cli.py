@@ -349,3 +349,41 @@ def test_removal_warns_if_the_server_cannot_hand_over(tmp_path):
         done = martlet("cluster", "remove", added["id"], *flags)
     assert json.loads(done.stdout)["removed"]
     assert done.stderr.startswith("warning: this server is too old to move replicas")
+
+
+def test_options_before_the_command_and_unknown_options(single, name):
+    martlet("--endpoints", single.bootstrap, "topic", "create", name, "--replication-factor", "1")
+    listed = martlet(f"--endpoints={single.bootstrap}", "-o", "json", "topic", "list").stdout
+    assert name in [topic["name"] for topic in json.loads(listed)]
+    mistyped = single.cli("topic", "create", name, "--partition", "3", check=False)
+    assert_error(mistyped, 64, "unknown option '--partition'", "'--partitions'")
+
+
+def test_a_node_joins_a_cluster_whose_client_ports_have_another_ca(make_cluster):
+    cluster = make_cluster(3, secured=True, start=False)
+    peers = Authority(cluster.folder, "peers")
+
+    def use_peer_ca(node):
+        cert, key = peers.issue(f"peer-{node.name}")
+        node.flags += ["--peer-cert-file", cert, "--peer-key-file", key, "--peer-ca-file", peers.cert]
+
+    for node in cluster.nodes:
+        use_peer_ca(node)
+    first, second, third = cluster.start().nodes
+    duplicate = cluster.cli("cluster", "add", "--learner", f"http://{second.peer}", check=False)
+    assert "Peer URLs already exists" in duplicate.stderr
+    new = cluster.new_node()
+    use_peer_ca(new)
+    added = as_json(cluster, "cluster", "add", "--learner", new.peer)
+    assert added["peer_url"] == f"https://{new.peer}"
+    third.kill()
+    first.wait_ready()
+
+    new.start(wait=False)
+    assert new.process.wait(60) == 1
+    assert "give --join their peer addresses" in new.log
+    words = added["start_command"].split()
+    new.membership = words[words.index("--join") :][:2]
+    new.start(wait=False)
+    wait_until(lambda: cluster.cli("cluster", "promote", added["id"]), "the promotion", ignore=AssertionError)
+    cluster.etcdctl("put", "key", "value", node=new)

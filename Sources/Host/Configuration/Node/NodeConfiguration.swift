@@ -29,7 +29,7 @@ public struct NodeConfiguration: Sendable {
     /// The nodes named in the settings, including this one, sorted by name.
     public var members: [Member]
 
-    /// etcd endpoints of the cluster to join; empty unless `--join` is set.
+    /// Peer addresses or etcd endpoints of the cluster to join; empty unless `--join` is set.
     public var join: [Address] = []
 
     /// Whether `join` is contacted with TLS, using the peer certificates.

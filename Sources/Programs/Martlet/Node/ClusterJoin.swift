@@ -12,7 +12,7 @@ import Transport
 
 /// Asks a running cluster for the IDs and peers of a node that was added to it.
 ///
-/// `--join` uses MemberList on the client port; `--initial-cluster-state existing` knows only peer ports.
+/// `--join` may name client ports or peer ports; `--initial-cluster-state existing` knows only the latter.
 struct ClusterJoin {
     let node: NodeConfiguration
     let tls: PeerTLS?
@@ -22,7 +22,7 @@ struct ClusterJoin {
     private static let retryInterval = Duration.milliseconds(500)
 
     func admission() async throws(CLIError) -> Admission {
-        guard node.join.isEmpty else { return try admission(from: try await memberList()) }
+        guard node.join.isEmpty else { return try await join() }
         let others = node.members.filter { $0.name != node.name }.compactMap(\.peer)
         guard !others.isEmpty else {
             throw CLIError(
@@ -39,6 +39,20 @@ struct ClusterJoin {
             try? await Task.sleep(for: Self.retryInterval)
         }
         return try admission(from: await ask(others))
+    }
+
+    private func join() async throws(CLIError) -> Admission {
+        let list: MemberListResponse
+        do {
+            list = try await memberList()
+        } catch {
+            let replies = await ask(node.join)
+            guard replies.contains(where: { (try? $0.result.get()) != nil }) else { throw error }
+            if let admission = try? admission(from: replies) { return admission }
+            try? await Task.sleep(for: Self.retryPeriod)
+            return try admission(from: await ask(node.join))
+        }
+        return try admission(from: list)
     }
 
     typealias Reply = (peer: Address, result: Result<MemberQuery.Answer, MemberQuery.Failure>)
@@ -66,7 +80,7 @@ struct ClusterJoin {
         else { throw unanswered(replies) }
         guard answers.allSatisfy({ $0.cluster == newest.cluster }) else {
             throw CLIError(
-                failure: "--initial-cluster lists nodes of different clusters",
+                failure: "the nodes to join belong to different clusters",
                 cause: "they report different cluster IDs",
                 fix: "use the --initial-cluster that 'etcdctl member add' printed"
             )
@@ -104,9 +118,10 @@ struct ClusterJoin {
                 failure: "cannot get the member list from \(endpoints)",
                 cause: "\(error)",
                 fix: node.joinsByTLS
-                    ? "etcdctl --endpoints \(endpoints) --cacert FILE --cert FILE --key FILE "
-                        + "member list"
-                    : "martlet cluster status --endpoints \(endpoints)"
+                    ? "check that they are running; if --peer-ca-file did not sign their "
+                        + "--cert-file, give --join their peer addresses instead"
+                    : "check that they are running; if their client ports use TLS, give --join "
+                        + "their peer addresses, with the --peer-*-file settings that they use"
             )
         }
     }

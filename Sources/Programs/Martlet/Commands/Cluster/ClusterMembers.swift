@@ -20,10 +20,12 @@ extension Cluster {
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
         func run() async throws {
-            let url = try NewMember.url(of: peer)
+            _ = try NewMember(at: peer)
             try await etcd.withClient(.cluster) { client, target in
+                let new = try NewMember(at: peer, among: try await client.memberList().members)
+                let url = new.url
                 let member = try await client.addMember(url, learner: learner)
-                let command = NewMember.startCommand(at: url, joining: target)
+                let command = new.startCommand(joining: target)
                 let value: OutputValue = [
                     "id": .text(member.hex), "peer_url": .text(url), "learner": .flag(learner),
                     "start_command": .text(command),
@@ -34,6 +36,7 @@ extension Cluster {
                     )
                     Output.message("start it:  \(command)")
                 }
+                Output.note(NewMember.reminder)
             }
         }
     }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Client
 import Configuration
+import Controller
 import EtcdWire
 import KeyspaceModel
 
@@ -42,18 +43,21 @@ extension Cluster {
         private var catchUpSeconds: Int { wait ?? 600 }
 
         func run() async throws {
-            let url = try NewMember.url(of: peer)
+            _ = try NewMember(at: peer)
             try await etcd.withClient(.cluster) { client, target in
                 let members = try await client.memberList().members
+                let newMember = try NewMember(at: peer, among: members)
+                let url = newMember.url
                 let plan = try Replacement(of: member, at: url, among: members)
-                let action = "replace \(plan.old?.label ?? member) with the node at \(url)"
+                let successor = plan.new.map { "the existing \($0.label)" } ?? "the node"
+                let action = "replace \(plan.old?.label ?? member) with \(successor) at \(url)"
                 guard !confirmation.dryRun else {
                     return output.show(result(plan.old, plan.new, url), message: "would \(action)")
                 }
                 try confirmation.ask("Permanently \(action)?")
                 let new =
                     if let present = plan.new { present } else {
-                        try await add(url, client, target)
+                        try await add(newMember, client, target)
                     }
                 try await Progress.during("waiting for \(url) to start and catch up") {
                     try await promote(new, client)
@@ -85,13 +89,14 @@ extension Cluster {
         }
 
         private func add(
-            _ url: String,
+            _ new: NewMember,
             _ client: EtcdClient,
             _ target: EtcdTarget
         ) async throws(ClientError) -> Member {
-            let added = try await client.addMember(url, learner: true, isReplacement: true)
-            output.step("added learner \(added.hex) at \(url)")
-            output.step("start it:  \(NewMember.startCommand(at: url, joining: target))")
+            let added = try await client.addMember(new.url, learner: true, isReplacement: true)
+            output.step("added learner \(added.hex) at \(new.url)")
+            output.step("start it:  \(new.startCommand(joining: target))")
+            Output.note(NewMember.reminder)
             return added
         }
 
@@ -149,9 +154,9 @@ struct Replacement {
     /// Nil if it has not been added yet.
     let new: Member?
 
-    /// The new node is identified by its URL, and may have the same name as the old one.
+    /// The new node is identified by its address, and may have the same name as the old one.
     init(of name: String, at url: String, among members: [Member]) throws(CLIError) {
-        new = members.first { $0.peerURLs.contains(url) }
+        new = members.first { $0.peerURLs.contains { PeerURL($0) == PeerURL(url) } }
         guard let new else {
             // A mistyped name must fail before a member is added.
             old = try members.named(name)

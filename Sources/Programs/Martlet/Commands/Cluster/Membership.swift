@@ -5,21 +5,37 @@ import EtcdWire
 import KeyspaceModel
 
 /// The peer address and start command of a member that is being added.
-enum NewMember {
-    static func url(of peer: String) throws(CLIError) -> String {
-        let url = peer.contains("://") ? peer : "http://\(peer)"
+struct NewMember {
+    let url: String
+    private let members: [Member]
+
+    /// A peer address without a scheme gets that of the existing members.
+    init(at peer: String, among members: [Member] = []) throws(CLIError) {
+        self.members = members
+        url = peer.contains("://") ? peer : (Self.useTLS(members) ? "https://" : "http://") + peer
         guard PeerURL(url) != nil else { throw Address.invalid(peer, option: "the peer address") }
-        return url
+    }
+
+    private static func useTLS(_ members: [Member]) -> Bool {
+        members.flatMap(\.peerURLs).contains { $0.hasPrefix(Address.secureScheme) }
     }
 
     /// The command that starts the new node.
-    static func startCommand(at url: String, joining target: EtcdTarget) -> String {
-        let peer = url.split(separator: "/").last.map(String.init) ?? url
-        let scheme = target.connection.settings.tls.isEnabled ? Address.secureScheme : ""
-        let join = target.connection.addresses.map { "\(scheme)\($0)" }.joined(separator: ",")
+    ///
+    /// If clients use TLS it joins through the peer ports, which needs no client CA or certificate.
+    func startCommand(joining target: EtcdTarget) -> String {
+        let peers = members.compactMap(\.peerURLs.first).map { Address.authority($0[...]) }
+        let join =
+            target.connection.settings.tls.isEnabled
+            ? peers : target.connection.addresses.map { "\($0)" }
+        let tls = " --peer-cert-file FILE --peer-key-file FILE --peer-ca-file FILE"
         return "martlet start --name NAME --data-dir DIR --etcd HOST:PORT --kafka HOST:PORT "
-            + "--peer \(peer) --join \(join)"
+            + "--peer \(Address.authority(url[...])) --join \(join.joined(separator: ","))"
+            + (Self.useTLS(members) ? tls : "")
     }
+
+    static let reminder =
+        "add the other nodes' TLS, --kafka-auth and --listener settings: they are not replicated"
 }
 
 extension Member {
