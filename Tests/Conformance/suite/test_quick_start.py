@@ -70,7 +70,8 @@ class Terminals(ExitStack):
 
     def _start(self, name, arguments, **options):
         command = self.network.command("bash", *arguments, cwd=self.checkout)
-        process = Process(command, self.folder / f"{name}.log", self.env, start_new_session=True, **options)
+        options |= {"start_new_session": True, "preexec_fn": restore_interrupt}
+        process = Process(command, self.folder / f"{name}.log", self.env, **options)
         self.enter_context(process)
         self.callback(signal_group, process, signal.SIGKILL)
         return process
@@ -102,6 +103,11 @@ class Terminals(ExitStack):
             assert process.poll() is None, process.log
             signal_group(process, signal.SIGINT)
             assert process.wait(60) in (0, 130, -signal.SIGINT), process.log
+
+
+def restore_interrupt():
+    """A shell script's background jobs, such as CI's steps, inherit an ignored SIGINT."""
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
 
 
 def signal_group(process, number):
