@@ -54,7 +54,7 @@ public final class DataDirectory: Sendable {
             throw .foreign(path, found)
         }
         try make(path)
-        if try !isUsed(path) { try checkFreeSpace(in: path) }
+        if try !isUsed(path) { try checkSize(in: path) }
         let lock = try take("\(path)/lock", in: path)
         do throws(DataDirectoryError) {
             for shard in try shards(in: path) { try checkAccess(to: "\(path)/\(shard)", in: path) }
@@ -156,18 +156,19 @@ public final class DataDirectory: Sendable {
         return descriptor
     }
 
-    /// Only for a new directory: a node that has data starts on a full disk too, to serve reads.
-    private static func checkFreeSpace(in path: String) throws(DataDirectoryError) {
+    /// Rejects a file system that could never hold a node.
+    private static func checkSize(in path: String) throws(DataDirectoryError) {
         var status = statvfs()
         // Some file systems, such as ramfs, report no size.
         guard statvfs(path, &status) == 0, status.f_blocks > 0, access(path, W_OK) == 0 else {
             return
         }
-        let free = Int(clamping: status.f_bavail * status.f_frsize)
-        guard free < Limits.newDirectoryBytesMin else { return }
+        // A disk that is merely full is accepted: the node waits for space.
+        let total = Int(clamping: status.f_blocks * status.f_frsize)
+        guard total < Limits.newDirectoryBytesMin else { return }
         throw .inaccessible(
             path,
-            .tooSmall(freeBytes: free, neededBytes: Limits.newDirectoryBytesMin)
+            .tooSmall(totalBytes: total, neededBytes: Limits.newDirectoryBytesMin)
         )
     }
 

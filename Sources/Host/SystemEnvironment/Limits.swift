@@ -59,6 +59,6 @@ enum Limits {
     /// others have if they ask for nothing.
     static let promptSliceNanoseconds: UInt64 = 500_000
 
-    /// The free space that a new data directory needs: two journal files and the first snapshots.
+    /// The smallest file system for a new data directory: two journal files and the first snapshots.
     static let newDirectoryBytesMin = 4 << 20
 }

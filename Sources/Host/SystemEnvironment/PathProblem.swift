@@ -10,8 +10,8 @@ public enum PathProblem: Sendable, Equatable {
     case readOnly
     case noSpace
 
-    /// The file system has too little free space for a new node.
-    case tooSmall(freeBytes: Int, neededBytes: Int)
+    /// The file system is too small for a node.
+    case tooSmall(totalBytes: Int, neededBytes: Int)
 
     /// The name was not valid UTF-8, so its original bytes are unknown.
     case invalidEncoding

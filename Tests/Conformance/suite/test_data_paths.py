@@ -157,7 +157,7 @@ def test_a_read_only_mount_is_named(used):
 
 def test_a_disk_that_is_too_small_is_named(node):
     use_small_disk(node, 1)
-    assert_refused(node, "1024 KiB free, and a new node needs 4 MiB")
+    assert_refused(node, "only 1024 KiB, and a node needs 4 MiB")
 
 
 def test_the_smallest_disk_accepts_writes(node):

@@ -13,9 +13,9 @@ extension PathProblem {
                 + "group \(process.group)"
         case .readOnly: return "it is on a read-only file system"
         case .noSpace: return "its file system has no free space or inodes, or a quota is exceeded"
-        case .tooSmall(let free, let needed):
+        case .tooSmall(let total, let needed):
             return
-                "its file system has \(free >> 10) KiB free, and a new node needs \(needed >> 20) MiB"
+                "its file system has only \(total >> 10) KiB, and a node needs \(needed >> 20) MiB"
         case .invalidEncoding: return "the path is not valid UTF-8"
         case .other(let path, let reason): return "\(path): \(reason)"
         }
@@ -34,7 +34,8 @@ extension PathProblem {
                 + "another --data-dir"
         case .readOnly:
             "mount it read-write (with systemd, add it to ReadWritePaths=), or use another --data-dir"
-        case .noSpace, .tooSmall: "free some space, enlarge the volume, or use another --data-dir"
+        case .noSpace: "free some space, enlarge the volume, or use another --data-dir"
+        case .tooSmall: "enlarge the volume, or use another --data-dir"
         case .invalidEncoding: "rename the directory, or pass a symbolic link to it"
         case .other: "correct the path, or use another --data-dir"
         }
