@@ -46,9 +46,11 @@ extension FuzzTarget {
     private static func configuration(_ input: ByteSlice, _ run: FuzzRun) {
         // The limit on a file's size is the file system's; long lines find nothing new.
         guard input.count <= 4_096 else { return }
+        // libyaml allocates about 70 KiB of buffers, however short the text is.
+        let measure = ByteSlice(input.array + [UInt8](repeating: 0, count: 256))
         for flags in [["--config", "f"], ["--config", "f", "--dev"]] {
             do throws(CLIError) {
-                let node = try run.decoding { () throws(CLIError) in
+                let node = try run.decoding(of: measure) { () throws(CLIError) in
                     try Settings(flags: flags) { _ in input.text }.nodeConfiguration()
                 }
                 run.expect(!node.listeners(of: .etcd).isEmpty, "a node without an etcd listener")
