@@ -154,7 +154,7 @@ struct ClusterJoin {
         guard let own = entries.first(where: { $0.address == address }) else {
             throw notAdded(address?.description ?? "HOST:PORT")
         }
-        let id = String(own.node.number, radix: 16)
+        let id = own.node.hex
         let name = members.first { $0.id == own.node }?.name ?? ""
         // A founder's ID derives from its name. It is a voter from the beginning, started or not.
         guard name.isEmpty, own.node != node.id else {

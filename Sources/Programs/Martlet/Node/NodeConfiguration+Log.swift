@@ -6,8 +6,8 @@ extension NodeConfiguration {
     /// The first line of a node's log.
     var started: LogRecord {
         var fields: [LogRecord.Field] = [
-            .text("version", Version.number), .text("id", String(id.number, radix: 16)),
-            .text("cluster", String(cluster.number, radix: 16)), .text("data", dataDirectory),
+            .text("version", Version.number), .text("id", id.hex),
+            .text("cluster", cluster.hex), .text("data", dataDirectory),
         ]
         for service in ListenerConfiguration.Service.allCases {
             let addresses = listeners(of: service).map { "\($0.address)" }.joined(separator: ",")

@@ -175,7 +175,7 @@ struct ClusterConfig: AsyncParsableCommand {
 
 /// Kafka's config sources DYNAMIC_BROKER_CONFIG and DYNAMIC_DEFAULT_BROKER_CONFIG.
 private let brokerSource: Int8 = 2
-private let clusterSource: Int8 = 3
+let clusterSource: Int8 = 3
 
 private func text(_ value: String?) -> OutputValue { value.map { .text($0) } ?? .null }
 

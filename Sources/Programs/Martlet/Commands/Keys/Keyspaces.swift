@@ -58,9 +58,7 @@ struct Keyspaces: AsyncParsableCommand {
                 )
                 let members = try await client.memberList().members
                 let rows = response.keyspaces.map { Row($0, members) }
-                OutputValue.list(rows.map(\.value)).show(as: output.format) {
-                    Table.show([Row.header] + rows.map(\.cells))
-                }
+                output.show(.list(rows.map(\.value)), table: [Row.header] + rows.map(\.cells))
             }
         }
     }

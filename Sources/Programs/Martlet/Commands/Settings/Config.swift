@@ -19,22 +19,19 @@ struct Config: ParsableCommand {
                 """
         )
 
-        @Option(name: .shortAndLong, help: "The output format.")
-        var output = OutputFormat.table
-
+        @OptionGroup var output: OutputOptions
         @OptionGroup var settings: SettingsArguments
 
         func run() throws {
             let settings = try Output.usage(settings.load)
             show(settings.rows)
-            Output.flush()
             do throws(CLIError) {
                 warn(try settings.nodeConfiguration().warnings)
             } catch {
                 warn(settings.warnings)
                 // Looking up the defaults needs no complete configuration.
                 guard error.kind != .missingSetting else {
-                    return Output.writeError("note: a node would not start: \(error.failure)\n")
+                    return Output.note("a node would not start: \(error.failure)")
                 }
                 Output.printError(error)
                 throw ExitCode.usage
@@ -43,12 +40,12 @@ struct Config: ParsableCommand {
 
         private func warn(_ warnings: [SettingWarning]) {
             for warning in warnings {
-                Output.writeError("warning: \(warning.setting): \(warning.message)\n")
+                Output.warn("\(warning.setting): \(warning.message)")
             }
         }
 
         private func show(_ rows: [Settings.Row]) {
-            OutputValue.list(rows.map(Self.fields)).show(as: output) {
+            OutputValue.list(rows.map(Self.fields)).show(as: output.format) {
                 let cells = rows.map { row in
                     [
                         row.name, row.value?.text ?? "-",

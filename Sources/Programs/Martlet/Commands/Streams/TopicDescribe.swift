@@ -81,8 +81,9 @@ extension DescribeConfigsResponse.Config {
     /// Whether the source is DYNAMIC_TOPIC_CONFIG.
     private var isOwn: Bool { configSource == 1 }
 
-    /// Source 3 is DYNAMIC_DEFAULT_BROKER_CONFIG.
-    fileprivate var origin: String { isOwn ? "topic" : configSource == 3 ? "cluster" : "default" }
+    fileprivate var origin: String {
+        isOwn ? "topic" : configSource == clusterSource ? "cluster" : "default"
+    }
 
     fileprivate var described: OutputValue {
         [

@@ -78,9 +78,7 @@ struct Users: AsyncParsableCommand {
                     ListUsersRequest()
                 )
                 let rows = response.users.map(Row.init)
-                OutputValue.list(rows.map(\.value)).show(as: output.format) {
-                    Table.show([Row.header] + rows.map(\.cells))
-                }
+                output.show(.list(rows.map(\.value)), table: [Row.header] + rows.map(\.cells))
             }
         }
     }
