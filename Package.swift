@@ -34,6 +34,12 @@ let nioSSL = Target.Dependency.product(name: "NIOSSL", package: "swift-nio-ssl")
 let nioHTTP2 = Target.Dependency.product(name: "NIOHTTP2", package: "swift-nio-http2")
 let nioHPACK = Target.Dependency.product(name: "NIOHPACK", package: "swift-nio-http2")
 let protobuf = Target.Dependency.product(name: "SwiftProtobuf", package: "swift-protobuf")
+let crypto = Target.Dependency.product(name: "Crypto", package: "swift-crypto")
+let cryptoExtras = Target.Dependency.product(name: "CryptoExtras", package: "swift-crypto")
+let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
+let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
+let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
+let hummingbird = Target.Dependency.product(name: "Hummingbird", package: "hummingbird")
 let argumentParser = Target.Dependency.product(
     name: "ArgumentParser",
     package: "swift-argument-parser"
@@ -127,7 +133,7 @@ let modules: [Module] = [
         testUses: ["Bytes", "EtcdWire", "KeyspaceModel", "RaftCore"]
     ),
     Module(
-        name: "Configuration",
+        name: "NodeSettings",
         layer: .host,
         uses: ["Bytes", "Controller", "Groups", "Model", "Telemetry", "YAML"]
     ),
@@ -187,13 +193,13 @@ let modules: [Module] = [
         name: "Martlet",
         layer: .programs,
         uses: [
-            "Bytes", "Client", "Configuration", "Controller", "Credentials", "Environment",
+            "Bytes", "Client", "NodeSettings", "Controller", "Credentials", "Environment",
             "EtcdFront", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "Transport", "YAML",
         ],
-        packages: [argumentParser, nioCore, nioHTTP1, nioPosix, nioSSL]
+        packages: [argumentParser, nioCore, nioHTTP1, nioPosix, nioSSL, crypto, cryptoExtras, logging, deque, heap, hummingbird]
     ),
     Module(
         name: "Simulator",
@@ -232,7 +238,7 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Bytes", "Compression", "Configuration", "Controller", "Coordinators", "Credentials",
+    "Bytes", "Compression", "NodeSettings", "Controller", "Coordinators", "Credentials",
     "Environment", "EtcdFront",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
@@ -381,6 +387,20 @@ if needs(nioHTTP2, nioHPACK) {
 if needs(protobuf) {
     dependencies.append(
         .package(url: "https://github.com/apple/swift-protobuf", exact: "1.39.0", traits: [])
+    )
+}
+if needs(crypto, cryptoExtras) {
+    dependencies.append(.package(url: "https://github.com/apple/swift-crypto", from: "4.5.2"))
+}
+if needs(logging) {
+    dependencies.append(.package(url: "https://github.com/apple/swift-log", from: "1.16.2"))
+}
+if needs(deque, heap) {
+    dependencies.append(.package(url: "https://github.com/apple/swift-collections", from: "1.6.0"))
+}
+if needs(hummingbird) {
+    dependencies.append(
+        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: [])
     )
 }
 if needs(argumentParser) {

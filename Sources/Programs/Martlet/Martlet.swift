@@ -1,5 +1,5 @@
 import ArgumentParser
-import Configuration
+import NodeSettings
 
 #if canImport(Glibc)
 import Glibc

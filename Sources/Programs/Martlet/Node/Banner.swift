@@ -1,4 +1,4 @@
-import Configuration
+import NodeSettings
 
 /// The summary that `martlet start` prints once the node listens.
 struct Banner: CustomStringConvertible {

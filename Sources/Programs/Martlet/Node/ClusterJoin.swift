@@ -1,5 +1,5 @@
 import Client
-import Configuration
+import NodeSettings
 import Controller
 import EtcdWire
 import KeyspaceModel

@@ -1,4 +1,4 @@
-import Configuration
+import NodeSettings
 import Model
 import SystemEnvironment
 import Transport

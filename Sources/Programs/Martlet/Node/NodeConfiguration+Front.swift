@@ -1,4 +1,4 @@
-internal import Configuration
+internal import NodeSettings
 internal import EtcdFront
 internal import Groups
 internal import KafkaFront

@@ -1,5 +1,5 @@
 import ArgumentParser
-import Configuration
+import NodeSettings
 import Dispatch
 import Synchronization
 import SystemEnvironment

@@ -1,4 +1,4 @@
-import Configuration
+import NodeSettings
 import NIOSSL
 import Synchronization
 import Transport

@@ -1,6 +1,6 @@
 import Bytes
 import Client
-import Configuration
+import NodeSettings
 import Testing
 
 @testable import Martlet

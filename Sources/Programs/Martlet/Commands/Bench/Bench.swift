@@ -1,6 +1,6 @@
 import ArgumentParser
 import Client
-import Configuration
+import NodeSettings
 
 struct Bench: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,6 +1,6 @@
 import ArgumentParser
 import Client
-import Configuration
+import NodeSettings
 import Controller
 import EtcdWire
 import KeyspaceModel

@@ -1,4 +1,4 @@
-import Configuration
+import NodeSettings
 import ArgumentParser
 import Client
 import EtcdWire

@@ -1,6 +1,6 @@
 import ArgumentParser
 import Client
-import Configuration
+import NodeSettings
 
 /// Connection settings with their files loaded, and the errors that both protocols share.
 struct Connection {

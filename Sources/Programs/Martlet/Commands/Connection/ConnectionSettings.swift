@@ -1,5 +1,5 @@
 import Client
-import Configuration
+import NodeSettings
 
 /// Where and how a command connects, after flags and context are combined.
 ///

@@ -1,5 +1,5 @@
 import Client
-import Configuration
+import NodeSettings
 
 /// The two client protocols.
 enum Service: String, CaseIterable {

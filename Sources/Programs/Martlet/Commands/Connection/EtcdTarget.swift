@@ -1,6 +1,6 @@
 import ArgumentParser
 import Client
-import Configuration
+import NodeSettings
 
 /// A cluster's etcd port and a keyspace.
 struct EtcdTarget {

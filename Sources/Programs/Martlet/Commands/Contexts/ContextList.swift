@@ -1,4 +1,4 @@
-import Configuration
+import NodeSettings
 import YAML
 
 /// The content of the contexts file.

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Bytes
 import Client
-import Configuration
+import NodeSettings
 import EtcdWire
 import KeyspaceModel
 

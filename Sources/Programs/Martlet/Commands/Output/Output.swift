@@ -1,6 +1,6 @@
 import ArgumentParser
 import Bytes
-import Configuration
+import NodeSettings
 
 #if canImport(Glibc)
 import Glibc

@@ -1,5 +1,5 @@
 import ArgumentParser
-import Configuration
+import NodeSettings
 
 /// An error with its exit code.
 ///

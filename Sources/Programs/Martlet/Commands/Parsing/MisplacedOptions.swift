@@ -1,5 +1,5 @@
 import ArgumentParser
-import Configuration
+import NodeSettings
 
 /// Handles options that ArgumentParser would reject with a misleading error.
 enum MisplacedOptions {

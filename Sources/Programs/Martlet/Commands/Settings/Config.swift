@@ -1,5 +1,5 @@
 import ArgumentParser
-import Configuration
+import NodeSettings
 
 struct Config: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,5 @@
 import ArgumentParser
-import Configuration
+import NodeSettings
 import FoundationEssentials
 
 /// The settings flags of `start` and `config show`.

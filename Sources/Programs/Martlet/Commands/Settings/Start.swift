@@ -1,5 +1,5 @@
 import ArgumentParser
-import Configuration
+import NodeSettings
 
 struct Start: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,4 +1,4 @@
-import Configuration
+import NodeSettings
 import Bytes
 import Client
 import EtcdWire

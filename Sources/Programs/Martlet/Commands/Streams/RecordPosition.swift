@@ -1,6 +1,6 @@
 import ArgumentParser
 import Client
-import Configuration
+import NodeSettings
 import KafkaWire
 
 /// A position that applies to each partition of a topic.

@@ -1,6 +1,6 @@
 import Bytes
 import Client
-import Configuration
+import NodeSettings
 import EtcdWire
 
 /// Parses a record as `consume -o json` prints it.

@@ -1,4 +1,4 @@
-import Configuration
+import NodeSettings
 
 #if canImport(Glibc)
 import Glibc

@@ -1,4 +1,4 @@
-import Configuration
+import NodeSettings
 
 /// Splits chunks of input into lines.
 ///
