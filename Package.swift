@@ -51,14 +51,15 @@ let modules: [Module] = [
     Module(name: "Bytes", layer: .base, uses: ["CChecksum"]),
     Module(name: "Environment", layer: .base, uses: ["Bytes", "Model"], hasTests: false),
     Module(name: "KeyspaceModel", layer: .base, uses: ["Bytes"], hasTests: false),
-    Module(name: "Credentials", layer: .base, uses: ["Bytes"]),
+    Module(name: "Digests", layer: .base, uses: ["Bytes"], packages: [crypto, cryptoExtras]),
+    Module(name: "Credentials", layer: .base, uses: ["Bytes", "Digests"]),
 
     Module(name: "RaftCore", layer: .core, uses: ["Bytes", "Model"]),
     Module(name: "Access", layer: .core, uses: ["Bytes", "KeyspaceModel", "Model"]),
     Module(name: "Keyspace", layer: .core, uses: ["Access", "Bytes", "KeyspaceModel", "Model"]),
     Module(name: "Controller", layer: .core, uses: ["Bytes", "Credentials", "Model"]),
     Module(name: "Coordinators", layer: .core, uses: ["Bytes", "Model"]),
-    Module(name: "Streams", layer: .core, uses: ["Bytes", "Model"]),
+    Module(name: "Streams", layer: .core, uses: ["Bytes", "Digests", "Model"]),
 
     Module(
         name: "HTTP2Wire",
@@ -105,7 +106,7 @@ let modules: [Module] = [
         name: "Groups",
         layer: .host,
         uses: [
-            "Access", "Bytes", "Controller", "Coordinators", "Credentials", "Environment",
+            "Access", "Bytes", "Controller", "Coordinators", "Credentials", "Digests", "Environment",
             "EtcdWire",
             "Journal", "Keyspace", "KeyspaceModel", "Model", "PeerWire", "RaftCore", "Segments",
             "Streams",
@@ -142,7 +143,7 @@ let modules: [Module] = [
         name: "EtcdFront",
         layer: .fronts,
         uses: [
-            "Access", "Bytes", "Controller", "Credentials", "Environment", "EtcdWire", "Groups",
+            "Access", "Bytes", "Controller", "Credentials", "Digests", "Environment", "EtcdWire", "Groups",
             "HTTP2Wire",
             "Keyspace", "KeyspaceModel", "Model", "RaftCore", "Telemetry", "Transport",
         ],
@@ -193,13 +194,13 @@ let modules: [Module] = [
         name: "Martlet",
         layer: .programs,
         uses: [
-            "Bytes", "Client", "NodeSettings", "Controller", "Credentials", "Environment",
+            "Bytes", "Client", "Digests", "NodeSettings", "Controller", "Credentials", "Environment",
             "EtcdFront", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "Transport", "YAML",
         ],
-        packages: [argumentParser, nioCore, nioHTTP1, nioPosix, nioSSL, crypto, cryptoExtras, logging, deque, heap, hummingbird]
+        packages: [argumentParser, nioCore, nioHTTP1, nioPosix, nioSSL, logging, deque, heap, hummingbird]
     ),
     Module(
         name: "Simulator",

@@ -47,10 +47,28 @@ static uint32_t zeros_portable(uint32_t crc, size_t count) {
     return crc;
 }
 
+/* Each architecture supplies its CRC-32C instruction for eight bytes and for one, the attribute that
+   enables it in a function, and a run-time test for it. */
 #if defined(__x86_64__)
 #include <nmmintrin.h>
 
-/* The instruction takes three cycles, and one may begin in each: so three lanes are computed side by
+#define HARDWARE __attribute__((target("sse4.2")))
+#define crc_word(crc, word) _mm_crc32_u64(crc, word)
+#define crc_byte(crc, byte) _mm_crc32_u8((uint32_t)(crc), byte)
+#define has_hardware() __builtin_cpu_supports("sse4.2")
+#elif defined(__aarch64__) && defined(__AARCH64EL__) && defined(__linux__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
+
+/* The CRC extension is optional in Armv8.0 and mandatory from Armv8.1. */
+#define HARDWARE __attribute__((target("crc")))
+#define crc_word(crc, word) __crc32cd((uint32_t)(crc), word)
+#define crc_byte(crc, byte) __crc32cb((uint32_t)(crc), byte)
+#define has_hardware() (getauxval(AT_HWCAP) & HWCAP_CRC32)
+#endif
+
+#ifdef HARDWARE
+/* The instruction takes up to three cycles, and one may begin in each: so three lanes are computed side by
    side, and their checksums put together (Gopal et al., Fast CRC Computation for iSCSI Polynomial Using
    CRC32 Instruction, Intel 2011). A checksum is moved over the lane behind it by tables, as that is
    linear. */
@@ -61,10 +79,10 @@ static uint32_t shift_long[4][256], shift_short[4][256];
 static pthread_once_t shift_once = PTHREAD_ONCE_INIT;
 
 /* What becomes of each byte of a checksum when `count` zeros follow. */
-__attribute__((target("sse4.2"))) static void fill_shift(uint32_t shift[4][256], size_t count) {
+HARDWARE static void fill_shift(uint32_t shift[4][256], size_t count) {
     for (int bit = 0; bit < 32; bit++) {
         uint64_t crc = 1u << bit;
-        for (size_t word = 0; word < count / 8; word++) crc = _mm_crc32_u64(crc, 0);
+        for (size_t word = 0; word < count / 8; word++) crc = crc_word(crc, 0);
         uint32_t *row = shift[bit / 8];
         int power = 1 << bit % 8;
         for (int lower = 0; lower < power; lower++) row[power + lower] = row[lower] ^ (uint32_t)crc;
@@ -82,7 +100,7 @@ static inline uint64_t shifted(uint32_t shift[4][256], uint64_t crc) {
 }
 
 /* Three lanes of `lane` bytes each. */
-__attribute__((target("sse4.2"))) static inline uint64_t
+HARDWARE static inline uint64_t
 crc32c_lanes(uint64_t crc, const uint8_t *bytes, size_t lane, uint32_t shift[4][256]) {
     uint64_t second = 0, third = 0;
     for (const uint8_t *next = bytes; next < bytes + lane; next += 8) {
@@ -90,15 +108,14 @@ crc32c_lanes(uint64_t crc, const uint8_t *bytes, size_t lane, uint32_t shift[4][
         memcpy(&words[0], next, 8);
         memcpy(&words[1], next + lane, 8);
         memcpy(&words[2], next + 2 * lane, 8);
-        crc = _mm_crc32_u64(crc, words[0]);
-        second = _mm_crc32_u64(second, words[1]);
-        third = _mm_crc32_u64(third, words[2]);
+        crc = crc_word(crc, words[0]);
+        second = crc_word(second, words[1]);
+        third = crc_word(third, words[2]);
     }
     return shifted(shift, shifted(shift, crc) ^ second) ^ third;
 }
 
-__attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t seed, const void *bytes,
-                                                               size_t count) {
+HARDWARE static uint32_t crc32c_hardware(uint32_t seed, const void *bytes, size_t count) {
     const uint8_t *next = bytes;
     uint64_t crc = (uint32_t)~seed;
     if (count >= 3 * LANE_SHORT) pthread_once(&shift_once, fill_shifts);
@@ -109,28 +126,28 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t seed, co
     for (; count >= 8; count -= 8, next += 8) {
         uint64_t word;
         memcpy(&word, next, sizeof word);
-        crc = _mm_crc32_u64(crc, word);
+        crc = crc_word(crc, word);
     }
-    for (; count > 0; count--, next++) crc = _mm_crc32_u8((uint32_t)crc, *next);
+    for (; count > 0; count--, next++) crc = crc_byte(crc, *next);
     return ~(uint32_t)crc;
 }
 
-__attribute__((target("sse4.2"))) static uint32_t zeros_sse42(uint32_t state, size_t count) {
+HARDWARE static uint32_t zeros_hardware(uint32_t state, size_t count) {
     uint64_t crc = state;
     pthread_once(&shift_once, fill_shifts);
     for (; count >= LANE_LONG; count -= LANE_LONG) crc = shifted(shift_long, crc);
     for (; count >= LANE_SHORT; count -= LANE_SHORT) crc = shifted(shift_short, crc);
-    for (; count >= 8; count -= 8) crc = _mm_crc32_u64(crc, 0);
-    for (; count > 0; count--) crc = _mm_crc32_u8((uint32_t)crc, 0);
+    for (; count >= 8; count -= 8) crc = crc_word(crc, 0);
+    for (; count > 0; count--) crc = crc_byte(crc, 0);
     return (uint32_t)crc;
 }
 
 static uint32_t zeros(uint32_t crc, size_t count) {
-    return __builtin_cpu_supports("sse4.2") ? zeros_sse42(crc, count) : zeros_portable(crc, count);
+    return has_hardware() ? zeros_hardware(crc, count) : zeros_portable(crc, count);
 }
 
 uint32_t martlet_crc32c(uint32_t seed, const void *bytes, size_t count) {
-    if (__builtin_cpu_supports("sse4.2")) return crc32c_sse42(seed, bytes, count);
+    if (has_hardware()) return crc32c_hardware(seed, bytes, count);
     return martlet_crc32c_portable(seed, bytes, count);
 }
 #else

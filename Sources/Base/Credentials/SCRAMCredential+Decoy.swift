@@ -1,4 +1,5 @@
 public import Bytes
+internal import Digests
 
 extension SCRAMCredential {
     /// A credential for a user whom nobody knows, which no password opens.
@@ -11,25 +12,25 @@ extension SCRAMCredential {
         like model: SCRAMCredential?,
         seed: ByteSlice
     ) -> SCRAMCredential {
-        let hmac = HMAC<UInt64>(key: seed)
+        let hmac = { (text: String) in HashAlgorithm.sha512.hmac(of: ByteSlice(text), key: seed) }
         var salt: [UInt8] = []
         let saltCount = model?.salt.count ?? Self.saltBytes
         while salt.count < saltCount {
-            salt += hmac.code(of: ByteSlice("salt \(salt.count) \(mechanism.name) \(user)")).array
+            salt += hmac("salt \(salt.count) \(mechanism.name) \(user)").array
         }
         return SCRAMCredential(
             mechanism: mechanism,
             iterations: model?.iterations ?? Self.iterationsByDefault,
             salt: ByteSlice(Array(salt.prefix(saltCount))),
             // Of which key this is the digest nobody knows.
-            storedKey: hmac.code(of: ByteSlice("key \(user)"))[0..<mechanism.digestBytes],
-            serverKey: hmac.code(of: ByteSlice("server \(user)"))[0..<mechanism.digestBytes]
+            storedKey: hmac("key \(user)")[0..<mechanism.digestBytes],
+            serverKey: hmac("server \(user)")[0..<mechanism.digestBytes]
         )
     }
 
     /// Chooses what a user's decoy looks like.
     public static func decoyNumber(of user: String, seed: ByteSlice) -> UInt64 {
-        HMAC<UInt64>(key: seed).code(of: ByteSlice("like \(user)"))[0..<8].array
+        HashAlgorithm.sha512.hmac(of: ByteSlice("like \(user)"), key: seed)[0..<8].array
             .reduce(0) { $0 << 8 | UInt64($1) }
     }
 }

@@ -1,4 +1,5 @@
 public import Bytes
+internal import Digests
 
 /// The mechanisms of RFC 5802 and RFC 7677 by which a client shows that it knows a password without
 /// telling it.
@@ -24,25 +25,19 @@ public enum SCRAMMechanism: UInt8, Sendable, CaseIterable, Comparable {
         left.rawValue < right.rawValue
     }
 
-    public var digestBytes: Int {
+    private var algorithm: HashAlgorithm {
         switch self {
-        case .sha256: SHA256.byteCount
-        case .sha512: SHA512.byteCount
+        case .sha256: .sha256
+        case .sha512: .sha512
         }
     }
 
-    func digest(of message: ByteSlice) -> ByteSlice {
-        switch self {
-        case .sha256: SHA256.of(message)
-        case .sha512: SHA512.of(message)
-        }
-    }
+    public var digestBytes: Int { algorithm.digestBytes }
+
+    func digest(of message: ByteSlice) -> ByteSlice { algorithm.digest(of: message) }
 
     func code(of message: ByteSlice, key: ByteSlice) -> ByteSlice {
-        switch self {
-        case .sha256: HMAC<UInt32>(key: key).code(of: message)
-        case .sha512: HMAC<UInt64>(key: key).code(of: message)
-        }
+        algorithm.hmac(of: message, key: key)
     }
 
     /// What the password becomes: dear to compute, so that whoever steals credentials guesses slowly.
@@ -51,9 +46,6 @@ public enum SCRAMMechanism: UInt8, Sendable, CaseIterable, Comparable {
         salt: ByteSlice,
         iterations: Int
     ) -> ByteSlice {
-        switch self {
-        case .sha256: HMAC<UInt32>.stretch(password, salt: salt, iterations: iterations)
-        case .sha512: HMAC<UInt64>.stretch(password, salt: salt, iterations: iterations)
-        }
+        algorithm.pbkdf2(password, salt: salt, iterations: iterations)
     }
 }

@@ -1,4 +1,5 @@
 public import Bytes
+internal import Digests
 public import Keyspace
 
 // A keyspace in a file of its own: what `Maintenance.Snapshot` streams, and `martlet snapshot

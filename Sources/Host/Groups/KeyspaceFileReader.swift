@@ -1,4 +1,5 @@
 public import Bytes
+internal import Digests
 public import Keyspace
 
 /// Why a file is not restored.

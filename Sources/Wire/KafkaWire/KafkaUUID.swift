@@ -1,3 +1,5 @@
+internal import Bytes
+
 /// The identity of a topic, or of a log directory.
 public struct KafkaUUID: Hashable, Comparable, Sendable {
     /// The first eight bytes, the most significant first.
@@ -20,29 +22,10 @@ public struct KafkaUUID: Hashable, Comparable, Sendable {
 extension KafkaUUID: CustomStringConvertible {
     /// As Kafka's tools write it: base64 for URLs, without padding.
     public var description: String {
-        var text = ""
-        for place in 0..<22 {
-            let bits = UInt8(truncatingIfNeeded: bits(at: 6 * place))
-            text.unicodeScalars.append(Self.letter(for: bits))
-        }
-        return text
-    }
-
-    /// Six bits from the one at `place` on, zeros behind the end.
-    private func bits(at place: Int) -> UInt64 {
-        if place <= 58 { return high >> UInt64(58 - place) & 63 }
-        if place < 64 { return (high << UInt64(place - 58) | low >> UInt64(122 - place)) & 63 }
-        if place <= 122 { return low >> UInt64(122 - place) & 63 }
-        return low << UInt64(place - 122) & 63
-    }
-
-    private static func letter(for bits: UInt8) -> Unicode.Scalar {
-        switch bits {
-        case 0..<26: Unicode.Scalar(UInt8(ascii: "A") + bits)
-        case 26..<52: Unicode.Scalar(UInt8(ascii: "a") + bits - 26)
-        case 52..<62: Unicode.Scalar(UInt8(ascii: "0") + bits - 52)
-        case 62: "-"
-        default: "_"
-        }
+        var writer = ByteWriter(capacity: 16)
+        writer.integer(high.byteSwapped)
+        writer.integer(low.byteSwapped)
+        let digits = Base64.encode(writer.slice).text.prefix(22)
+        return String(digits.map { $0 == "+" ? "-" : $0 == "/" ? "_" : $0 })
     }
 }

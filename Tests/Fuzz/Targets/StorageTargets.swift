@@ -1,6 +1,7 @@
 import Bytes
 import Controller
 import Credentials
+import Digests
 import Keyspace
 import KeyspaceModel
 import Model

@@ -1,4 +1,5 @@
 import Bytes
+import Digests
 import EtcdWire
 import Groups
 import HTTP2Wire

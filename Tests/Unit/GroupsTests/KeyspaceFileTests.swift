@@ -1,4 +1,5 @@
 import Bytes
+import Digests
 import Groups
 import Keyspace
 import KeyspaceModel

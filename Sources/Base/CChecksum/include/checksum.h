@@ -16,10 +16,4 @@ uint32_t martlet_crc32c_joined(uint32_t first, uint32_t second, size_t count);
 uint32_t martlet_crc32c_portable(uint32_t seed, const void *bytes, size_t count);
 uint32_t martlet_crc32c_joined_portable(uint32_t first, uint32_t second, size_t count);
 
-/* Adds whole blocks of 64 bytes to a SHA-256 (FIPS 180-4). */
-void martlet_sha256_blocks(uint32_t state[8], const void *bytes, size_t blocks);
-
-/* Adds whole blocks of 128 bytes to a SHA-512. */
-void martlet_sha512_blocks(uint64_t state[8], const void *bytes, size_t blocks);
-
 #endif

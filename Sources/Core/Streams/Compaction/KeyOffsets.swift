@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Digests
 internal import Model
 
 /// The last offset of each key; a table that is asked, and never gone through.

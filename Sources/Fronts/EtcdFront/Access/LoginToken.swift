@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Credentials
+internal import Digests
 internal import Model
 
 /// What a client shows instead of its password: who has logged in, and when.
@@ -31,7 +32,7 @@ struct LoginToken: Equatable {
 
     func text(signedBy key: ByteSlice) -> String {
         let content = "\(Self.digits(login.number)).\(Self.digits(issuedAt.number))"
-        let signature = HMAC<UInt32>(key: key).code(of: ByteSlice(content))
+        let signature = HashAlgorithm.sha256.hmac(of: ByteSlice(content), key: key)
         return signature[0..<Limits.tokenSignatureBytes].array.reduce(into: content + ".") {
             $0 += Self.digits($1 >> 4) + Self.digits($1 & 15)
         }

@@ -1,3 +1,4 @@
+import Digests
 import NodeSettings
 import Bytes
 import Environment

@@ -45,7 +45,7 @@ struct JSONWriter {
         case .bytes:
             let bytes = try reader.slice()
             raw("\"")
-            bytes.withUnsafeBytes { Base64.encode($0, into: &text) }
+            Base64.encode(bytes, into: &text)
             raw("\"")
         case .string: string(try reader.string().utf8)
         case .message(let name): try message(try reader.slice(), name)

@@ -1,4 +1,5 @@
 import Bytes
+import Digests
 import Testing
 
 @Suite struct SHA256Tests {

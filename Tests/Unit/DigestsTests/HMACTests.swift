@@ -1,4 +1,5 @@
 import Bytes
+import Digests
 import Testing
 
 /// SHA-512, HMAC and PBKDF2 by the examples of their standards.
@@ -14,35 +15,20 @@ import Testing
     /// NIST's examples of SHA-512.
     @Test func theExamplesOfSHA512Hold() {
         #expect(
-            Self.hex(SHA512.of("abc"))
+            Self.hex(HashAlgorithm.sha512.digest(of: "abc"))
                 == "ddaf35a193617abacc417349ae20413112e6fa4e89a97ea20a9eeee64b55d39a"
                 + "2192992a274fc1a836ba3c23a3feebbd454d4423643ce80e2a9ac94fa54ca49f"
         )
         #expect(
-            Self.hex(SHA512.of(""))
+            Self.hex(HashAlgorithm.sha512.digest(of: ""))
                 == "cf83e1357eefb8bdf1542850d66d8007d620e4050b5715dc83f4a921d36ce9ce"
                 + "47d0d13c5d85f2b0ff8318d2877eec2f63b931bd47417a81a538327af927da3e"
         )
         #expect(
-            Self.hex(SHA512.of(Self.repeated(UInt8(ascii: "a"), 1_000_000)))
+            Self.hex(HashAlgorithm.sha512.digest(of: Self.repeated(UInt8(ascii: "a"), 1_000_000)))
                 == "e718483d0ce769644e2e42c7bc15b4638e1f98b13b2044285632a803afa973eb"
                 + "de0ff244877ea60a4cb0432ce577c31beb009c5c2c49aa2e4eadb217ad8cc09b"
         )
-    }
-
-    /// Every length around the ends of blocks, in parts of every size.
-    @Test func theDigestDoesNotDependOnHowTheBytesCome() {
-        let bytes = ByteSlice((0..<300).map { UInt8(truncatingIfNeeded: $0 &* 7) })
-        for length in 0...bytes.count {
-            let whole = SHA512.of(bytes[0..<length])
-            for part in [1, 111, 112, 127, 128, 129] {
-                var hash = SHA512()
-                for start in stride(from: 0, to: length, by: part) {
-                    hash.add(bytes[start..<min(start + part, length)])
-                }
-                #expect(hash.digest == whole)
-            }
-        }
     }
 
     /// RFC 4231, cases 1, 2 and 6: a short key, one that is text, one longer than a block.
@@ -67,22 +53,22 @@ import Testing
         ),
     ])
     func theExamplesOfHMACHold(key: ByteSlice, text: String, short: String, long: String) {
-        #expect(Self.hex(HMAC<UInt32>(key: key).code(of: ByteSlice(text))) == short)
-        #expect(Self.hex(HMAC<UInt64>(key: key).code(of: ByteSlice(text))) == long)
+        #expect(Self.hex(HashAlgorithm.sha256.hmac(of: ByteSlice(text), key: key)) == short)
+        #expect(Self.hex(HashAlgorithm.sha512.hmac(of: ByteSlice(text), key: key)) == long)
     }
 
     // RFC 7914, section 11, whose key is twice as long: the first half. The others are Python's.
     @Test func theExamplesOfPBKDF2Hold() {
         #expect(
-            Self.hex(HMAC<UInt32>.stretch("passwd", salt: "salt", iterations: 1))
+            Self.hex(HashAlgorithm.sha256.pbkdf2("passwd", salt: "salt", iterations: 1))
                 == "55ac046e56e3089fec1691c22544b605f94185216dde0465e68b9d57c20dacbc"
         )
         #expect(
-            Self.hex(HMAC<UInt32>.stretch("password", salt: "salt", iterations: 4_096))
+            Self.hex(HashAlgorithm.sha256.pbkdf2("password", salt: "salt", iterations: 4_096))
                 == "c5e478d59288c841aa530db6845c4c8d962893a001ce4e11a4963873aa98134a"
         )
         #expect(
-            Self.hex(HMAC<UInt64>.stretch("password", salt: "salt", iterations: 4_096))
+            Self.hex(HashAlgorithm.sha512.pbkdf2("password", salt: "salt", iterations: 4_096))
                 == "d197b1b33db0143e018b12f3d1d1479e6cdebdcc97c5c0f87f6902e072f457b5"
                 + "143f30602641b3d55cd335988cb36b84376060ecd532e039b742a239434af2d5"
         )
