@@ -130,8 +130,20 @@ let modules: [Module] = [
     Module(
         name: "Telemetry",
         layer: .host,
-        uses: ["Groups", "Keyspace", "Model", "Transport"],
+        uses: ["Groups", "Keyspace", "Model", "PeerWire"],
         testUses: ["Bytes", "EtcdWire", "KeyspaceModel", "RaftCore"]
+    ),
+    Module(
+        name: "Sessions",
+        layer: .host,
+        uses: ["Bytes", "Environment", "Groups", "Model", "Telemetry"]
+    ),
+    Module(
+        name: "SessionsNIO",
+        layer: .host,
+        uses: ["Bytes", "Environment", "Sessions", "Transport"],
+        packages: [nioCore],
+        testPackages: [nioEmbedded]
     ),
     Module(
         name: "NodeSettings",
@@ -198,7 +210,7 @@ let modules: [Module] = [
             "EtcdFront", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
-            "Transport", "YAML",
+            "Sessions", "SessionsNIO", "Transport", "YAML",
         ],
         packages: [argumentParser, nioCore, nioHTTP1, nioPosix, nioSSL, logging, deque, heap, hummingbird]
     ),
@@ -401,7 +413,11 @@ if needs(deque, heap) {
 }
 if needs(hummingbird) {
     dependencies.append(
-        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: [])
+        .package(
+            url: "https://github.com/hummingbird-project/hummingbird",
+            from: "2.28.1",
+            traits: []
+        )
     )
 }
 if needs(argumentParser) {

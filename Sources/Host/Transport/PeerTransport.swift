@@ -4,7 +4,7 @@ public import Model
 public import NIOCore
 internal import NIOPosix
 internal import NIOSSL
-internal import PeerWire
+public import PeerWire
 internal import Synchronization
 
 /// Connections between nodes.

@@ -55,7 +55,7 @@ import Testing
         #expect(configuration.id == NodeID(4))
         #expect(configuration.cluster == ClusterID(7))
         #expect(configuration.firstPeers.map(\.node) == [NodeID(1)])
-        #expect(Admission.peers(from: admission.peersText) == admission.peers)
+        #expect(JoinedMembership.peers(from: admission.peersText) == admission.peers)
     }
 
     @Test func whoWasNotAddedIsToldHow() throws {
@@ -150,6 +150,6 @@ import Testing
     }
 
     @Test func garbageAmongTheKnownPeersIsLeftOut() {
-        #expect(Admission.peers(from: "x@a:1,1@,2@b:2,@c:3").map(\.node) == [NodeID(2)])
+        #expect(JoinedMembership.peers(from: "x@a:1,1@,2@b:2,@c:3").map(\.node) == [NodeID(2)])
     }
 }

@@ -1,7 +1,7 @@
 import Groups
 import Model
 import Testing
-import Transport
+import PeerWire
 
 @testable import Telemetry
 

@@ -6,7 +6,7 @@ import KeyspaceModel
 import Model
 import RaftCore
 import Testing
-import Transport
+import PeerWire
 
 @testable import Telemetry
 

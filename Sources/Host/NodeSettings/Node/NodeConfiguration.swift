@@ -39,7 +39,7 @@ public struct NodeConfiguration: Sendable {
     public var etcdBootstrap: EtcdBootstrap?
 
     /// The cluster's answer to a joining node, from now or from `node.json`.
-    public var admission: Admission?
+    public var admission: JoinedMembership?
 
     /// The nodes that joined a cluster that this node founded alone, from `node.json`.
     public var joiners: [PeerEntry] = []
@@ -146,7 +146,7 @@ public struct NodeConfiguration: Sendable {
     public func completed(origin: String?, joiners: String?) -> NodeConfiguration {
         var configuration = self
         configuration.origin = origin
-        configuration.joiners = Admission.peers(from: joiners ?? "").filter { $0.node != id }
+        configuration.joiners = JoinedMembership.peers(from: joiners ?? "").filter { $0.node != id }
         return configuration
     }
 

@@ -1,4 +1,4 @@
-public import Transport
+public import PeerWire
 
 extension PeerFact {
     /// What people are told of it; nil if it is for metrics only.

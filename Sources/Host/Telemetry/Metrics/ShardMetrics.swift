@@ -1,7 +1,7 @@
 public import Groups
 internal import Keyspace
 public import Model
-public import Transport
+public import PeerWire
 
 // Telemetry: what a node tells people, as lines of a log and as metrics.
 //

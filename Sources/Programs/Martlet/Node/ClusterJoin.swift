@@ -21,7 +21,7 @@ struct ClusterJoin {
     private static let retryPeriod = Duration.seconds(3)
     private static let retryInterval = Duration.milliseconds(500)
 
-    func admission() async throws(CLIError) -> Admission {
+    func admission() async throws(CLIError) -> JoinedMembership {
         guard node.join.isEmpty else { return try await join() }
         let others = node.members.filter { $0.name != node.name }.compactMap(\.peer)
         guard !others.isEmpty else {
@@ -41,7 +41,7 @@ struct ClusterJoin {
         return try admission(from: await ask(others))
     }
 
-    private func join() async throws(CLIError) -> Admission {
+    private func join() async throws(CLIError) -> JoinedMembership {
         let list: MemberListResponse
         do {
             list = try await memberList()
@@ -74,7 +74,7 @@ struct ClusterJoin {
     }
 
     /// Uses the newest member list, because a lagging node may still list a predecessor at this address.
-    func admission(from replies: [Reply]) throws(CLIError) -> Admission {
+    func admission(from replies: [Reply]) throws(CLIError) -> JoinedMembership {
         let answers = replies.compactMap { try? $0.result.get() }
         guard let newest = answers.max(by: { $0.roster.appliedIndex < $1.roster.appliedIndex })
         else { throw unanswered(replies) }
@@ -131,7 +131,7 @@ struct ClusterJoin {
         return node.join.map { scheme + "\($0)" }.joined(separator: ",")
     }
 
-    func admission(from response: MemberListResponse) throws(CLIError) -> Admission {
+    func admission(from response: MemberListResponse) throws(CLIError) -> JoinedMembership {
         let members = response.members.flatMap { member in
             member.peerURLs.map {
                 MemberRoster.Member(id: NodeID(member.id), name: member.name, peerURL: $0)
@@ -144,7 +144,7 @@ struct ClusterJoin {
     private func admission(
         to cluster: ClusterID,
         members: [MemberRoster.Member]
-    ) throws(CLIError) -> Admission {
+    ) throws(CLIError) -> JoinedMembership {
         let entries = members.compactMap { member in
             PeerURL(member.peerURL).map {
                 PeerEntry(node: member.id, address: Address(host: $0.host, port: $0.port))
@@ -167,7 +167,7 @@ struct ClusterJoin {
             )
         }
         let peers = entries.filter { $0.node != own.node }
-        return Admission(cluster: cluster, node: own.node, peers: peers)
+        return JoinedMembership(cluster: cluster, node: own.node, peers: peers)
     }
 
     private func notAdded(_ address: String) -> CLIError {

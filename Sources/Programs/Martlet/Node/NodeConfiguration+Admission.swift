@@ -23,10 +23,10 @@ extension NodeConfiguration {
     func resuming(_ recorded: RecordedMembership) throws(CLIError) -> NodeConfiguration {
         var configuration = completed(origin: recorded.origin, joiners: recorded.others)
         if let peers = recorded.peers {
-            configuration.admission = Admission(
+            configuration.admission = JoinedMembership(
                 cluster: recorded.cluster,
                 node: recorded.node,
-                peers: Admission.peers(from: peers)
+                peers: JoinedMembership.peers(from: peers)
             )
         } else if !join.isEmpty {
             throw CLIError(

@@ -2,6 +2,7 @@ import NodeSettings
 import Bytes
 import Groups
 import Model
+import PeerWire
 import Telemetry
 import Transport
 

@@ -2,6 +2,7 @@ import NodeSettings
 import Controller
 import Groups
 import Model
+import PeerWire
 import Transport
 
 /// Keeps connections to whom the shard talks to, at the addresses that the members have now.
@@ -56,7 +57,7 @@ final class PeerDirectory {
         let joiners = peers.prefix(Self.joinersNotedMax).map {
             PeerEntry(node: $0.node, address: Address(host: $0.host, port: $0.port))
         }
-        noteJoiners?(Admission.text(of: joiners))
+        noteJoiners?(JoinedMembership.text(of: joiners))
     }
 
     /// What the members say goes before what was known at the start.

@@ -1,0 +1,92 @@
+public import Environment
+public import Groups
+public import Model
+public import Telemetry
+
+/// Everything that a front gets from the node that hosts it.
+public struct FrontContext {
+    public let shard: Shard
+    public let cluster: ClusterID
+    public let host: any FrontHost
+
+    /// The connection to the other shards, from which a front makes its ``Router``.
+    public let routes: RouterHub
+    public let clock: any Clock
+    public let wallClock: any WallClock
+    public let random: any RandomSource
+
+    /// Low-priority threads for work that would block the shard.
+    public let workers: any Workers
+
+    /// Normal-priority threads for work on the write path, such as validating compressed batches.
+    public let codecWorkers: any Workers
+
+    public init(
+        shard: Shard,
+        cluster: ClusterID,
+        host: any FrontHost,
+        routes: RouterHub,
+        clock: any Clock,
+        wallClock: any WallClock,
+        random: any RandomSource,
+        workers: any Workers,
+        codecWorkers: any Workers
+    ) {
+        self.shard = shard
+        self.cluster = cluster
+        self.host = host
+        self.routes = routes
+        self.clock = clock
+        self.wallClock = wallClock
+        self.random = random
+        self.workers = workers
+        self.codecWorkers = codecWorkers
+    }
+}
+
+/// The services of a shard's driver; a front may retain its host.
+public protocol FrontHost: AnyObject {
+    /// Schedules a turn of the shard, to run once all sockets that are ready have been read.
+    ///
+    /// A front calls it after it has given the shard work from a socket event. Routed messages, worker
+    /// results, ticks and deliveries need no call. It never runs the turn before it returns.
+    func requestTurn()
+
+    /// The cluster's members, sorted by ID, according to this shard's current metadata.
+    ///
+    /// Until the cluster is founded they come from the node's settings. The list is cached.
+    var members: [ClusterMember] { get }
+
+    /// Whether this node's frames currently reach `node`.
+    func isConnected(to node: NodeID) -> Bool
+
+    /// Gathers the metrics of all shards and fronts, and calls `completion` once on this shard's thread.
+    ///
+    /// With one shard the call is synchronous. Otherwise the fronts are flushed after it.
+    func collectMetrics(_ completion: @escaping (Exposition) -> Void)
+}
+
+/// A member of the cluster as clients see it.
+public struct ClusterMember: Sendable, Equatable {
+    public var id: NodeID
+
+    /// Empty for a member that was added and has not started yet.
+    public var name: String
+    public var peerURLs: [String]
+    public var clientURLs: [String]
+    public var isLearner: Bool
+
+    public init(
+        id: NodeID,
+        name: String,
+        peerURLs: [String],
+        clientURLs: [String],
+        isLearner: Bool = false
+    ) {
+        self.id = id
+        self.name = name
+        self.peerURLs = peerURLs
+        self.clientURLs = clientURLs
+        self.isLearner = isLearner
+    }
+}
