@@ -54,11 +54,16 @@ let modules: [Module] = [
     Module(name: "Digests", layer: .base, uses: ["Bytes"], packages: [crypto, cryptoExtras]),
     Module(name: "Credentials", layer: .base, uses: ["Bytes", "Digests"]),
 
-    Module(name: "RaftCore", layer: .core, uses: ["Bytes", "Model"]),
+    Module(name: "RaftCore", layer: .core, uses: ["Bytes", "Model"], packages: [deque]),
     Module(name: "Access", layer: .core, uses: ["Bytes", "KeyspaceModel", "Model"]),
-    Module(name: "Keyspace", layer: .core, uses: ["Access", "Bytes", "KeyspaceModel", "Model"]),
+    Module(
+        name: "Keyspace",
+        layer: .core,
+        uses: ["Access", "Bytes", "KeyspaceModel", "Model"],
+        packages: [deque]
+    ),
     Module(name: "Controller", layer: .core, uses: ["Bytes", "Credentials", "Model"]),
-    Module(name: "Coordinators", layer: .core, uses: ["Bytes", "Model"]),
+    Module(name: "Coordinators", layer: .core, uses: ["Bytes", "Model"], packages: [heap]),
     Module(name: "Streams", layer: .core, uses: ["Bytes", "Digests", "Model"]),
 
     Module(
@@ -117,20 +122,22 @@ let modules: [Module] = [
     Module(
         name: "SystemEnvironment",
         layer: .host,
-        uses: ["Bytes", "CPosix", "Environment", "Model"]
+        uses: ["Bytes", "CPosix", "Environment", "Model"],
+        packages: [deque]
     ),
     Module(name: "Sockets", layer: .host, packages: [nioCore, nioPosix], hasTests: false),
     Module(
         name: "Transport",
         layer: .host,
         uses: ["Bytes", "Environment", "Model", "PeerWire", "Sockets"],
-        packages: [nioCore, nioPosix, nioSSL]
+        packages: [deque, nioCore, nioPosix, nioSSL]
     ),
 
     Module(
         name: "Telemetry",
         layer: .host,
         uses: ["Groups", "Keyspace", "Model", "PeerWire"],
+        packages: [logging],
         testUses: ["Bytes", "EtcdWire", "KeyspaceModel", "RaftCore"]
     ),
     Module(
@@ -183,7 +190,7 @@ let modules: [Module] = [
             "Bytes", "Compression", "Credentials", "EtcdWire", "HTTP2Wire", "KafkaWire",
             "KeyspaceModel", "Model", "SASLWire", "Sockets", "Streams",
         ],
-        packages: [nioCore, nioPosix, nioSSL],
+        packages: [deque, nioCore, nioPosix, nioSSL],
         testPackages: [nioEmbedded]
     ),
 
@@ -389,17 +396,17 @@ let needs = { (products: Target.Dependency...) in
 
 var dependencies: [Package.Dependency] = []
 if needs(nioCore, nioPosix, nioEmbedded, nioHTTP1) {
-    dependencies.append(.package(url: "https://github.com/apple/swift-nio", exact: "2.101.2"))
+    dependencies.append(.package(url: "https://github.com/apple/swift-nio", from: "2.101.2"))
 }
 if needs(nioSSL) {
-    dependencies.append(.package(url: "https://github.com/apple/swift-nio-ssl", exact: "2.37.6"))
+    dependencies.append(.package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"))
 }
 if needs(nioHTTP2, nioHPACK) {
-    dependencies.append(.package(url: "https://github.com/apple/swift-nio-http2", exact: "1.46.0"))
+    dependencies.append(.package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"))
 }
 if needs(protobuf) {
     dependencies.append(
-        .package(url: "https://github.com/apple/swift-protobuf", exact: "1.39.0", traits: [])
+        .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: [])
     )
 }
 if needs(crypto, cryptoExtras) {
@@ -422,7 +429,11 @@ if needs(hummingbird) {
 }
 if needs(argumentParser) {
     dependencies.append(
-        .package(url: "https://github.com/apple/swift-argument-parser", exact: "1.8.2")
+        // The CLI reads its experimental JSON help, which a minor release may change.
+        .package(
+            url: "https://github.com/apple/swift-argument-parser",
+            .upToNextMinor(from: "1.8.2")
+        )
     )
 }
 

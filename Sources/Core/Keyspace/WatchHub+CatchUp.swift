@@ -1,3 +1,4 @@
+internal import DequeModule
 internal import KeyspaceModel
 internal import Model
 
@@ -78,7 +79,7 @@ extension WatchHub {
             bytesMax: pace.bytesPerDeliveryMax
         )
         advance(ticket, through: pass, in: keyspace, &budget, into: &deliveries)
-        for rider in queue.prefix(pace.ridersPerPassMax) {
+        for rider in Array(queue.prefix(pace.ridersPerPassMax)) {
             guard !budget.isSpent else { return }
             guard let needed = self.next(of: rider), needed >= next, needed <= pass.end,
                 let stream = watches.elements[rider.watch]?.stream, isServable(stream)

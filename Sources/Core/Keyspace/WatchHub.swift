@@ -1,3 +1,4 @@
+internal import DequeModule
 internal import Model
 
 // WatchHub: who watches a keyspace on this node, and what they have been told.
@@ -38,7 +39,7 @@ public struct WatchHub: Sendable {
     /// Watches that start later, the earliest last.
     var futures: [WatchFuture] = []
 
-    var queue = WatchQueue()
+    var queue = Deque<WatchTicket>()
     var lastTicket: UInt64 = 0
     var collectNumber: UInt64 = 0
 

@@ -1,3 +1,4 @@
+internal import DequeModule
 internal import Glibc
 
 /// What waits for a thread, first in, first out.
@@ -7,7 +8,7 @@ internal import Glibc
 final class BlockingQueue<Element: Sendable>: @unchecked Sendable {
     private let mutex = UnsafeMutablePointer<pthread_mutex_t>.allocate(capacity: 1)
     private let condition = UnsafeMutablePointer<pthread_cond_t>.allocate(capacity: 1)
-    private var elements: [Element] = []
+    private var elements = Deque<Element>()
     private var isClosed = false
 
     init() {
@@ -52,15 +53,15 @@ final class BlockingQueue<Element: Sendable>: @unchecked Sendable {
     /// What waits, all at once; waits for the first, and is nil once closed and empty.
     func takeAll() -> [Element]? {
         waiting { elements in
-            defer { elements = [] }
-            return elements
+            defer { elements.removeAll(keepingCapacity: true) }
+            return Array(elements)
         }
     }
 
     /// The first that waits; waits for it, and is nil once closed and empty.
     func takeFirst() -> Element? { waiting { $0.removeFirst() } }
 
-    private func waiting<Taken>(_ take: (inout [Element]) -> Taken) -> Taken? {
+    private func waiting<Taken>(_ take: (inout Deque<Element>) -> Taken) -> Taken? {
         pthread_mutex_lock(mutex)
         defer { pthread_mutex_unlock(mutex) }
         while elements.isEmpty {

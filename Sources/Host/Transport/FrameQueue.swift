@@ -1,9 +1,9 @@
 internal import Bytes
+internal import DequeModule
 
 /// Frames that wait for one peer, bounded; filled by any thread, emptied by the link's loop.
 struct FrameQueue {
-    private(set) var frames: [ByteSlices] = []
-    private var head = 0
+    private var frames = Deque<ByteSlices>()
     private var byteCount = 0
     private var isOpen = false
 
@@ -30,21 +30,14 @@ struct FrameQueue {
 
     /// The oldest frames, at least one and up to `limit` bytes; if there are none, the next frame
     /// wakes the loop.
-    mutating func take(upTo limit: Int) -> ArraySlice<ByteSlices> {
-        var end = head
+    mutating func take(upTo limit: Int) -> [ByteSlices] {
+        var batch: [ByteSlices] = []
         var taken = 0
-        while end < frames.count, end == head || taken + frames[end].count <= limit {
-            taken += frames[end].count
-            end += 1
+        while let count = frames.first?.count, batch.isEmpty || taken + count <= limit {
+            taken += count
+            batch.append(frames.removeFirst())
         }
-        let batch = frames[head..<end]
         byteCount -= taken
-        head = end
-        // A queue that never runs empty must let go of what is sent, too.
-        if head >= frames.count - head {
-            frames = Array(frames[head...])
-            head = 0
-        }
         if batch.isEmpty { isAwake = false }
         return batch
     }
@@ -52,9 +45,8 @@ struct FrameQueue {
     mutating func open() { isOpen = true }
 
     mutating func close() {
-        droppedCount += UInt64(frames.count - head)
+        droppedCount += UInt64(frames.count)
         frames = []
-        head = 0
         byteCount = 0
         isOpen = false
         isAwake = false

@@ -192,7 +192,7 @@ import Testing
         while let deadline = queue.pop(at: GroupTime(100)) { popped.append(deadline) }
         #expect(popped.map(\.time.number) == times.sorted())
         for (earlier, later) in zip(popped, popped.dropFirst()) {
-            #expect(!later.isBefore(earlier))
+            #expect((earlier.time, earlier.name) <= (later.time, later.name))
         }
     }
 }

@@ -20,7 +20,7 @@ import Testing
         #expect(taken == 2)
     }
 
-    @Test func aQueueThatNeverRunsEmptyLetsGoOfWhatIsSent() {
+    @Test func aQueueThatNeverRunsEmptyKeepsItsOrder() {
         var queue = FrameQueue()
         queue.open()
         for size in 1...3 { _ = queue.append(frame(size)) }
@@ -28,7 +28,7 @@ import Testing
             _ = queue.append(frame(size + 3))
             #expect(queue.take(upTo: 1).map(\.count) == [size])
         }
-        #expect(queue.frames.count <= 6)
+        #expect(queue.take(upTo: .max).map(\.count) == [101, 102, 103])
     }
 
     @Test func oneFrameFitsHoweverLargeItIs() {

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Compression
+internal import DequeModule
 internal import Model
 internal import Streams
 
@@ -41,7 +42,7 @@ struct PartitionOutbox {
     /// Bytes after which a batch ends, before it is compressed.
     private let batchBytesWanted: Int
 
-    private var batches: [Batch] = []
+    private var batches = Deque<Batch>()
     private var lastNumber = 0
     private var nextSequence: Int32 = 0
     private var isKnown = false

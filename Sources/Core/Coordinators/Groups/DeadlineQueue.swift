@@ -1,49 +1,31 @@
 internal import Bytes
+internal import HeapModule
 internal import Model
 
-/// Names in the order in which they want to be woken: a binary heap.
+/// The groups that wait for a timeout, earliest deadline first.
+///
+/// Ties are broken by name, so the order never depends on the heap's internal layout.
 struct DeadlineQueue: Sendable {
-    private var heap: [Deadline] = []
-
-    struct Deadline: Sendable, Equatable {
+    struct Deadline: Sendable, Comparable {
         var time: GroupTime
         var name: ByteSlice
 
-        func isBefore(_ other: Deadline) -> Bool {
-            time == other.time ? name < other.name : time < other.time
+        static func < (left: Deadline, right: Deadline) -> Bool {
+            left.time == right.time ? left.name < right.name : left.time < right.time
         }
     }
 
-    var first: Deadline? { heap.first }
+    private var heap = Heap<Deadline>()
+
+    var first: Deadline? { heap.min }
 
     mutating func insert(_ name: ByteSlice, at time: GroupTime) {
-        heap.append(Deadline(time: time, name: name))
-        var child = heap.count - 1
-        while child > 0, heap[child].isBefore(heap[(child - 1) / 2]) {
-            heap.swapAt(child, (child - 1) / 2)
-            child = (child - 1) / 2
-        }
+        heap.insert(Deadline(time: time, name: name))
     }
 
-    /// The first one, if its time has come.
+    /// Removes and returns the earliest deadline, unless it is later than `now`.
     mutating func pop(at now: GroupTime) -> Deadline? {
         guard let first, first.time <= now else { return nil }
-        heap.swapAt(0, heap.count - 1)
-        heap.removeLast()
-        sink()
-        return first
-    }
-
-    private mutating func sink() {
-        var parent = 0
-        while true {
-            var least = parent
-            for child in [2 * parent + 1, 2 * parent + 2] where child < heap.count {
-                if heap[child].isBefore(heap[least]) { least = child }
-            }
-            guard least != parent else { return }
-            heap.swapAt(parent, least)
-            parent = least
-        }
+        return heap.popMin()
     }
 }

@@ -1,3 +1,4 @@
+internal import DequeModule
 internal import Model
 
 /// The writes that were given out and are not yet known to be on disk, oldest first.
@@ -12,7 +13,7 @@ struct WritesInFlight: Sendable {
         var coveredIndex: LogIndex
     }
 
-    private var writes: [Write] = []
+    private var writes = Deque<Write>()
 
     /// The newest write's number; counts from 1.
     private(set) var lastNumber: UInt64 = 0
@@ -47,12 +48,10 @@ struct WritesInFlight: Sendable {
         guard number > durableNumber, number <= lastNumber else { return nil }
         durableNumber = number
         var covered: LogIndex?
-        var done = 0
-        while done < writes.count, writes[done].number <= number {
-            covered = max(covered ?? .zero, writes[done].coveredIndex)
-            done += 1
+        while let write = writes.first, write.number <= number {
+            covered = max(covered ?? .zero, write.coveredIndex)
+            writes.removeFirst()
         }
-        writes.removeFirst(done)
         return covered
     }
 }

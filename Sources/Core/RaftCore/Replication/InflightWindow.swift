@@ -1,3 +1,4 @@
+internal import DequeModule
 internal import Model
 
 /// The appends under way to one follower: bounded in number and in bytes, freed as they are answered.
@@ -7,9 +8,7 @@ struct InflightWindow: Sendable {
         let weight: Int
     }
 
-    /// A queue in an array: flights before `head` have landed, and are swept together.
-    private var flights: [Flight] = []
-    private var head = 0
+    private var flights = Deque<Flight>()
     private var weight = 0
     private let countMax: Int
     private let weightMax: Int
@@ -19,7 +18,7 @@ struct InflightWindow: Sendable {
         self.weightMax = weightMax
     }
 
-    var count: Int { flights.count - head }
+    var count: Int { flights.count }
 
     /// The last append may overshoot the bytes, so that one of any size can go.
     var isFull: Bool { count >= countMax || weight >= weightMax }
@@ -31,19 +30,14 @@ struct InflightWindow: Sendable {
 
     /// All appends up to `index` have arrived: an answer vouches for those before it, too.
     mutating func free(upTo index: LogIndex) {
-        while head < flights.count, flights[head].lastIndex <= index {
-            weight -= flights[head].weight
-            head += 1
-        }
-        if head * 2 >= flights.count {
-            flights.removeSubrange(..<head)
-            head = 0
+        while let flight = flights.first, flight.lastIndex <= index {
+            weight -= flight.weight
+            flights.removeFirst()
         }
     }
 
     mutating func clear() {
         flights.removeAll(keepingCapacity: true)
-        head = 0
         weight = 0
     }
 }

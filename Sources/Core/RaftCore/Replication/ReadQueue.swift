@@ -1,3 +1,4 @@
+internal import DequeModule
 internal import Model
 
 /// A leader's reads on their way through rounds of ReadIndex (thesis §6.4).
@@ -13,7 +14,7 @@ struct ReadQueue: Sendable {
     /// Not in a round yet: gathered since the last turn, or waiting for the term's first commit.
     private(set) var waiting: [ReadRequest] = []
 
-    private var open: [Round] = []
+    private var open = Deque<Round>()
 
     /// The last round's number; counts from 1 in each term.
     private(set) var lastNumber: UInt64 = 0
@@ -45,12 +46,10 @@ struct ReadQueue: Sendable {
 
     /// A majority has confirmed all rounds up to `number`.
     mutating func confirm(upTo number: UInt64, into readable: inout [ReadableRound]) {
-        var done = 0
-        while done < open.count, open[done].number <= number {
-            readable.append(open[done].reads)
-            done += 1
+        while let round = open.first, round.number <= number {
+            readable.append(round.reads)
+            open.removeFirst()
         }
-        open.removeFirst(done)
     }
 
     /// All reads that have not been answered, oldest first.

@@ -1,40 +1,37 @@
-#if canImport(Glibc)
-import Glibc
-#endif
+public import Logging
+internal import Synchronization
 
-/// Where a node's records go: standard error, a line each, from any thread.
+/// A node's log: a swift-log `Logger` that writes one line per record to standard error.
+///
+/// It can be used from any thread. Records keep the order and the types of their fields.
 public struct Log: Sendable {
-    private let node: String
-    private let level: LogLevel
-    private let line: LogLine
+    /// The logger to pass to libraries, so that their messages appear in the node's format.
+    public let logger: Logger
+
+    private static let isBootstrapped = Atomic(false)
 
     public init(node: String, level: LogLevel = .info, format: LogFormat = .text) {
-        self.node = node
-        self.level = level
-        line = LogLine(format: format)
+        self.init(LineLogHandler(node: node, level: level, format: format))
+    }
+
+    init(_ handler: LineLogHandler) {
+        logger = Logger(label: "martlet") { _ in handler }
     }
 
     public func tell(_ record: LogRecord) {
-        guard record.level >= level else { return }
-        let bytes = line.encode(record, node: node, time: Self.timestamp())
-        // One write a line, so that the lines of several threads do not mix. A log that cannot be
-        // written is no reason to stop serving.
-        _ = bytes.withUnsafeBytes { write(STDERR_FILENO, $0.baseAddress, $0.count) }
+        logger.log(
+            level: Logger.Level(record.level),
+            "\(record.message)",
+            metadata: record.metadata
+        )
     }
 
-    /// UTC, to the millisecond, as RFC 3339 writes it.
-    private static func timestamp() -> String {
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        var parts = tm()
-        gmtime_r(&time.tv_sec, &parts)
-        func pad(_ number: Int, _ width: Int) -> String {
-            let digits = String(number)
-            return String(repeating: "0", count: max(0, width - digits.count)) + digits
-        }
-        return "\(pad(Int(parts.tm_year) + 1900, 4))-\(pad(Int(parts.tm_mon) + 1, 2))-"
-            + "\(pad(Int(parts.tm_mday), 2))T\(pad(Int(parts.tm_hour), 2)):"
-            + "\(pad(Int(parts.tm_min), 2)):\(pad(Int(parts.tm_sec), 2))."
-            + "\(pad(time.tv_nsec / 1_000_000, 3))Z"
+    /// Makes this log the destination of the loggers that libraries create themselves.
+    ///
+    /// Only the first call in a process has an effect.
+    public func bootstrapLoggingSystem() {
+        guard !Self.isBootstrapped.exchange(true, ordering: .relaxed) else { return }
+        let handler = logger.handler
+        LoggingSystem.bootstrap { _ in handler }
     }
 }

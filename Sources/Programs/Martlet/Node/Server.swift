@@ -6,6 +6,7 @@ import SystemEnvironment
 
 #if canImport(Glibc)
 import Glibc
+import Telemetry
 #endif
 
 /// Runs nodes until the process is told to stop.
@@ -33,6 +34,9 @@ enum Server {
             continuation.yield(.stop)
         }
         defer { withExtendedLifetime((trap, hangup)) {} }
+        if let first = configurations.first {
+            first.log.open(node: first.name).bootstrapLoggingSystem()
+        }
         Heap.keepFreedMemory()
         Descriptors.raiseLimit()
         Descriptors.share(amongNodes: configurations.count)
