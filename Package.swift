@@ -153,6 +153,14 @@ let modules: [Module] = [
         testPackages: [nioEmbedded]
     ),
     Module(
+        name: "NodeRuntime",
+        layer: .host,
+        uses: [
+            "Bytes", "Controller", "Environment", "Groups", "Model", "PeerWire", "RaftCore",
+            "Sessions", "Telemetry",
+        ]
+    ),
+    Module(
         name: "NodeSettings",
         layer: .host,
         uses: ["Bytes", "Controller", "Groups", "Model", "Telemetry", "YAML"]
@@ -217,7 +225,7 @@ let modules: [Module] = [
             "EtcdFront", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
-            "Sessions", "SessionsNIO", "Transport", "YAML",
+            "NodeRuntime", "Sessions", "SessionsNIO", "Transport", "YAML",
         ],
         packages: [argumentParser, nioCore, nioHTTP1, nioPosix, nioSSL, logging, deque, heap, hummingbird]
     ),

@@ -11,6 +11,13 @@ public final class SystemClock: Clock, Sendable {
         clock_gettime(CLOCK_MONOTONIC, &time)
         return Instant(UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec))
     }
+
+    /// The CPU time that the calling thread has used.
+    public static var threadCPUSeconds: Double {
+        var time = timespec()
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+        return Double(time.tv_sec) + Double(time.tv_nsec) / 1e9
+    }
 }
 
 /// The kernel's time of day.

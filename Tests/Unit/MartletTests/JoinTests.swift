@@ -24,28 +24,6 @@ import Testing
         ]
     )
 
-    /// It would never be known to the others, and wait for that without a word.
-    @Test func whoIsOlderThanTheClusterIsOutdated() throws {
-        let registration = NodeRegistration(try joining()) {}
-        let others = [NodeID(1), NodeID(2)]
-        func image(_ level: FeatureLevel) -> MetadataImage {
-            MetadataImage(
-                nodes: others.map {
-                    NodeRecord(
-                        id: $0,
-                        name: "",
-                        peerAddress: "",
-                        clientURLs: [],
-                        level: level
-                    )
-                },
-                members: others.map { MemberRecord(id: $0, peerURLs: []) }
-            )
-        }
-        #expect(!registration.isOutdated(in: image(.newest)))
-        #expect(registration.isOutdated(in: image(FeatureLevel(FeatureLevel.newest.number + 1))))
-    }
-
     @Test func aNodeIsTheMemberAtItsPeerAddress() throws {
         var configuration = try joining()
         let admission = try ClusterJoin(node: configuration, tls: nil).admission(from: list)

@@ -17,7 +17,8 @@ import PeerWire
     /// The samples of a page by their names and labels.
     private func samples(_ metrics: ShardMetrics, _ shard: Shard) -> [Substring: Double] {
         var page = Exposition()
-        page.write(metrics, of: shard) { $0 == other ? 9 : 0 }
+        page.write(metrics, of: shard)
+        page.writeDroppedFrames(to: [other]) { $0 == other ? 9 : 0 }
         var found: [Substring: Double] = [:]
         for line in String(decoding: page.bytes, as: UTF8.self).split(separator: "\n")
         where !line.hasPrefix("#") {

@@ -1,61 +1,92 @@
-/// A page of metrics in Prometheus' text format, version 0.0.4, family after family.
-public struct Exposition {
-    public private(set) var bytes: [UInt8] = []
-
-    /// Families that were written, in order.
-    public private(set) var families: [Metric] = []
-
-    public init() { bytes.reserveCapacity(128 * 1024) }
-
-    /// A family of one sample without labels.
-    public mutating func write(_ metric: Metric, _ value: UInt64) {
-        begin(metric)
-        sample(metric.name, "", value)
-    }
-
-    public mutating func write(_ metric: Metric, _ value: Double) {
-        begin(metric)
-        append(metric.name)
-        append(" \(value)\n")
-    }
-
-    public mutating func write(_ metric: Metric, isTrue: Bool) {
-        write(metric, UInt64(isTrue ? 1 : 0))
-    }
-
-    /// A family whose one sample is 1 and says something by its label.
-    public mutating func write(_ metric: Metric, labelled value: String) {
-        begin(metric)
-        sample(metric.name, Self.labels([(metric.labels.first ?? "", value)]), 1)
-    }
-
-    public mutating func write(_ metric: Metric, _ histogram: Histogram) {
-        begin(metric)
-        sample(metric.name, "", histogram)
-    }
-
-    /// A family of several samples, which `body` adds.
-    public mutating func write(_ metric: Metric, _ body: (inout Samples) -> Void) {
-        begin(metric)
-        var samples = Samples(page: self, name: metric.name)
-        bytes = []
-        body(&samples)
-        self = samples.page
+/// A page of metrics, which renders in Prometheus' text format, version 0.0.4.
+///
+/// Each shard writes its own page, and ``merge(_:)`` combines them into the node's.
+public struct Exposition: Sendable {
+    fileprivate enum Value: Sendable {
+        case integer(UInt64)
+        case real(Double)
+        case flag(Bool)
+        case histogram(Histogram)
     }
 
     /// The samples of a family that has labels.
-    public struct Samples {
-        fileprivate var page: Exposition
-        fileprivate let name: String
+    public struct Samples: Sendable {
+        fileprivate var list: [(labels: String, value: Value)] = []
 
-        /// `labels` as `Exposition.labels` writes them.
+        /// Adds a sample whose `labels` come from ``Exposition/labels(_:)``.
         public mutating func add(_ labels: String, _ value: UInt64) {
-            page.sample(name, labels, value)
+            list.append((labels, .integer(value)))
+        }
+
+        public mutating func add(_ labels: String, _ value: Double) {
+            list.append((labels, .real(value)))
         }
 
         public mutating func add(_ labels: String, _ histogram: Histogram) {
-            page.sample(name, labels, histogram)
+            list.append((labels, .histogram(histogram)))
         }
+    }
+
+    /// The families that were written, in order.
+    public private(set) var families: [Metric] = []
+
+    /// The samples of each of `families`.
+    private var samples: [Samples] = []
+
+    public init() {}
+
+    /// Writes a family of one sample without labels.
+    public mutating func write(_ metric: Metric, _ value: UInt64) {
+        write(metric) { $0.add("", value) }
+    }
+
+    public mutating func write(_ metric: Metric, _ value: Double) {
+        write(metric) { $0.add("", value) }
+    }
+
+    public mutating func write(_ metric: Metric, _ histogram: Histogram) {
+        write(metric) { $0.add("", histogram) }
+    }
+
+    /// Writes 1 or 0; merged pages show 1 if any of them does.
+    public mutating func write(_ metric: Metric, isTrue: Bool) {
+        write(metric) { $0.list = [("", .flag(isTrue))] }
+    }
+
+    /// Writes an info metric: one sample whose value is 1, also after merging.
+    public mutating func write(_ metric: Metric, labelled value: String) {
+        let labels = Self.labels([(metric.labels.first ?? "", value)])
+        write(metric) { $0.list = [(labels, .flag(true))] }
+    }
+
+    /// Writes a family of several samples, which `body` adds.
+    public mutating func write(_ metric: Metric, _ body: (inout Samples) -> Void) {
+        var added = Samples()
+        body(&added)
+        families.append(metric)
+        samples.append(added)
+    }
+
+    /// Adds the samples of `other` to those with the same name and labels, and appends the rest.
+    public mutating func merge(_ other: Exposition) {
+        for (metric, added) in zip(other.families, other.samples) {
+            if let index = families.firstIndex(where: { $0.name == metric.name }) {
+                samples[index].merge(added)
+            } else {
+                families.append(metric)
+                samples.append(added)
+            }
+        }
+    }
+
+    /// The page as text.
+    public var bytes: [UInt8] {
+        var text = ""
+        for (metric, samples) in zip(families, samples) {
+            text += "# HELP \(metric.name) \(metric.help)\n# TYPE \(metric.name) \(metric.kind)\n"
+            for (labels, value) in samples.list { value.render(metric.name, labels, into: &text) }
+        }
+        return Array(text.utf8)
     }
 
     /// `name="value"` pairs, escaped; a place that writes the same ones often keeps them.
@@ -75,38 +106,52 @@ public struct Exposition {
         }
         return text
     }
+}
 
-    private mutating func begin(_ metric: Metric) {
-        families.append(metric)
-        append("# HELP \(metric.name) \(metric.help)\n# TYPE \(metric.name) \(metric.kind)\n")
-    }
-
-    private mutating func sample(_ name: String, _ labels: String, _ value: UInt64) {
-        append(name)
-        if !labels.isEmpty {
-            append("{")
-            append(labels)
-            append("}")
+extension Exposition.Samples {
+    fileprivate mutating func merge(_ other: Self) {
+        let indexes = Dictionary(zip(list.map(\.labels), list.indices)) { first, _ in first }
+        for sample in other.list {
+            if let index = indexes[sample.labels] {
+                list[index].value = list[index].value.adding(sample.value)
+            } else {
+                list.append(sample)
+            }
         }
-        append(" \(value)\n")
     }
+}
 
-    private mutating func sample(_ name: String, _ labels: String, _ histogram: Histogram) {
-        let prefix = labels.isEmpty ? "" : labels + ","
-        var cumulated: UInt64 = 0
-        for (bound, count) in zip(histogram.bounds, histogram.counts) {
-            cumulated += count
-            let bound = histogram.unit.text(bound)
-            sample(name + "_bucket", prefix + "le=\"\(bound)\"", cumulated)
+extension Exposition.Value {
+    fileprivate func adding(_ other: Self) -> Self {
+        switch (self, other) {
+        case (.integer(let left), .integer(let right)): .integer(left &+ right)
+        case (.real(let left), .real(let right)): .real(left + right)
+        case (.flag(let left), .flag(let right)): .flag(left || right)
+        case (.histogram(let left), .histogram(let right)): .histogram(left.adding(right))
+        default: preconditionFailure("a metric must have the same type on every shard")
         }
-        sample(name + "_bucket", prefix + "le=\"+Inf\"", histogram.total)
-        append(name + "_sum")
-        if !labels.isEmpty { append("{\(labels)}") }
-        append(" \(histogram.unit.text(histogram.sum))\n")
-        sample(name + "_count", labels, histogram.total)
     }
 
-    private mutating func append(_ text: String) { bytes.append(contentsOf: text.utf8) }
+    fileprivate func render(_ name: String, _ labels: String, into text: inout String) {
+        func line(_ name: String, _ labels: String, _ value: String) {
+            text += labels.isEmpty ? "\(name) \(value)\n" : "\(name){\(labels)} \(value)\n"
+        }
+        switch self {
+        case .integer(let value): line(name, labels, "\(value)")
+        case .real(let value): line(name, labels, "\(value)")
+        case .flag(let isTrue): line(name, labels, isTrue ? "1" : "0")
+        case .histogram(let histogram):
+            let prefix = labels.isEmpty ? "" : labels + ","
+            var total: UInt64 = 0
+            for (bound, count) in zip(histogram.bounds, histogram.counts) {
+                total += count
+                line(name + "_bucket", prefix + "le=\"\(histogram.unit.text(bound))\"", "\(total)")
+            }
+            line(name + "_bucket", prefix + "le=\"+Inf\"", "\(histogram.total)")
+            line(name + "_sum", labels, histogram.unit.text(histogram.sum))
+            line(name + "_count", labels, "\(histogram.total)")
+        }
+    }
 }
 
 extension Histogram.Unit {

@@ -42,6 +42,15 @@ public struct Histogram: Sendable {
         counts[place] += 1
         sum &+= value
     }
+
+    /// The histogram of both histograms' values; they must have the same buckets.
+    func adding(_ other: Histogram) -> Histogram {
+        precondition(bounds == other.bounds, "histograms with different buckets cannot be added")
+        var result = self
+        result.counts = zip(counts, other.counts).map { $0 + $1 }
+        result.sum &+= other.sum
+        return result
+    }
 }
 
 extension Histogram {

@@ -6,6 +6,7 @@ extension Metric {
             journalEntriesCarried, storageFull, diskPressure, groups, groupsAwake, groupsDamaged,
             groupsHalted,
             scrubbedBytes, scrubDamages, groupsRepaired,
+            shardCPU, shardTurns, shardGroups, shardConnections, shardRoutedBatches,
         ]
     }
 
@@ -24,6 +25,36 @@ extension Metric {
         "martlet_shard_turns_total",
         .counter,
         "Processing rounds (turns) that the shard has run."
+    )
+    public static let shardCPU = Metric(
+        "martlet_per_shard_cpu_seconds_total",
+        .counter,
+        labels: ["shard"],
+        "CPU time of each shard's event loop thread."
+    )
+    public static let shardTurns = Metric(
+        "martlet_per_shard_turns_total",
+        .counter,
+        labels: ["shard"],
+        "Turns that each shard has run."
+    )
+    public static let shardGroups = Metric(
+        "martlet_per_shard_groups",
+        .gauge,
+        labels: ["shard"],
+        "Raft groups that each shard owns."
+    )
+    public static let shardConnections = Metric(
+        "martlet_per_shard_connections",
+        .gauge,
+        labels: ["shard"],
+        "Open client connections on each shard."
+    )
+    public static let shardRoutedBatches = Metric(
+        "martlet_per_shard_routed_batches_total",
+        .counter,
+        labels: ["shard"],
+        "Batches of requests and results that each shard received from other shards and workers."
     )
     public static let turnTimes = Metric(
         "martlet_shard_turn_duration_seconds",

@@ -8,8 +8,8 @@ public import PeerWire
 // Whatever happens is told as a value: the shard's `Fact`, the transport's `PeerFact`. This module
 // turns them into log records (Log/) and counts (Metrics/); nothing below it has a logger. A number
 // is a plain integer that belongs to whoever counts: the shard, the front, or `ShardMetrics` here,
-// which the driver of a shard keeps beside it. All of them live on the shard's event loop, where a
-// scrape is answered too, so there is no lock and no atomic, and a count costs an addition.
+// which the driver of a shard keeps beside it. All of them live on the shard's event loop, which
+// writes its own page for a scrape, so there is no lock and no atomic, and a count costs an addition.
 //
 //   Log/       LogRecord: one event. LogLine: its bytes. Log: standard error.
 //   Metrics/   Metric: the table of families. Histogram: a value. Exposition: a page of them.
@@ -23,6 +23,7 @@ public struct ShardMetrics {
     private var peers: [Peer]
     private var leaderChanges: UInt64 = 0
     private var turnCount: UInt64 = 0
+    private var routedBatchCount: UInt64 = 0
     private var slowTurnCount: UInt64 = 0
     private var turnTimes = Histogram.loopTime
     private var syncTimes = Histogram.diskTime
@@ -85,6 +86,8 @@ public struct ShardMetrics {
         if nanoseconds > Limits.slowTurnNanoseconds { slowTurnCount += 1 }
     }
 
+    public mutating func noteRoutedBatch() { routedBatchCount += 1 }
+
     public mutating func note(_ append: AppendTiming) {
         syncTimes.observe(append.syncNanoseconds)
         writeTimes.observe(append.writeNanoseconds)
@@ -133,16 +136,33 @@ public struct AppendTiming: Sendable, Equatable {
 }
 
 extension Exposition {
-    /// What the shard and its driver know; `droppedFrames` is asked once a peer.
-    public mutating func write(
-        _ metrics: ShardMetrics,
-        of shard: Shard,
-        droppedFrames: (NodeID) -> UInt64
-    ) {
+    /// Writes one shard's share of the node's consensus, storage and peer metrics.
+    public mutating func write(_ metrics: ShardMetrics, of shard: Shard) {
         metrics.writeConsensus(of: shard, into: &self)
         metrics.writeStorage(of: shard, into: &self)
         if let machine = shard.keyspace(metrics.keyspaceGroup) { write(machine) }
-        metrics.writePeers(droppedFrames, into: &self)
+        metrics.writePeers(into: &self)
+    }
+
+    /// Writes the metrics that show how the load is spread over the shards.
+    public mutating func writeLoad(
+        _ metrics: ShardMetrics,
+        of shard: Shard,
+        id: ShardID,
+        connectionCount: Int
+    ) {
+        let labels = Self.labels([("shard", "\(id)")])
+        metrics.writeLoad(labels, into: &self)
+        write(.shardGroups) { $0.add(labels, UInt64(shard.groupCount)) }
+        write(.shardConnections) { $0.add(labels, UInt64(connectionCount)) }
+    }
+
+    /// Writes the number of frames that the transport has dropped for each of `peers`.
+    public mutating func writeDroppedFrames(to peers: [NodeID], _ count: (NodeID) -> UInt64) {
+        guard !peers.isEmpty else { return }
+        write(.peerSendFailures) {
+            for peer in peers { $0.add(Self.labels([("To", peer.hex)]), count(peer)) }
+        }
     }
 }
 
@@ -187,14 +207,16 @@ extension ShardMetrics {
         page.write(.groupsRepaired, shard.counters.groupsRepaired)
     }
 
-    fileprivate func writePeers(_ droppedFrames: (NodeID) -> UInt64, into page: inout Exposition) {
+    fileprivate func writeLoad(_ labels: String, into page: inout Exposition) {
+        page.write(.shardTurns) { $0.add(labels, turnCount) }
+        page.write(.shardRoutedBatches) { $0.add(labels, routedBatchCount) }
+    }
+
+    fileprivate func writePeers(into page: inout Exposition) {
         guard !peers.isEmpty else { return }
         page.write(.peerSentBytes) { for peer in peers { $0.add(peer.to, peer.sentBytes) } }
         page.write(.peerReceivedBytes) {
             for peer in peers { $0.add(peer.from, peer.receivedBytes) }
-        }
-        page.write(.peerSendFailures) {
-            for peer in peers { $0.add(peer.to, droppedFrames(peer.node)) }
         }
         page.write(.peerRoundTrips) { for peer in peers { $0.add(peer.to, peer.roundTrips) } }
     }

@@ -4,13 +4,15 @@ import KafkaFront
 import NIOCore
 import NIOPosix
 import NIOSSL
+import Model
+import NodeRuntime
 import SystemEnvironment
 import Telemetry
 import Transport
 
 /// Opens the ports that clients connect to, and sets up each accepted connection.
 struct Listeners: Sendable {
-    private let shard: NIOLoopBound<ShardLoop>
+    private let shards: [ShardLoop]
     private let clients: ConnectionGate
 
     /// A separate limit, so that health checks and metrics work when clients have used up theirs.
@@ -19,30 +21,30 @@ struct Listeners: Sendable {
     /// The most that is read from a client at once: a typical 64 KiB produce batch with its framing.
     private static let readBytesMax = 128 << 10
 
-    init(shard: NIOLoopBound<ShardLoop>, log: Log) {
-        self.shard = shard
+    init(shards: [ShardLoop], log: Log) {
+        self.shards = shards
         clients = Self.gate(log) { Descriptors.budget.clientConnections }
         monitoring = Self.gate(log) { Descriptors.budget.httpConnections }
     }
 
     func open(
-        _ listeners: [(configuration: ListenerConfiguration, tls: ServerTLS?)],
-        on group: MultiThreadedEventLoopGroup
+        _ listeners: [(configuration: ListenerConfiguration, tls: ServerTLS?)]
     ) async throws(CLIError) -> [any Channel] {
         var channels: [any Channel] = []
         for (listener, tls) in listeners {
-            channels.append(try await open(listener, tls: tls, on: group))
+            channels.append(try await open(listener, tls: tls))
         }
         return channels
     }
 
     private func open(
         _ listener: ListenerConfiguration,
-        tls: ServerTLS?,
-        on group: MultiThreadedEventLoopGroup
+        tls: ServerTLS?
     ) async throws(CLIError) -> any Channel {
-        let bootstrap = ServerBootstrap.connections(on: group, readBytesMax: Self.readBytesMax) {
-            try accept($0, on: listener, tls: tls)
+        let home = shards[ShardID.home.number]
+        let bootstrap = ServerBootstrap.connections(on: home.loop, readBytesMax: Self.readBytesMax)
+        {
+            try accept($0, on: listener, tls: tls, shard: home.runtime)
         }
         let address = listener.address
         do {
@@ -57,7 +59,8 @@ struct Listeners: Sendable {
     private func accept(
         _ channel: any Channel,
         on listener: ListenerConfiguration,
-        tls: ServerTLS?
+        tls: ServerTLS?,
+        shard: ShardRuntime
     ) throws {
         let service = listener.service
         let gate = service == .http && !monitoring.isFull ? monitoring : clients
@@ -69,23 +72,29 @@ struct Listeners: Sendable {
         switch service {
         case .etcd:
             let identifying = listener.identifiesUserByCertificate ? session : nil
-            try pipeline.addHandler(etcdConnection(identifiedBy: identifying))
+            try pipeline.addHandler(etcdConnection(shard, identifiedBy: identifying))
         case .kafka:
             let kafka = KafkaListener(
                 name: listener.name,
                 isEncrypted: tls != nil,
                 requiresPassword: listener.requiresPassword
             )
-            try pipeline.addHandler(KafkaConnection(shard.value.kafka, listener: kafka))
+            try pipeline.addHandler(
+                KafkaConnection(shard.front(HostedKafkaFront.self).front, listener: kafka)
+            )
         case .http:
-            try pipeline.addHandler(PlainHTTPConnection(shard.value.front))
+            try pipeline.addHandler(PlainHTTPConnection(shard.front(HostedEtcdFront.self).front))
         }
     }
 
     /// With a session, the common name of the client's certificate is its user name.
-    private func etcdConnection(identifiedBy session: NIOSSLServerHandler?) -> EtcdConnection {
-        guard let session else { return EtcdConnection(shard.value.front) }
-        return EtcdConnection(shard.value.front) {
+    private func etcdConnection(
+        _ shard: ShardRuntime,
+        identifiedBy session: NIOSSLServerHandler?
+    ) -> EtcdConnection {
+        let front = shard.front(HostedEtcdFront.self).front
+        guard let session else { return EtcdConnection(front) }
+        return EtcdConnection(front) {
             session.peerCertificate?.subjectName.first { $0.type == .commonName }?.value
         }
     }

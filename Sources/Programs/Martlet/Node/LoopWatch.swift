@@ -3,17 +3,20 @@ import NIOPosix
 import Synchronization
 import Telemetry
 
-/// Measures how long the event loop runs tasks before it looks at its sockets again.
-///
-/// The loop tells it on its own thread, but to whom it belongs only the loop's group knows: hence
-/// the lock, which nobody else ever holds but a scrape on the same thread.
+/// Measures how long each event loop runs tasks before it polls its sockets again.
 final class LoopWatch: NIOEventLoopMetricsDelegate {
-    private let holds = Mutex(Histogram.loopTime)
+    private final class Holds: Sendable {
+        let histogram = Mutex(Histogram.loopTime)
+    }
 
-    var histogram: Histogram { holds.withLock { $0 } }
+    private let holds = ThreadSpecificVariable<Holds>()
+
+    /// The measurements of the calling thread's loop.
+    var histogram: Histogram { holds.currentValue?.histogram.withLock { $0 } ?? .loopTime }
 
     func processedTick(info: NIOEventLoopTickInfo) {
-        let held = (info.endTime - info.startTime).nanoseconds
-        holds.withLock { $0.observe(UInt64(max(0, held))) }
+        let held = UInt64(max(0, (info.endTime - info.startTime).nanoseconds))
+        if holds.currentValue == nil { holds.currentValue = Holds() }
+        holds.currentValue?.histogram.withLock { $0.observe(held) }
     }
 }

@@ -1,15 +1,7 @@
-import NodeSettings
-import Bytes
-import Controller
 import Environment
-import EtcdFront
-import Groups
-import Journal
-import Keyspace
-import Model
 import NIOCore
-import NIOPosix
-import RaftCore
+import NodeSettings
+import Model
 import SystemEnvironment
 import Telemetry
 import Transport
@@ -29,17 +21,13 @@ enum NodeEnding: Sendable, Equatable {
     case removed
 }
 
-/// A running node: a shard on an event loop, its storage threads and its listeners.
+/// A running node: its data directory, its shards and its listeners.
 final class Node: Sendable {
     let configuration: NodeConfiguration
     let certificates: CertificateStore
     let log: Log
     private let directory: DataDirectory
-    private let storage: ShardStorage
-    private let group: MultiThreadedEventLoopGroup
-    private let shard: NIOLoopBound<ShardLoop>
-    private let pools: [WorkerPool]
-    private let transport: PeerTransport?
+    private let host: ShardHost
     private let listeners: [any Channel]
 
     /// Checks the TLS files, joins a cluster if needed, recovers from disk and starts to listen.
@@ -82,55 +70,21 @@ final class Node: Sendable {
         _ log: Log,
         _ onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) async throws {
-        let watch = LoopWatch()
-        let group = MultiThreadedEventLoopGroup(numberOfThreads: 1, metricsDelegate: watch)
-        let loop = group.next()
-        let mailbox = ShardMailbox(on: loop)
-        let workers = WorkerPool(name: "work")
-        let codecWorkers = WorkerPool(name: "codec", isBackground: false)
-        let transport = PeerTransport.make(
-            for: configuration,
-            tls: certificates.peer,
-            on: group,
-            mailbox
+        let host = ShardHost(configuration, storage: [recovered.storage], tls: certificates.peer)
+        try await host.start(
+            .home,
+            from: recovered,
+            in: directory,
+            log: log,
+            onEnd: directory.noting(onEnd)
         )
-        let shard = try await loop.submit {
-            Scheduler.hasten()
-            let shard = ShardLoop(
-                recovered.shard(of: configuration),
-                configuration: configuration,
-                loop: loop,
-                storage: recovered.storage,
-                transport: transport,
-                workers: workers,
-                codecWorkers: codecWorkers,
-                noteJoiners: { directory.note($0, on: workers) },
-                telemetry: NodeTelemetry(
-                    configuration,
-                    log: log,
-                    loop: watch,
-                    transport: transport,
-                    onEnd: directory.noting(onEnd)
-                )
-            )
-            shard.start(mailbox: mailbox)
-            return NIOLoopBound(shard, eventLoop: loop)
-        }.get()
-        let listeners = try await Listeners(shard: shard, log: log).open(
-            certificates.listeners,
-            on: group
-        )
-        if let peer = configuration.peer { try await transport?.listen(on: peer) }
+        listeners = try await Listeners(shards: host.shards, log: log).open(certificates.listeners)
+        if let peer = configuration.peer { try await host.transport?.listen(on: peer) }
         self.configuration = configuration
         self.certificates = certificates
         self.log = log
         self.directory = directory
-        self.group = group
-        self.shard = shard
-        self.transport = transport
-        self.listeners = listeners
-        storage = recovered.storage
-        pools = [workers, codecWorkers]
+        self.host = host
     }
 
     private static func beginLogging(
@@ -159,12 +113,7 @@ final class Node: Sendable {
             // It may be closed already.
             _ = try? await listener.close()
         }
-        let shard = shard
-        _ = try? await group.next().flatSubmit { shard.value.retire(handsOver: handsOver) }.get()
-        if let transport { _ = try? await transport.stop().get() }
-        storage.stop()
-        for pool in pools { pool.stop() }
-        _ = try? await group.shutdownGracefully()
+        await host.stop(transfersLeadership: handsOver)
         log.tell(LogRecord(.info, "stopped"))
     }
 }
@@ -179,12 +128,5 @@ extension DataDirectory {
             if case .diskRefused(let reason) = ending { try? self.refuse(reason) }
             onEnd(ending)
         }
-    }
-
-    /// A failed write is retried when the peers change.
-    ///
-    /// Until then, a node with a damaged disk may not find peers to repair from.
-    fileprivate func note(_ joiners: String, on workers: WorkerPool) {
-        _ = workers.submit(.fresh) { try? self.note(others: joiners) }
     }
 }

@@ -2,7 +2,6 @@ import NodeSettings
 import Controller
 import Groups
 import Model
-import PeerWire
 import Transport
 
 /// Keeps connections to whom the shard talks to, at the addresses that the members have now.
@@ -10,7 +9,6 @@ final class PeerDirectory {
     private let own: NodeID
     private let firstPeers: [PeerEntry]
     private let transport: PeerTransport?
-    private var connected: [NodeID] = []
     private var shown: [PeerAddress] = []
 
     /// What the addresses were last made from: to parse them with each tick is felt on a node at rest.
@@ -36,21 +34,18 @@ final class PeerDirectory {
         }
     }
 
-    /// Whether others belong, by what the shard has applied; they are the shard's peers then.
-    ///
-    /// True if they are other than before.
-    func passTick(of shard: Shard) -> Bool {
+    /// Updates the transport if the shard's peers or their addresses have changed.
+    func passTick(of shard: Shard) {
         let current = (shard.metadataVersion, shard.peers, shard.strangers)
-        if let source, source == current { return false }
+        if let source, source == current { return }
         let formerStrangers = source?.strangers ?? []
         source = current
         let image = shard.metadata ?? MetadataImage()
         let peers = shard.peers.compactMap { address(of: $0, image) }
-        guard peers != shown || shard.strangers != formerStrangers else { return false }
+        guard peers != shown || shard.strangers != formerStrangers else { return }
         if peers != shown { note(peers) }
         shown = peers
         transport?.connect(to: peers, removed: shard.strangers)
-        return true
     }
 
     private func note(_ peers: [PeerAddress]) {
@@ -71,14 +66,4 @@ final class PeerDirectory {
         }
         return shown.first { $0.node == node }
     }
-
-    func note(_ fact: PeerFact) {
-        switch fact {
-        case .connected(let node): connected.append(node)
-        case .disconnected(let node, _): connected.removeAll { $0 == node }
-        case .roundTrip, .removed, .refused: return
-        }
-    }
-
-    func isConnected(_ node: NodeID) -> Bool { connected.contains(node) }
 }

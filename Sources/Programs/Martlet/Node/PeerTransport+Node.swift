@@ -1,6 +1,7 @@
 import NodeSettings
 import Model
 import NIOCore
+import NodeRuntime
 import SystemEnvironment
 import Transport
 
@@ -10,7 +11,8 @@ extension PeerTransport {
         for configuration: NodeConfiguration,
         tls: PeerTLS?,
         on group: any EventLoopGroup,
-        _ mailbox: ShardMailbox
+        runtime: NodeRuntime,
+        home: ShardLoop
     ) -> PeerTransport? {
         guard let listen = configuration.peer else { return nil }
         let peers = configuration.firstPeers.map { peer in
@@ -25,12 +27,12 @@ extension PeerTransport {
             tls: tls
         )
         settings.connectionsMax = Descriptors.budget.peerConnections
-        settings.roster = { mailbox.roster() }
+        settings.roster = { home.loop.submit { home.runtime.roster } }
         return PeerTransport(
             settings,
             on: group,
-            deliver: { node, frame in mailbox.post(.frame(frame, from: node)) },
-            tell: { mailbox.post(.peerFact($0)) }
+            deliver: { node, frame in runtime.receive(frame, from: node, isVerified: true) },
+            tell: { runtime.report($0) }
         )
     }
 

@@ -1,6 +1,7 @@
 import Environment
 import Glibc
 import Groups
+import NodeRuntime
 import Segments
 import SystemEnvironment
 

@@ -12,7 +12,7 @@ import Telemetry
 
 /// What a node finds on its disk, and the threads that go on writing there.
 struct RecoveredStorage: Sendable {
-    let storage: ShardStorage
+    let storage: StorageThreads
     let replicas: [RecoveredReplica]
     let held: HeldReplicas
     let boots: UInt64
@@ -119,7 +119,7 @@ struct RecoveredStorage: Sendable {
             )
         }
         return RecoveredStorage(
-            storage: ShardStorage(journal: journal, snapshots: snapshots),
+            storage: StorageThreads(journal: journal, snapshots: snapshots),
             replicas: replicas,
             held: held,
             boots: boots,

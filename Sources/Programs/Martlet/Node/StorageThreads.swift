@@ -1,11 +1,12 @@
 import Groups
 import Journal
 import Model
+import NodeRuntime
 import SystemEnvironment
 import Telemetry
 
 /// A shard's two storage threads: one syncs the journal, one reads and writes snapshots.
-struct ShardStorage: Sendable {
+struct StorageThreads: Sendable {
     /// Nil until it is recovered; nothing is submitted before.
     private let journal: IOThread<JournalThread<SystemDisk>?>
     private let snapshots: IOThread<SnapshotThread<SystemDisk>?>
@@ -27,12 +28,12 @@ struct ShardStorage: Sendable {
             let start = thread.writtenByteCount
             for job in jobs {
                 guard let completion = Self.run(job, on: thread, for: mailbox) else { continue }
-                mailbox.post(.completion(completion))
+                mailbox.post(.storage(completion))
             }
             // Nobody waits now: the file that the journal will roll to can be made ready. Behind much that
             // was written more is to come, and gains little by it.
             guard thread.writtenByteCount - start < Self.bytesWrittenInHaste else { return }
-            if let completion = thread.rest() { mailbox.post(.completion(completion)) }
+            if let completion = thread.rest() { mailbox.post(.storage(completion)) }
         }
     }
 
@@ -45,9 +46,9 @@ struct ShardStorage: Sendable {
                 let spent = SystemClock().now.number - start.number
                 for completion in completions {
                     if case .snapshotSaved = completion {
-                        mailbox.post(.timing(.snapshotSave(nanoseconds: spent)))
+                        mailbox.post(.snapshotTiming(nanoseconds: spent))
                     }
-                    mailbox.post(.completion(completion))
+                    mailbox.post(.storage(completion))
                 }
             }
         }
@@ -73,14 +74,12 @@ struct ShardStorage: Sendable {
         let written = clock.now
         let completion = thread.finish(job)
         mailbox.post(
-            .timing(
-                .append(
-                    AppendTiming(
-                        entryCount: batch.entries.count,
-                        writtenBytes: thread.writtenByteCount,
-                        writeNanoseconds: written.number - start.number,
-                        syncNanoseconds: clock.now.number - written.number
-                    )
+            .appendTiming(
+                AppendTiming(
+                    entryCount: batch.entries.count,
+                    writtenBytes: thread.writtenByteCount,
+                    writeNanoseconds: written.number - start.number,
+                    syncNanoseconds: clock.now.number - written.number
                 )
             )
         )
@@ -91,13 +90,15 @@ struct ShardStorage: Sendable {
     func seal(for mailbox: ShardMailbox) {
         journal.submit { thread in
             guard let completion = thread?.seal() else { return }
-            mailbox.post(.completion(completion))
+            mailbox.post(.storage(completion))
         }
     }
 
     /// Measures on the journal's thread, so that the result reflects every append submitted so far.
     func measureSpace(at path: String, for mailbox: ShardMailbox) {
-        journal.submit { _ in mailbox.post(.diskSpace(DiskStatistics(of: path))) }
+        journal.submit { _ in
+            mailbox.post(.diskSpace(availableBytes: DiskStatistics(of: path)?.usableBytes))
+        }
     }
 
     /// Waits for what was submitted.

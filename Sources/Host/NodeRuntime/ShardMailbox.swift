@@ -1,0 +1,63 @@
+public import Bytes
+public import Groups
+public import Model
+public import PeerWire
+public import Sessions
+internal import Synchronization
+public import Telemetry
+
+/// A message for a shard from another thread.
+public enum ShardInput: Sendable {
+    case frame(ByteSlice, from: NodeID, isVerified: Bool)
+    case peerEvent(PeerFact)
+    case storage(StorageCompletion)
+    case records(RecordReadOutcome)
+
+    /// The free space of the data directory's file system, or nil if the measurement failed.
+    case diskSpace(availableBytes: UInt64?)
+    case appendTiming(AppendTiming)
+    case snapshotTiming(nanoseconds: UInt64)
+
+    /// Routed messages or a worker's result.
+    case front(FrontWork)
+
+    /// Infrequent work that needs the runtime itself.
+    case task(@Sendable (ShardRuntime) -> Void)
+}
+
+/// The only way to reach a shard from another thread: a first-in, first-out queue.
+///
+/// One wake-up serves a batch: the shard is woken when the queue stops being empty, and drains all of it.
+/// The queue has no limit of its own, because every sender bounds what it has in flight.
+public final class ShardMailbox: FrontMailbox {
+    private struct State {
+        var inputs: [ShardInput] = []
+        var isClosed = false
+    }
+
+    private let state = Mutex(State())
+    private let wake: @Sendable () -> Void
+
+    init(wake: @escaping @Sendable () -> Void) { self.wake = wake }
+
+    public var isEmpty: Bool { state.withLock { $0.inputs.isEmpty } }
+
+    public func post(_ input: ShardInput) {
+        let isFirst = state.withLock { state in
+            guard !state.isClosed else { return false }
+            state.inputs.append(input)
+            return state.inputs.count == 1
+        }
+        if isFirst { wake() }
+    }
+
+    public func post(_ work: FrontWork) { post(.front(work)) }
+
+    /// Exchanges the queue for `inputs`, which must be empty, so that both buffers are reused.
+    func drain(into inputs: inout [ShardInput]) {
+        precondition(inputs.isEmpty, "undelivered inputs would be reordered")
+        state.withLock { swap(&$0.inputs, &inputs) }
+    }
+
+    func close() { state.withLock { $0.isClosed = true } }
+}

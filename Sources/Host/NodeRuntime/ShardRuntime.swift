@@ -1,0 +1,218 @@
+internal import Bytes
+internal import Environment
+public import Groups
+internal import Model
+public import PeerWire
+public import Sessions
+internal import Telemetry
+
+/// Drives one shard and its fronts: gathers inputs, runs turns and executes their effects.
+///
+/// The driver calls ``tick()`` every `shard.tickNanoseconds`, ``runTurn()`` when the scheduler was asked
+/// for it, and ``drainMailbox()`` after a wake-up, always on the shard's thread. A turn runs once for
+/// everything that is ready, so one turn, one flush and one sync serve many requests.
+public final class ShardRuntime {
+    /// About a second without a write, after which the journal is sealed.
+    private static let quietTicksBeforeSeal = 20
+
+    public let shard: Shard
+    public let node: NodeRuntime
+    let id = ShardID.home
+    private let environment: ShardEnvironment
+    private let mailbox: ShardMailbox
+    private let turns: TurnScheduler
+    private let routes: RouterHub
+    private let host: ShardFrontHost
+    private let fronts: [any ProtocolFront]
+
+    /// Registration and disk measurement run on the home shard only.
+    private var registration: NodeRegistration?
+    private var diskSpace: DiskSpaceMonitor?
+    private var shutdown = GracefulShutdown()
+    private var metrics: ShardMetrics
+    private var announcedPeers: [NodeID] = []
+    private var quietTicks = 0
+
+    /// Buffers that every turn reuses.
+    private var inputs: [ShardInput] = []
+    private var effects = ShardEffects()
+
+    /// Creates the shard's fronts; the driver should call ``tick()`` soon afterwards.
+    public init(_ shard: Shard, of node: NodeRuntime, environment: ShardEnvironment) {
+        self.shard = shard
+        self.node = node
+        self.environment = environment
+        mailbox = node.mailbox(of: id)
+        let turns = TurnScheduler(environment.scheduler)
+        self.turns = turns
+        routes = RouterHub(shard: id, mailboxes: node.mailboxes) { turns.requestFlush() }
+        host = ShardFrontHost(shard, of: node, turns: turns)
+        metrics = ShardMetrics(of: .defaultKeyspace, peers: id == .home ? shard.peers : [])
+        let context = FrontContext(
+            shard: shard,
+            cluster: node.settings.cluster,
+            host: host,
+            routes: routes,
+            clock: environment.clock,
+            wallClock: environment.wallClock,
+            random: environment.random,
+            workers: environment.workers,
+            codecWorkers: environment.codecWorkers
+        )
+        fronts = node.fronts.map { $0(context) }
+        host.runtime = self
+        guard id == .home else { return }
+        diskSpace = DiskSpaceMonitor()
+        if node.settings.registersNode { registration = NodeRegistration(node.settings) }
+        registration?.proposeFounders(to: shard)
+    }
+
+    /// Returns this shard's front of the given type, which must have been registered.
+    public func front<Front: ProtocolFront>(_ type: Front.Type) -> Front {
+        for case let front as Front in fronts { return front }
+        preconditionFailure("\(type) is not registered")
+    }
+
+    /// The number of client connections on this shard.
+    public var connectionCount: Int { fronts.reduce(0) { $0 + $1.connectionCount } }
+
+    /// The answer to a joining node's query; nil until this node has the cluster's metadata.
+    public var roster: MemberRoster? { host.roster }
+
+    /// Schedules a turn, for a caller that has given the shard work directly.
+    public func requestTurn() { turns.requestTurn() }
+
+    /// Runs the turn that the scheduler was asked for.
+    public func runTurn() {
+        turns.scheduledTurnStarted()
+        turns.beginGathering()
+        shard.advance(to: environment.clock.now)
+        readMailbox()
+        turn()
+    }
+
+    /// Processes the mailbox after a wake-up, unless a scheduled turn will do so.
+    public func drainMailbox() {
+        guard !turns.isTurnScheduled, !mailbox.isEmpty else { return }
+        turns.beginGathering()
+        shard.advance(to: environment.clock.now)
+        readMailbox()
+        turn()
+    }
+
+    /// Runs the timers of the shard and its fronts, and then a turn.
+    public func tick() {
+        turns.beginGathering()
+        let now = environment.clock.now
+        shard.advance(to: now)
+        for front in fronts { front.advance(to: now) }
+        if let event = registration?.tick(shard) { environment.observer?.report(event) }
+        if id == .home { followPeers() }
+        environment.observer?.didTick(shard)
+        quietTicks += 1
+        if quietTicks == Self.quietTicksBeforeSeal { environment.storage.sealJournal() }
+        shutdown.tick(shard, fronts: fronts, barrier: node.shutdown)
+        turn()
+        diskSpace?.tick(shard, storage: environment.storage)
+    }
+
+    private func readMailbox() {
+        var batch: [ShardInput] = []
+        swap(&batch, &inputs)
+        mailbox.drain(into: &batch)
+        // A lease would end early if its timestamp were older than its request.
+        if !batch.isEmpty { shard.noteTime(environment.clock.now) }
+        for input in batch { process(input) }
+        batch.removeAll(keepingCapacity: true)
+        inputs = batch
+    }
+
+    private func process(_ input: ShardInput) {
+        switch input {
+        case .frame(let frame, let peer, let isVerified):
+            metrics.noteReceived(frame.count, from: peer)
+            shard.receive(frame, from: peer, isSound: isVerified)
+        case .peerEvent(let event):
+            metrics.note(event)
+            environment.observer?.report(.peer(event))
+        case .storage(let completion): shard.completed(completion)
+        case .records(let outcome): shard.completed(outcome)
+        case .diskSpace(let availableBytes):
+            for event in diskSpace?.finish(availableBytes: availableBytes, for: shard) ?? [] {
+                environment.observer?.report(event)
+            }
+        case .appendTiming(let timing): metrics.note(timing)
+        case .snapshotTiming(let nanoseconds): metrics.noteSnapshotSaved(nanoseconds: nanoseconds)
+        case .front(let work):
+            metrics.noteRoutedBatch()
+            work.run(on: fronts)
+        case .task(let task): task(self)
+        }
+    }
+
+    private func turn() {
+        let start = environment.clock.now
+        routes.flush()
+        turns.beginExecuting()
+        // A front may react to a completion with its next request, which waits for the next turn.
+        shard.turn(into: &effects)
+        execute(effects)
+        routes.flush()
+        let end = max(start, environment.clock.now)
+        metrics.noteTurn(nanoseconds: end.number - start.number)
+        // Other shards can keep the mailbox filled, which must not starve this shard's sockets.
+        let hasMail = node.shardCount > 1 && !mailbox.isEmpty
+        turns.endTurn(nanoseconds: end.number - start.number, hasWork: shard.hasWork || hasMail)
+    }
+
+    private func execute(_ effects: ShardEffects) {
+        environment.observer?.willExecute(effects, of: shard)
+        for frame in effects.frames {
+            metrics.noteSent(frame.bytes.count, to: frame.target)
+            environment.network?.send(frame.bytes, to: frame.target)
+        }
+        if !effects.journalJobs.isEmpty {
+            quietTicks = 0
+            environment.storage.submit(effects.journalJobs)
+        }
+        if !effects.snapshotJobs.isEmpty { environment.storage.submit(effects.snapshotJobs) }
+        for read in effects.recordReads where !environment.storage.submit(read) {
+            shard.refused(read)
+        }
+        for front in fronts { front.deliver(effects) }
+        for event in effects.facts {
+            metrics.note(event)
+            environment.observer?.report(.shard(event))
+        }
+        environment.observer?.didExecute(effects, of: shard)
+    }
+}
+
+extension ShardRuntime {
+    /// This shard's share of the node's metrics.
+    func localMetrics() -> Exposition {
+        var page = Exposition()
+        for front in fronts { front.writeMetrics(into: &page) }
+        page.write(metrics, of: shard)
+        page.writeLoad(metrics, of: shard, id: id, connectionCount: connectionCount)
+        environment.observer?.writeMetrics(of: shard, into: &page)
+        return page
+    }
+
+    /// Takes another shard's answer to a request for its metrics.
+    func receive(_ page: Exposition, from source: ShardID, request: UInt64) {
+        guard host.receive(page, from: source, request: request) else { return }
+        for front in fronts { front.flush() }
+    }
+
+    /// Keeps every shard's per-peer metrics in step with the home shard's list of peers.
+    private func followPeers() {
+        let peers = shard.peers
+        guard peers != announcedPeers else { return }
+        announcedPeers = peers
+        metrics.follow(peers)
+        for mailbox in node.mailboxes.dropFirst() {
+            mailbox.post(.task { $0.metrics.follow(peers) })
+        }
+    }
+}

@@ -1,0 +1,45 @@
+import Controller
+import Model
+import NodeRuntime
+import NodeSettings
+import Sessions
+
+extension NodeConfiguration {
+    var runtimeSettings: RuntimeSettings {
+        let scheme = peerTLS == nil ? "http" : "https"
+        let initialMembers = members.map { member in
+            ClusterMember(
+                id: member.id,
+                name: member.name,
+                peerURLs: member.peer.map { ["\(scheme)://\($0)"] } ?? [],
+                clientURLs: []
+            )
+        }
+        return RuntimeSettings(
+            cluster: cluster,
+            record: record,
+            initialMembers: initialMembers,
+            foundsCluster: admission == nil
+        )
+    }
+
+    /// The protocols that the node serves.
+    var fronts: [FrontFactory] { [etcdFront, kafkaFront] }
+
+    private var record: NodeRecord {
+        let endpoints = listeners(of: .kafka).map {
+            KafkaEndpoint(name: $0.name, address: "\($0.advertisedAddress)")
+        }
+        var record = NodeRecord(
+            id: id,
+            name: name,
+            peerAddress: peer.map { "\($0)" } ?? "",
+            clientURLs: clientURLs,
+            kafkaAddress: endpoints.first?.address ?? "",
+            rack: rack
+        )
+        // `kafkaAddress` alone describes a single default listener, in a form that every version reads.
+        if record.advertisedKafkaEndpoints != endpoints { record.kafkaEndpoints = endpoints }
+        return record
+    }
+}

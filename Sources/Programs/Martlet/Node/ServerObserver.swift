@@ -1,0 +1,97 @@
+import Groups
+import Model
+import NodeRuntime
+import NodeSettings
+import PeerWire
+import SystemEnvironment
+import Telemetry
+import Transport
+
+/// Logs a shard's events, stops the node on the fatal ones, and adds the process's metrics.
+final class ServerObserver: ShardObserver {
+    /// The node-wide housekeeping, which runs on the home shard's ticks.
+    struct Housekeeping {
+        let peers: PeerDirectory
+        let transport: PeerTransport?
+        var trimmer: HeapTrimmer
+    }
+
+    private let shardLabel: String
+    private let dataDirectory: String
+    private let log: Log
+    private let loop: LoopWatch
+    private var housekeeping: Housekeeping?
+    private let onEnd: @Sendable (NodeEnding) -> Void
+
+    /// `onEnd` is called when the node must stop.
+    init(
+        of shard: ShardID,
+        dataDirectory: String,
+        log: Log,
+        loop: LoopWatch,
+        housekeeping: Housekeeping?,
+        onEnd: @escaping @Sendable (NodeEnding) -> Void
+    ) {
+        shardLabel = Exposition.labels([("shard", "\(shard)")])
+        self.dataDirectory = dataDirectory
+        self.log = log
+        self.loop = loop
+        self.housekeeping = housekeeping
+        self.onEnd = onEnd
+    }
+
+    func didTick(_ shard: Shard) {
+        housekeeping?.peers.passTick(of: shard)
+        // Trimming blocks the loop, which would otherwise wait for the allocator's lock anyway.
+        housekeeping?.trimmer.passTick(
+            recordBytes: shard.recordBytes,
+            residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
+            trim: Heap.trim
+        )
+    }
+
+    func report(_ event: RuntimeEvent) {
+        switch event {
+        case .shard(let fact):
+            log.tell(fact.record)
+            if case .storageFailed(let reason) = fact { onEnd(.storageFailed(reason)) }
+            if case .diskRefused(let reason) = fact { onEnd(.diskRefused(reason)) }
+            if case .outdated = fact { onEnd(.outdated) }
+        case .peer(let fact):
+            if let record = fact.record { log.tell(record) }
+            if case .removed = fact { onEnd(.removed) }
+        case .diskPressureChanged(let pressure, let availableBytes):
+            logChange(to: pressure, availableBytes: availableBytes)
+        case .outdated:
+            log.tell(LogRecord(.error, "stopping because the cluster requires a newer version"))
+            onEnd(.outdated)
+        case .kafkaListenerMissing:
+            let message = "the cluster has topics, but this node has no Kafka listener: add --kafka"
+            log.tell(LogRecord(.error, message))
+        }
+    }
+
+    func writeMetrics(of shard: Shard, into page: inout Exposition) {
+        page.write(.loopHolds, loop.histogram)
+        page.write(.shardCPU) { $0.add(shardLabel, SystemClock.threadCPUSeconds) }
+        guard let housekeeping else { return }
+        page.write(.build, labelled: Version.number)
+        page.writeDroppedFrames(to: shard.peers) {
+            housekeeping.transport?.droppedFrameCount(for: $0) ?? 0
+        }
+        page.writeProcess()
+    }
+
+    private func logChange(to pressure: DiskPressure, availableBytes: UInt64) {
+        let (level, message): (LogLevel, String) =
+            switch pressure {
+            case .normal: (.info, "disk space recovered, accepting records")
+            case .low: (.warn, "disk space is low, rejecting producers")
+            case .exhausted: (.error, "disk reserve is exhausted, not replicating records")
+            }
+        let fields: [LogRecord.Field] = [
+            .text("path", dataDirectory), .number("free_bytes", availableBytes),
+        ]
+        log.tell(LogRecord(level, message, fields))
+    }
+}

@@ -1,0 +1,115 @@
+import Environment
+import Groups
+import Model
+import NIOCore
+import NIOPosix
+import NodeRuntime
+import NodeSettings
+import SystemEnvironment
+import Telemetry
+import Transport
+
+/// The threads of a node, and the runtime that runs on them.
+///
+/// Each shard has an event loop and two storage threads. The worker pools and the peer transport are shared.
+final class ShardHost: Sendable {
+    let runtime: NodeRuntime
+    let group: MultiThreadedEventLoopGroup
+
+    /// Indexed by shard.
+    let shards: [ShardLoop]
+    let transport: PeerTransport?
+    private let configuration: NodeConfiguration
+    private let storage: [StorageThreads]
+    private let watch = LoopWatch()
+    private let workers = WorkerPool(name: "work")
+    private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
+
+    init(_ configuration: NodeConfiguration, storage: [StorageThreads], tls: PeerTLS?) {
+        self.configuration = configuration
+        self.storage = storage
+        group = MultiThreadedEventLoopGroup(numberOfThreads: storage.count, metricsDelegate: watch)
+        let shards = group.makeIterator().enumerated().map { ShardLoop(ShardID($0), on: $1) }
+        self.shards = shards
+        runtime = NodeRuntime(
+            configuration.runtimeSettings,
+            shardCount: shards.count,
+            fronts: configuration.fronts
+        ) { shards[$0.number].wake() }
+        transport = PeerTransport.make(
+            for: configuration,
+            tls: tls,
+            on: group,
+            runtime: runtime,
+            home: shards[ShardID.home.number]
+        )
+    }
+
+    /// Starts a shard from its recovered state; `onEnd` is called if the shard stops the node.
+    func start(
+        _ id: ShardID,
+        from recovered: RecoveredStorage,
+        in directory: DataDirectory,
+        log: Log,
+        onEnd: @escaping @Sendable (NodeEnding) -> Void
+    ) async throws {
+        try await shards[id.number].start { [self] scheduler in
+            Scheduler.hasten()
+            let path = configuration.dataDirectory
+            let environment = ShardEnvironment(
+                scheduler: scheduler,
+                storage: ThreadedStorage(
+                    storage[id.number],
+                    records: RecordWorkers(root: path, workers: workers),
+                    in: path,
+                    mailbox: runtime.mailbox(of: id)
+                ),
+                network: transport,
+                clock: SystemClock(),
+                wallClock: SystemWallClock(),
+                random: SystemRandomSource(),
+                workers: workers,
+                codecWorkers: codecWorkers,
+                observer: ServerObserver(
+                    of: id,
+                    dataDirectory: path,
+                    log: log,
+                    loop: watch,
+                    housekeeping: id == .home ? housekeeping(in: directory) : nil,
+                    onEnd: onEnd
+                )
+            )
+            let shard = recovered.shard(of: configuration)
+            return ShardRuntime(shard, of: runtime, environment: environment)
+        }
+    }
+
+    /// Transfers leadership if asked to, answers pending requests, syncs, and stops every thread.
+    func stop(transfersLeadership: Bool) async {
+        await withCheckedContinuation { continuation in
+            runtime.beginShutdown(transfersLeadership: transfersLeadership) {
+                continuation.resume()
+            }
+        }
+        for shard in shards { await shard.stopTicking() }
+        if let transport { _ = try? await transport.stop().get() }
+        runtime.close()
+        for threads in storage { threads.stop() }
+        workers.stop()
+        codecWorkers.stop()
+        _ = try? await group.shutdownGracefully()
+    }
+
+    private func housekeeping(in directory: DataDirectory) -> ServerObserver.Housekeeping {
+        let peers = PeerDirectory(configuration, transport) { [workers] joiners in
+            // A failed write is retried when the peers change. Until then, a node with a damaged disk
+            // may not find peers to repair from.
+            _ = workers.submit(.fresh) { try? directory.note(others: joiners) }
+        }
+        return ServerObserver.Housekeeping(
+            peers: peers,
+            transport: transport,
+            trimmer: HeapTrimmer(recordMemoryBytes: configuration.recordMemoryBytes)
+        )
+    }
+}
