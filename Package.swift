@@ -214,7 +214,8 @@ let modules: [Module] = [
             "Access", "Bytes", "Checkers", "Controller", "Coordinators", "Environment", "EtcdWire",
             "Groups", "Journal", "Keyspace", "KeyspaceModel", "Model", "PeerWire", "RaftCore",
             "Segments", "Streams",
-        ]
+        ],
+        packages: [heap]
     ),
 
     Module(

@@ -1,0 +1,100 @@
+internal import Checkers
+
+/// Runs a whole cluster on one thread, from one seed.
+///
+/// The nodes run production code on simulated disks, clocks and networks. Everything that happens is
+/// an event in one queue, ordered by virtual time, and every random choice comes from the seed, so a
+/// seed replays exactly.
+///
+/// First `FaultInjector` injects faults while the workloads run and the monitors check safety after
+/// every turn. Then `RecoveryPhase` ends the faults and checks liveness. Finally the clients'
+/// histories are checked.
+public final class ClusterSimulation {
+    private let context: SimulationContext
+    private let host: NodeHost
+    private let faults: FaultInjector
+    private let workloads: [any Workload]
+    private let recovery: RecoveryPhase
+
+    /// Runs a seed to its verdict.
+    ///
+    /// `narrate` receives a line for each notable event.
+    public static func run(
+        _ options: SimulationOptions,
+        narrate: ((String) -> Void)? = nil
+    ) -> SimulationReport {
+        ClusterSimulation(SimulationContext(options, narrate: narrate)).run()
+    }
+
+    private init(_ context: SimulationContext) {
+        self.context = context
+        let cluster = Cluster(context)
+        let catalog = GroupCatalog(context)
+        let monitors = Monitors(cluster, catalog: catalog)
+        let network = PeerNetwork(cluster)
+        let budget = FaultBudget(cluster: cluster, network: network, catalog: catalog)
+        host = NodeHost(cluster: cluster, network: network, monitors: monitors, budget: budget)
+        let convergence = ConvergenceCheck(cluster, monitors: monitors)
+
+        let clients = KeyValueWorkload(host)
+        let transfers = LeadershipWorkload(host)
+        let alarms = AlarmWorkload(cluster, catalog: catalog)
+        let upgrades = UpgradeWorkload(host)
+        let registrations = RegistrationWorkload(cluster)
+        let disruptor = MembershipDisruptor(host, transfers: transfers)
+        workloads = [
+            clients, WatchWorkload(host), AccessWorkload(host), StreamWorkload(host),
+            TransientKeyspaceWorkload(cluster, catalog: catalog, convergence: convergence),
+            MembershipWorkload(host, disruptor: disruptor), transfers, alarms, upgrades,
+            registrations,
+        ]
+        faults = FaultInjector(
+            host: host,
+            transfers: transfers,
+            alarms: alarms,
+            upgrades: upgrades,
+            clients: clients
+        )
+        recovery = RecoveryPhase(
+            host: host,
+            faults: faults,
+            convergence: convergence,
+            workloads: workloads,
+            registrations: registrations
+        )
+        // Each observer may rely on what those before it have noted.
+        host.observe(
+            with: [
+                faults.replacements, monitors.storage, faults.disks, monitors.streams,
+                monitors.raft, monitors.keyspaces, disruptor,
+            ] + workloads
+        )
+    }
+
+    private func run() -> SimulationReport {
+        for node in host.cluster.nodes { host.start(node, after: UInt64(node.index) * 1_000) }
+        for workload in workloads { workload.start() }
+        faults.start()
+        recovery.start()
+        context.run()
+        if context.violation == nil {
+            context.verify {
+                try host.monitors.keyspaces.checkHistories()
+                for workload in workloads { try workload.checkResults() }
+            }
+        }
+        host.monitors.raft.markRareEvents()
+        host.network.markLinkFaults()
+        host.shutDown()
+        return SimulationReport(
+            seed: context.options.seed,
+            traceHash: context.trace.hash,
+            events: context.trace.events,
+            simulatedNanoseconds: context.now,
+            operations: host.monitors.keyspaces.all.reduce(0) { $0 + $1.history.operations.count },
+            configurations: host.monitors.raft.configurationCount,
+            marks: context.marks,
+            violation: context.violation
+        )
+    }
+}

@@ -1,0 +1,117 @@
+internal import Controller
+internal import Coordinators
+internal import Groups
+internal import Keyspace
+internal import Model
+internal import RaftCore
+internal import Streams
+
+/// The Raft groups that exist in a run, and which of them `RaftMonitor` follows.
+final class GroupCatalog: SimulationComponent {
+    let context: SimulationContext
+    /// The keyspaces that exist from the start.
+    let keyspaceGroups: [GroupID]
+    /// The control group and `keyspaceGroups`.
+    let fixedGroups: [GroupID]
+    /// Keyspaces that were created during the run and not dropped yet, in order of creation.
+    private(set) var transientKeyspaces: [GroupID] = []
+    /// All partitions and coordinators, with their latest known placement.
+    private(set) var streamGroups: [ReplicatedGroup] = []
+    private(set) var partitions: [GroupID] = []
+    private(set) var coordinators: [GroupID] = []
+    /// The coordinators that clients use.
+    ///
+    /// The others only elect leaders.
+    private(set) var activeCoordinators: [GroupID] = []
+    private var droppedKeyspaces: Set<GroupID> = []
+    private var hasLostData = false
+
+    init(_ context: SimulationContext) {
+        self.context = context
+        keyspaceGroups = (0..<context.options.keyspaces).map { GroupID(UInt64($0) + 2) }
+        fixedGroups = [.control] + keyspaceGroups
+    }
+
+    /// The fixed groups that receive writes.
+    var busyGroups: [GroupID] { keyspaceGroups.isEmpty ? [.control] : keyspaceGroups }
+
+    var activeStreamGroups: [GroupID] { partitions + activeCoordinators }
+
+    /// The followed groups that were created during the run.
+    var followedDynamicGroups: [GroupID] {
+        hasLostData ? [] : transientKeyspaces + activeStreamGroups
+    }
+
+    /// Whether `RaftMonitor` follows the group.
+    ///
+    /// Once a disk has lost data it follows only the fixed groups: a node cannot report what it lost
+    /// of a group that it does not know yet.
+    func isFollowed(_ group: GroupID) -> Bool {
+        guard group > .lastReserved else { return true }
+        return !hasLostData && !droppedKeyspaces.contains(group)
+            && (!coordinators.contains(group) || activeCoordinators.contains(group))
+    }
+
+    func isStream(_ group: GroupID) -> Bool { streamGroups.contains { $0.group == group } }
+
+    func isDropped(_ group: GroupID) -> Bool { droppedKeyspaces.contains(group) }
+
+    /// Whether the node should have a replica of the group.
+    func isPlaced(_ group: GroupID, on node: NodeID) -> Bool {
+        streamGroups.first { $0.group == group }?.replicas.contains(node) ?? true
+    }
+
+    func noteDataLoss() { hasLostData = true }
+
+    func addKeyspace(_ group: GroupID) { transientKeyspaces.append(group) }
+
+    func dropKeyspace(_ group: GroupID) {
+        guard let index = transientKeyspaces.firstIndex(of: group) else { return }
+        droppedKeyspaces.insert(transientKeyspaces.remove(at: index))
+    }
+
+    func addPartition(_ partition: ReplicatedGroup) {
+        streamGroups.append(partition)
+        partitions.append(partition.group)
+    }
+
+    func addCoordinators(_ all: [ReplicatedGroup], active: [GroupID]) {
+        precondition(coordinators.isEmpty, "coordinators are created once")
+        streamGroups += all
+        coordinators = all.map(\.group)
+        activeCoordinators = active
+    }
+
+    /// Takes over a placement that is newer than the known one, and returns whether it was.
+    func updatePlacement(_ placed: ReplicatedGroup) -> Bool {
+        guard let index = streamGroups.firstIndex(where: { $0.group == placed.group }),
+            placed.moves.changes > streamGroups[index].moves.changes
+        else { return false }
+        streamGroups[index].replicas = placed.replicas
+        streamGroups[index].moves = placed.moves
+        return true
+    }
+
+    /// The initial state of every group that was created during the run and still exists.
+    var dynamicSeeds: [GroupSeed] {
+        let founders = (1...options.founders).map { ReplicaID(UInt64($0)) }
+        let keyspaces = transientKeyspaces.map {
+            GroupSeed(
+                id: $0,
+                source: .keyspace(Keyspace()),
+                configuration: GroupConfiguration(voters: founders)
+            )
+        }
+        return keyspaces
+            + streamGroups.map { group in
+                GroupSeed(
+                    id: group.group,
+                    source: coordinators.contains(group.group)
+                        ? .coordinator(CoordinatorState()) : .partition(PartitionReplica()),
+                    configuration: GroupConfiguration(
+                        voters: group.founders.sorted().map { ReplicaID($0.number) }
+                    )
+                )
+            }
+    }
+}

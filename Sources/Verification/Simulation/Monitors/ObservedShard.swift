@@ -1,0 +1,18 @@
+internal import Groups
+internal import Model
+
+/// What the monitors last saw of one shard of one process, so that they can skip what is unchanged.
+struct ObservedShard {
+    var statuses: [GroupID: GroupStatus] = [:]
+    /// The applied index at which each state machine was last compared with its other replicas.
+    var comparedIndexes: [GroupID: LogIndex] = [:]
+    /// Whether a storage job was submitted or completed since the last turn.
+    var isStorageChanged = true
+    /// Whether an append was running when the current turn began.
+    var wasAppending = false
+
+    /// Notes the group's applied index, and returns whether it differs from the last one.
+    mutating func advance(_ group: GroupID, to index: LogIndex) -> Bool {
+        comparedIndexes.updateValue(index, forKey: group) != index
+    }
+}

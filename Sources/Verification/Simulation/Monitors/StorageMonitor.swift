@@ -1,0 +1,59 @@
+internal import Checkers
+internal import Environment
+internal import Groups
+internal import Journal
+internal import Model
+internal import RaftCore
+
+/// Checks that recovery and the scrubber report damage only where some was injected.
+final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
+    let context: SimulationContext
+    private let raft: RaftMonitor
+
+    init(raft: RaftMonitor, catalog: GroupCatalog) {
+        context = catalog.context
+        self.raft = raft
+    }
+
+    func nodeStarted(_ node: SimulatedNode, _ process: NodeProcess) throws(Violation) {
+        let recoveries = process.shards.map(\.recovery)
+        for recovery in recoveries { markCoverage(of: recovery, boots: node.boots) }
+        let damaged = recoveries.flatMap(\.fixed).filter(\.isDamaged).map(\.id)
+        guard !damaged.isEmpty else {
+            // A dynamic group may have lost entries too. A second damaged node could then leave
+            // it without a leader, so the node still counts against the fault budget.
+            let hasDynamicGroups = options.keyspacePause > 0 || options.streams.isOn
+            let mayLackData =
+                hasDynamicGroups && recoveries.contains(where: \.mayLackDynamicGroups)
+                || node.volumes.contains { !$0.unrepairedPaths.isEmpty }
+            node.isDamaged = node.hasReplacedDisk || node.isDamaged && mayLackData
+            return
+        }
+        guard node.isDamaged else {
+            throw Violation(.recovery, "node \(node.id) finds damage on a good disk: \(damaged)")
+        }
+        mark(.damageFound)
+        log("node \(node.id) has damaged groups: \(damaged)")
+        for group in damaged { raft.lostEntries(of: group, on: node.id) }
+    }
+
+    private func markCoverage(of recovery: ShardRecovery, boots: UInt64) {
+        if recovery.hasTornSnapshot { mark(.snapshotTorn) }
+        for replica in recovery.fixed where replica.restored.entries.isEmpty {
+            if replica.restored.snapshot.index > .zero {
+                mark(.recoveredBehindSnapshot)
+            } else if boots > 1 {
+                mark(.recoveredInFullyNewJournal)
+            }
+        }
+    }
+
+    func turnComputed(_ effects: ShardEffects, on host: ShardHost) throws(Violation) {
+        for case .rotFound(let error) in effects.facts where !host.node.mayStop {
+            if case .damaged(let path, _, _) = error, host.volume.corruptedPaths.contains(path) {
+                continue
+            }
+            throw Violation(.scrubbing, "\(host) finds corruption on a good disk: \(error)")
+        }
+    }
+}

@@ -1,0 +1,181 @@
+internal import Checkers
+internal import Controller
+internal import Groups
+internal import Model
+
+/// Starts and stops the processes of all nodes, as their machines and service managers would.
+final class NodeHost: SimulationComponent {
+    let context: SimulationContext
+    let cluster: Cluster
+    let network: PeerNetwork
+    let monitors: Monitors
+    let budget: FaultBudget
+    private var nodeObservers: [any NodeObserver] = []
+    private(set) var turnObservers: [any TurnObserver] = []
+
+    init(cluster: Cluster, network: PeerNetwork, monitors: Monitors, budget: FaultBudget) {
+        context = cluster.context
+        self.cluster = cluster
+        self.network = network
+        self.monitors = monitors
+        self.budget = budget
+    }
+
+    /// Registers each component for the observer protocols that it implements, in order.
+    func observe(with components: [AnyObject]) {
+        nodeObservers = components.compactMap { $0 as? any NodeObserver }
+        turnObservers = components.compactMap { $0 as? any TurnObserver }
+    }
+
+    /// Breaks the reference cycles through observers and processes at the end of a run.
+    func shutDown() {
+        observe(with: [])
+        for node in cluster.nodes { node.process.take()?.terminate() }
+    }
+
+    /// Ends the process.
+    ///
+    /// A power loss also discards what was not synced.
+    func crash(_ node: SimulatedNode, losesPower: Bool) {
+        guard let process = node.process.take() else { return }
+        log("node \(node.id) \(losesPower ? "loses power" : "is killed")")
+        process.terminate()
+        node.pausedUntil = 0
+        for volume in node.volumes {
+            volume.corruptedFiles = []
+            if losesPower { volume.disk.losePower() } else { volume.disk.restart() }
+        }
+        network.closeConnections(to: node, silently: losesPower)
+        for observer in nodeObservers { observer.nodeStopped(node) }
+    }
+
+    /// Crashes a running node and schedules its restart.
+    ///
+    /// Does nothing to a node that is down.
+    func crashAndRestart(_ node: SimulatedNode, losesPower: Bool, as reason: Mark) {
+        guard node.isRunning else { return }
+        mark(reason)
+        crash(node, losesPower: losesPower)
+        let isQuick = options.has(.quickRestart) && faultRandom.happens(permille: 500)
+        let delay = isQuick ? 1_000_000 : faultRandom.between(UInt64(100_000_000)...5_000_000_000)
+        start(node, after: delay)
+    }
+
+    func kill(_ node: SimulatedNode) { crashAndRestart(node, losesPower: false, as: .killed) }
+
+    func crash(_ node: SimulatedNode, at armed: ArmedFaultPoint) {
+        log("node \(node.id) reaches the fault point \(armed.point), after: \(armed.isAfter)")
+        crashAndRestart(node, losesPower: armed.losesPower, as: armed.point.mark)
+    }
+
+    /// Crashes the node if this step of a turn is armed, and returns whether it did.
+    func crashIfArmed(_ node: SimulatedNode, at point: FaultPoint) -> Bool {
+        guard let armed = node.armedStep, armed.point == point, budget.mayLose(node) else {
+            return false
+        }
+        crash(node, at: armed)
+        return true
+    }
+
+    /// Stops a process that reported a fatal error, which only an injected fault may cause.
+    func stopIfFatal(_ fact: Fact, on node: SimulatedNode) throws(Violation) {
+        if case .storageFailed(let reason) = fact {
+            guard node.mayStop else {
+                throw Violation(.orderlyStop, "node \(node.id) stopped on a good disk: \(reason)")
+            }
+            crashAndRestart(node, losesPower: false, as: .stoppedByStorage)
+        } else if case .diskRefused(let reason) = fact {
+            guard node.hasReplacedDisk else {
+                throw Violation(.orderlyStop, "node \(node.id)'s own disk is rejected: \(reason)")
+            }
+            mark(.diskRefused)
+            node.isLeftBroken = true
+            crash(node, losesPower: false)
+        }
+    }
+
+    func start(_ node: SimulatedNode, after delay: UInt64) {
+        schedule(after: delay) { try self.start(node) }
+    }
+
+    private func start(_ node: SimulatedNode) throws(Violation) {
+        guard !node.isRunning, !node.isLeftBroken || isFaulty, !node.isDecommissioned else {
+            return
+        }
+        node.boots += 1
+        node.starts += 1
+        considerUpgrade(node)
+        node.mayStop = node.volumes.contains { $0.disk.faults.mayFail }
+        let process: NodeProcess
+        do throws(NodeProcess.StartFailure) {
+            process = try NodeProcess(node, host: self, options: settings(for: node))
+        } catch {
+            return try retryStart(node, after: error)
+        }
+        log("node \(node.id) starts, boot \(node.boots)")
+        mark(.restarted)
+        node.process = process
+        for observer in nodeObservers { try observer.nodeStarted(node, process) }
+        process.start()
+        guard node.crashesLeft > 0 else { return }
+        node.crashesLeft -= 1
+        schedule(after: faultRandom.between(UInt64(0)...50_000_000)) {
+            self.continueCrashLoop(node, process)
+        }
+    }
+
+    private func continueCrashLoop(_ node: SimulatedNode, _ process: NodeProcess) {
+        guard isFaulty, !budget.awaitsRejection, node.process === process else { return }
+        let losesPower = faultRandom.happens(permille: 300)
+        crashAndRestart(node, losesPower: losesPower, as: .diedWhileStarting)
+    }
+
+    /// Schedules another start.
+    ///
+    /// Only a disk fault that is in effect may make a start fail.
+    private func retryStart(
+        _ node: SimulatedNode,
+        after failure: NodeProcess.StartFailure
+    ) throws(Violation) {
+        log("node \(node.id) fails to start: \(failure)")
+        let disks = node.volumes.map(\.disk)
+        let wasUnreadable = node.isDamaged && disks.count { $0.giveUpUnreadable() } > 0
+        let lostPower = disks.contains(where: \.isOff)
+        let isFull = disks.contains { $0.faults.capacity != nil }
+        guard wasUnreadable || lostPower || isFull || node.mayStop else {
+            throw Violation(.recovery, "node \(node.id) fails to start: \(failure)")
+        }
+        for disk in disks {
+            if lostPower { disk.losePower() } else { disk.restart() }
+        }
+        start(node, after: 50_000_000)
+    }
+
+    /// Upgrades an old binary in half of its starts, once the cluster knows every founder's version.
+    private func considerUpgrade(_ node: SimulatedNode) {
+        guard node.level < .newest, knowsEveryVersion, faultRandom.happens(permille: 500) else {
+            return
+        }
+        log("node \(node.id) is upgraded")
+        mark(.upgraded)
+        node.level = .newest
+    }
+
+    /// A node that never registered does not hold the feature level down, so operators check the
+    /// node list before they upgrade.
+    private var knowsEveryVersion: Bool {
+        cluster.nodes.contains { node in
+            guard let image = node.metadata else { return false }
+            return cluster.founders.allSatisfy { image.hasStarted($0.id) || image.isRemoved($0.id) }
+        }
+    }
+
+    private func settings(for node: SimulatedNode) -> SimulationOptions {
+        guard let changed = options.changed(atStart: node.starts, of: node.index) else {
+            return options
+        }
+        mark(.settingsChanged)
+        log("node \(node.id) starts with other settings")
+        return changed
+    }
+}

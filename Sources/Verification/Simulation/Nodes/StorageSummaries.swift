@@ -1,0 +1,58 @@
+internal import Bytes
+internal import Groups
+internal import Journal
+internal import Model
+internal import RaftCore
+
+// One-line descriptions of storage jobs for verbose runs.
+extension SnapshotJob {
+    var summary: String {
+        switch self {
+        case .scrub(let byteCount, nil): "scrubs \(byteCount) bytes"
+        case .scrub(let byteCount, let files?):
+            "scrubs \(byteCount) bytes of \(files.count) files and its snapshots"
+        case .save(let group, let mark, _): "saves snapshot \(mark.index) of group \(group)"
+        case .flush(let group, let mark, _): "flushes group \(group) up to \(mark.index)"
+        case .read(let group, let mark, let offset, let target):
+            "reads snapshot \(mark.index) of group \(group) at \(offset) for node \(target)"
+        case .receive(let group, let mark, let offset, let total, let bytes):
+            "writes snapshot \(mark.index) of group \(group) at \(offset) \(bytes.count) of \(total)"
+        case .sweep(let group, _): "sweeps old segments of group \(group)"
+        case .drop(let group): "drops group \(group)"
+        case .distrust(let group): "sets the snapshots of group \(group) aside"
+        }
+    }
+}
+
+extension StorageCompletion {
+    var summary: String {
+        switch self {
+        case .snapshotNotSaved(_, _, let reason), .snapshotUnreadable(_, _, _, let reason),
+            .snapshotChunkRefused(_, _, let reason), .failed(let reason):
+            reason
+        case .full, .groupsNotDropped: "no space"
+        case .snapshotReceived: "whole"
+        case .appended, .pinned, .snapshotSaved, .snapshotRead, .snapshotChunkReceived,
+            .snapshotsDropped, .snapshotsDistrusted, .groupsDropped, .segmentsSwept,
+            .recordsFlushed:
+            "ok"
+        case .rotFound(let finding): "\(finding.damage)"
+        case .coldFiles(let files): "\(files.count) files"
+        case .scrubbed(let report):
+            report.finding.map { "\($0.damage)" } ?? "\(report.byteCount) bytes are sound"
+        }
+    }
+}
+
+extension JournalBatch {
+    var summary: String {
+        let states = states.map {
+            "[\($0.group) term \($0.state.term) vote \($0.state.votedFor)]"
+        }
+        let marks = marks.map { "[\($0.group) snapshot \($0.index)]" }
+        let entries = runs.map { run in
+            "[\(run.group) \(run.first)…\(run.first + (run.entries.count - 1))]"
+        }
+        return (states + marks + entries).joined(separator: " ")
+    }
+}

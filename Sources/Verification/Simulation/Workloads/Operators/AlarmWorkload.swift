@@ -1,0 +1,63 @@
+internal import EtcdWire
+internal import Groups
+internal import Keyspace
+internal import KeyspaceModel
+internal import Model
+
+/// Raises alarms, and disarms them together with those that a full keyspace raises by itself.
+final class AlarmWorkload: SimulationComponent, Workload {
+    let context: SimulationContext
+    private let cluster: Cluster
+    private let catalog: GroupCatalog
+
+    init(_ cluster: Cluster, catalog: GroupCatalog) {
+        context = cluster.context
+        self.cluster = cluster
+        self.catalog = catalog
+    }
+
+    func raise() {
+        guard let group = pickGroup(), let leader = cluster.leader(of: group) else { return }
+        mark(.alarmRaised)
+        let type: AlarmType = faultRandom.happens(permille: 500) ? .corrupt : .noSpace
+        let member = faultRandom.pick(cluster.nodes).id.number
+        send(AlarmRequest(action: .activate, memberID: member, alarm: type), group, to: leader)
+        schedule(after: faultRandom.heavyTailed(400_000_000)) { self.disarm() }
+    }
+
+    /// Disarms the alarms of one keyspace or, after the faults have ended, of all.
+    func disarm() {
+        let groups = isFaulty ? pickGroup().map { [$0] } ?? [] : catalog.keyspaceGroups
+        for group in groups {
+            guard let leader = cluster.leader(of: group) else { continue }
+            for raised in leader.keyspace(group)?.alarms.members ?? [] {
+                mark(.alarmDisarmed)
+                let request = AlarmRequest(
+                    action: .deactivate,
+                    memberID: raised.memberID,
+                    alarm: raised.alarm
+                )
+                send(request, group, to: leader)
+            }
+        }
+    }
+
+    func assistRecovery() { disarm() }
+
+    private func pickGroup() -> GroupID? {
+        catalog.keyspaceGroups.isEmpty ? nil : faultRandom.pick(catalog.keyspaceGroups)
+    }
+
+    private func send(_ request: AlarmRequest, _ group: GroupID, to node: SimulatedNode) {
+        guard node.isAwake(at: now) else { return }
+        log("node \(node.id) proposes \(request)")
+        node.process?.owner(of: group).call {
+            $0.propose(
+                .alarm,
+                body: request.encoded,
+                to: group,
+                for: DirectCaller.anonymous.waiter()
+            )
+        }
+    }
+}
