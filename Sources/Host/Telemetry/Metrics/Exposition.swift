@@ -18,7 +18,7 @@ public struct Exposition: Sendable {
             list.append((labels, .integer(value)))
         }
 
-        public mutating func add(_ labels: String, _ value: Double) {
+        public mutating func add(_ labels: String, real value: Double) {
             list.append((labels, .real(value)))
         }
 
@@ -41,7 +41,7 @@ public struct Exposition: Sendable {
     }
 
     public mutating func write(_ metric: Metric, _ value: Double) {
-        write(metric) { $0.add("", value) }
+        write(metric) { $0.add("", real: value) }
     }
 
     public mutating func write(_ metric: Metric, _ histogram: Histogram) {

@@ -73,7 +73,7 @@ final class ServerObserver: ShardObserver {
 
     func writeMetrics(of shard: Shard, into page: inout Exposition) {
         page.write(.loopHolds, loop.histogram)
-        page.write(.shardCPU) { $0.add(shardLabel, SystemClock.threadCPUSeconds) }
+        page.write(.shardCPU) { $0.add(shardLabel, real: SystemClock.threadCPUSeconds) }
         guard let housekeeping else { return }
         page.write(.build, labelled: Version.number)
         page.writeDroppedFrames(to: shard.peers) {
