@@ -47,7 +47,8 @@ public final class DataDirectory: Sendable {
         node: NodeID,
         name: String,
         peers: String? = nil,
-        members: String? = nil
+        members: String? = nil,
+        shards request: ShardRequest = .automatic(1)
     ) throws(DataDirectoryError) -> DataDirectory {
         // A directory that a node has already used holds acknowledged data, whatever else is in it.
         if let found = ForeignData.find(in: path), try !isUsed(path), try shards(in: path).isEmpty {
@@ -64,7 +65,8 @@ public final class DataDirectory: Sendable {
                 node: node,
                 name: name,
                 peers: peers,
-                members: members
+                members: members,
+                request: request
             )
             return DataDirectory(identity, path: path, lock: lock)
         } catch {
@@ -78,6 +80,17 @@ public final class DataDirectory: Sendable {
     /// Waits for the disk.
     public func note(others: String) throws(DataDirectoryError) {
         try change { $0.others = others }
+    }
+
+    /// Where the directory's groups are stored.
+    public var shards: ShardLayout { identity.withLock { $0.shards } }
+
+    /// Records more shards for the groups above `lastGroup`, and waits for the disk.
+    ///
+    /// Call it before the new shards' directories are created. A crash then leaves either the old layout,
+    /// or the new one with shards that are still empty.
+    public func grow(to shardCount: Int, after lastGroup: GroupID) throws(DataDirectoryError) {
+        try change { $0.shards = $0.shards.growing(to: shardCount, after: lastGroup) }
     }
 
     /// The other nodes know of promises that this disk has forgotten: no node starts on it any more.
@@ -202,7 +215,8 @@ public final class DataDirectory: Sendable {
         node: NodeID,
         name: String,
         peers: String?,
-        members: String?
+        members: String?,
+        request: ShardRequest
     ) throws(DataDirectoryError) -> NodeIdentity {
         let file = "\(path)/node.json"
         var identity = NodeIdentity(cluster: cluster(nil), node: node, name: name, boots: 1)
@@ -219,20 +233,36 @@ public final class DataDirectory: Sendable {
             guard found.cluster == cluster(found.origin) else { throw .otherCluster(path) }
             guard found.node == node else { throw .otherNode(path, name: found.name) }
             if let reason = found.refusal { throw .refused(path, reason: reason) }
+            try check(found.shards, against: request, in: path)
             identity = found
             identity.name = name
-            identity.format = NodeIdentity.formatNewest
             identity.boots = found.boots + 1
         } else if try !shards(in: path).isEmpty {
             // Without it nobody knows whose they are, nor how often the node was started.
             throw .identityMissing(file)
         }
+        // A restored directory has only groups of the home shard before its first start.
+        if identity.boots == 1 { identity.shards = ShardLayout(shardCount: request.shardCount) }
         identity.record(members: members)
         if identity.incarnation == .unknown {
             identity.incarnation = Incarnation(max(1, SystemRandomSource().next()))
         }
         try write(identity.text, to: file, in: path)
         return identity
+    }
+
+    private static func check(
+        _ layout: ShardLayout,
+        against request: ShardRequest,
+        in path: String
+    ) throws(DataDirectoryError) {
+        if case .exactly(let count) = request, count < layout.shardCount {
+            throw .tooFewShards(path, requested: count, recorded: layout.shardCount)
+        }
+        let recorded = (0..<layout.shardCount).map { "shard-\($0)" }
+        if let unknown = try shards(in: path).sorted().first(where: { !recorded.contains($0) }) {
+            throw .unknownShard("\(path)/\(unknown)", recorded: layout.shardCount)
+        }
     }
 
     private static func read(
@@ -301,7 +331,7 @@ public final class DataDirectory: Sendable {
         close(descriptor)
     }
 
-    private static func syncDirectory(_ path: String) -> Bool {
+    static func syncDirectory(_ path: String) -> Bool {
         let descriptor = martlet_open(path, O_RDONLY | O_DIRECTORY, 0)
         guard descriptor >= 0 else { return false }
         defer { close(descriptor) }
@@ -328,6 +358,12 @@ public enum DataDirectoryError: Error, Sendable, Equatable {
     case notEmpty(String)
     case otherNode(String, name: String)
     case newerFormat(String, found: UInt64, supported: UInt64)
+
+    /// The node was asked to run fewer shards than the directory has.
+    case tooFewShards(String, requested: Int, recorded: Int)
+
+    /// This shard directory is not among those that `node.json` records.
+    case unknownShard(String, recorded: Int)
 
     /// The cluster has refused it for good.
     case refused(String, reason: String)

@@ -2,7 +2,8 @@ internal import Model
 
 /// What `node.json` says: a flat object of strings and whole numbers, and nothing else.
 struct NodeIdentity: Equatable {
-    var format: UInt64 = formatNewest
+    /// The format that the file was read in; it is written in the oldest one that can express it.
+    private(set) var format: UInt64 = 1
     var cluster: ClusterID
     var node: NodeID
     var name: String
@@ -34,8 +35,10 @@ struct NodeIdentity: Equatable {
     /// Which directory it is; unknown in one that was last used before directories were numbered.
     var incarnation = Incarnation.unknown
 
-    /// The format of the whole data directory.
-    static let formatNewest: UInt64 = 1
+    var shards = ShardLayout(shardCount: 1)
+
+    /// The format of the whole data directory; 2 has several shards, which older versions would not open.
+    static let formatNewest: UInt64 = 2
 
     init(cluster: ClusterID, node: NodeID, name: String, boots: UInt64) {
         self.cluster = cluster
@@ -58,6 +61,8 @@ struct NodeIdentity: Equatable {
         let peers = peers.map { ",\n  \"peers\": \"\(Self.escaped($0))\"" } ?? ""
         let others = others.map { ",\n  \"others\": \"\(Self.escaped($0))\"" } ?? ""
         let refusal = refusal.map { ",\n  \"refused\": \"\(Self.escaped($0))\"" } ?? ""
+        let format = shards.shardCount == 1 ? 1 : 2
+        let shards = format == 1 ? "" : ",\n  \"shards\": \"\(shards.text)\""
         let incarnation = String(incarnation.number, radix: 16)
         return """
             {
@@ -66,7 +71,7 @@ struct NodeIdentity: Equatable {
               "node": "\(String(node.number, radix: 16))",
               "name": "\(Self.escaped(name))",
               "boots": \(boots),
-              "incarnation": "\(incarnation)"\(origin)\(members)\(peers)\(others)\(refusal)
+              "incarnation": "\(incarnation)"\(shards)\(origin)\(members)\(peers)\(others)\(refusal)
             }
 
             """
@@ -89,6 +94,10 @@ struct NodeIdentity: Equatable {
         peers = fields["peers"]
         others = fields["others"]
         refusal = fields["refused"]
+        if format == 2 {
+            guard let layout = fields["shards"].flatMap(ShardLayout.init) else { return nil }
+            shards = layout
+        }
         if let text = fields["incarnation"] {
             guard let number = UInt64(text, radix: 16) else { return nil }
             incarnation = Incarnation(number)

@@ -3,7 +3,10 @@ import SystemEnvironment
 import Telemetry
 
 extension DataDirectory {
-    static func open(for configuration: NodeConfiguration) throws(CLIError) -> DataDirectory {
+    static func open(
+        for configuration: NodeConfiguration,
+        shards: ShardRequest
+    ) throws(CLIError) -> DataDirectory {
         do throws(DataDirectoryError) {
             let directory = try open(
                 configuration.dataDirectory,
@@ -11,7 +14,8 @@ extension DataDirectory {
                 node: configuration.id,
                 name: configuration.name,
                 peers: configuration.admission?.peersText,
-                members: configuration.membersText
+                members: configuration.membersText,
+                shards: shards
             )
             let log = configuration.log.open(node: configuration.name)
             for warning in directory.warnings { log.tell(warning) }
@@ -34,7 +38,7 @@ extension DataDirectory {
                 .text("found", found.marker)
             )
         }
-        if hasLostShards {
+        if hasLostShards, shards.shardCount == 1 {
             warn(
                 "the data directory was used before but has no shard-0 directory; starting without data",
                 .text("path", path)
@@ -109,6 +113,19 @@ extension DataDirectoryError {
                 failure: "\(path) has format \(found); this version reads up to \(supported)",
                 cause: "it was written by a newer version of Martlet",
                 fix: "start that version again"
+            )
+        case .tooFewShards(let path, let requested, let recorded):
+            CLIError(
+                failure: "\(path) has \(recorded) shards, but --shards is \(requested)",
+                cause: "the shard count of a data directory can only be increased",
+                fix: "omit --shards, or replace the node; see docs/operations/shards.md"
+            )
+        case .unknownShard(let folder, let recorded):
+            CLIError(
+                failure:
+                    "\(folder) does not belong here: node.json records \(Count.of(recorded, "shard"))",
+                cause: "node.json is an older copy, or the folder was copied from another node",
+                fix: "restore the node.json that matches the data; see docs/operations/shards.md"
             )
         case .refused(let path, let reason):
             .refusedDisk("\(path): \(reason)")

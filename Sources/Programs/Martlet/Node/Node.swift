@@ -41,7 +41,7 @@ final class Node: Sendable {
         }
         let certificates = try CertificateStore(given, log: log)
         let given = try await given.admitted(tls: certificates.peer)
-        let directory = try DataDirectory.open(for: given)
+        let directory = try DataDirectory.open(for: given, shards: .automatic(1))
         let configuration = given.completed(origin: directory.origin, joiners: directory.others)
         let recovered = try await RecoveredStorage.recover(
             for: configuration,
