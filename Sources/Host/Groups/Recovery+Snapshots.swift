@@ -51,6 +51,22 @@ extension Recovery {
         return found
     }
 
+    /// Loads the snapshots of `groups` again, after a failed save has left their files in an unknown state.
+    static func reload<Storage: Disk>(
+        _ groups: [GroupID],
+        from store: SnapshotStore<Storage>,
+        into found: inout LoadedSnapshots,
+        hasPeers: Bool
+    ) throws(RecoveryError) {
+        try attempt { () throws(StorageError) in try store.reopen() }
+        let stale = Set(groups)
+        found.loaded.removeAll { stale.contains($0.group) }
+        let partitions = PartitionStorage(on: store.disk, in: store.directory)
+        for group in groups {
+            try load(group, from: store, partitions, into: &found, isRepairable: hasPeers)
+        }
+    }
+
     private static func load<Storage: Disk>(
         _ group: GroupID,
         from store: SnapshotStore<Storage>,

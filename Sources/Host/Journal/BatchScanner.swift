@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Environment
 
 /// The last batch of the log, as far as it was read.
 struct LastBatch {
@@ -21,12 +22,25 @@ struct LastBatch {
     }
 }
 
-/// Looks for batches in a file's bytes.
-struct BatchScanner {
-    let bytes: ByteSlice
-    let file: UInt64
-    let seed: CRC32C
-    let settings: JournalSettings
+/// Looks for batches in a file, of which it holds one window or one batch in memory.
+final class BatchScanner {
+    typealias Read = (_ position: Int, _ count: Int) throws(StorageError) -> [UInt8]
+
+    private let file: UInt64
+    private let seed: CRC32C
+    private let size: Int
+    private let settings: JournalSettings
+    private let read: Read
+    private var window = ByteSlice.empty
+    private var windowStart = 0
+
+    init(_ header: FileHeader, size: Int, settings: JournalSettings, read: @escaping Read) {
+        file = header.number
+        seed = header.seed
+        self.size = size
+        self.settings = settings
+        self.read = read
+    }
 
     struct Found {
         var header: BatchHeader
@@ -38,21 +52,18 @@ struct BatchScanner {
     }
 
     /// The whole batch at `position` that follows `last`; nil if there is none.
-    func batch(at position: Int, after last: LastBatch) -> Found? {
-        guard let (header, checksum) = header(at: position) else { return nil }
+    func batch(at position: Int, after last: LastBatch) throws(StorageError) -> Found? {
+        guard let (header, checksum) = try header(at: position) else { return nil }
         let start = position + BatchHeader.byteCount
-        guard header.length <= bytes.count - start else { return nil }
+        guard header.length <= size - start else { return nil }
         // The oldest file begins where the files before it left off.
         if last.number > 0 {
             guard header.number == last.number + 1, header.previous == last.checksum else {
                 return nil
             }
         }
-        let found = Found(
-            header: header,
-            checksum: checksum,
-            body: bytes[start..<start + header.length]
-        )
+        guard let body = try bytes(at: start, count: header.length) else { return nil }
+        let found = Found(header: header, checksum: checksum, body: body)
         return isWhole(found) ? found : nil
     }
 
@@ -71,10 +82,13 @@ struct BatchScanner {
     ///
     /// What a torn tail leaves behind it says no such thing: when it was written, the first batch of
     /// the tail was not durable, and that is the one behind `last`, or an earlier one.
-    func batch(thatProvesMoreThan last: LastBatch, from position: Int) -> UInt64? {
+    func batch(
+        thatProvesMoreThan last: LastBatch,
+        from position: Int
+    ) throws(StorageError) -> UInt64? {
         var position = BatchHeader.aligned(position)
-        while position + BatchHeader.byteCount <= bytes.count {
-            if let (header, _) = header(at: position), proves(header, moreThan: last) {
+        while position + BatchHeader.byteCount <= size {
+            if let (header, _) = try header(at: position), proves(header, moreThan: last) {
                 return header.number
             }
             position += BatchHeader.alignment
@@ -83,10 +97,13 @@ struct BatchScanner {
     }
 
     /// The first whole batch from `position` on that is newer than `last`, whatever it follows.
-    func batch(newerThan last: LastBatch, from position: Int) -> (found: Found, position: Int)? {
+    func batch(
+        newerThan last: LastBatch,
+        from position: Int
+    ) throws(StorageError) -> (found: Found, position: Int)? {
         var position = BatchHeader.aligned(position)
-        while position + BatchHeader.byteCount <= bytes.count {
-            if let found = batch(at: position, after: LastBatch()),
+        while position + BatchHeader.byteCount <= size {
+            if let found = try batch(at: position, after: LastBatch()),
                 found.header.number > last.number
             {
                 return (found, position)
@@ -97,10 +114,14 @@ struct BatchScanner {
     }
 
     /// Where headers of batches stand from `position` on, whether or not their bodies are whole.
-    func headers(from position: Int) -> [Int] {
+    func headers(from position: Int) throws(StorageError) -> [Int] {
+        var found: [Int] = []
         let first = BatchHeader.aligned(position)
-        return stride(from: first, to: bytes.count, by: BatchHeader.alignment)
-            .filter { header(at: $0) != nil }
+        for position in stride(from: first, to: size, by: BatchHeader.alignment)
+        where try header(at: position) != nil {
+            found.append(position)
+        }
+        return found
     }
 
     private func proves(_ header: BatchHeader, moreThan last: LastBatch) -> Bool {
@@ -111,12 +132,24 @@ struct BatchScanner {
             && header.previous != last.checksum
     }
 
-    private func header(at position: Int) -> (header: BatchHeader, checksum: UInt32)? {
-        guard position + BatchHeader.byteCount <= bytes.count else { return nil }
-        return BatchHeader.read(
-            bytes[position..<position + BatchHeader.byteCount],
-            of: file,
-            from: seed
-        )
+    private func header(
+        at position: Int
+    ) throws(StorageError) -> (header: BatchHeader, checksum: UInt32)? {
+        guard let head = try bytes(at: position, count: BatchHeader.byteCount) else { return nil }
+        return BatchHeader.read(head, of: file, from: seed)
+    }
+
+    /// Returns nil if the file ends earlier.
+    private func bytes(at position: Int, count: Int) throws(StorageError) -> ByteSlice? {
+        guard position + count <= size else { return nil }
+        if position < windowStart || position + count > windowStart + window.count {
+            window = .empty
+            window = ByteSlice(
+                try read(position, min(max(count, settings.scanWindowBytes), size - position))
+            )
+            windowStart = position
+        }
+        let start = position - windowStart
+        return start + count <= window.count ? window[start..<start + count] : nil
     }
 }

@@ -70,9 +70,11 @@ extension Journal {
         if settings.mutant == .truncatesAtAnyDamage { return nil }
         #endif
         for place in files.indices.dropFirst(end?.place ?? 0) {
-            let scanner = try scanner(of: files[place])
+            let scanner = scanner(of: files[place])
             let start = files[place].position
-            guard let later = scanner.batch(thatProvesMoreThan: last, from: start) else { continue }
+            guard let later = try scanner.batch(thatProvesMoreThan: last, from: start) else {
+                continue
+            }
             // The log breaks off where it was read to, or at the start of the file behind.
             let isInNext = end.map { $0.place < place && isBlank(at: $0) } ?? false
             let (damaged, position) = isInNext ? (place, start) : end ?? (place, start)
@@ -91,9 +93,9 @@ extension Journal {
         _ log: inout ReadLog
     ) throws(StorageError) -> Int? {
         for place in files.indices.dropFirst(end?.place ?? 0) {
-            let scanner = try scanner(of: files[place])
+            let scanner = scanner(of: files[place])
             guard
-                let (found, position) = scanner.batch(
+                let (found, position) = try scanner.batch(
                     newerThan: log.last,
                     from: files[place].position
                 )

@@ -18,6 +18,9 @@ struct JournalFile {
     /// The highest index of each group's entries in it.
     var lastIndexes: [GroupID: LogIndex] = [:]
 
+    /// The highest index of each group that recovery read in it, including overwritten entries.
+    var scannedIndexes: [GroupID: LogIndex] = [:]
+
     /// Where in it batches stand that were written or read whole; between them is damage that was told.
     private(set) var stretches: [BatchStretch] = []
 

@@ -3,18 +3,52 @@ public import Environment
 internal import Model
 
 extension Journal {
-    /// Opens the journal in `directory`, which is made if need be, and says what it remembers.
+    /// Opens the journal in `directory`, which is created if necessary, and indexes its contents.
+    ///
+    /// Every batch is verified, and damage is reported as `settings` say. No entry stays in memory.
+    public static func scan(
+        on disk: Storage,
+        in directory: String,
+        settings: JournalSettings
+    ) throws(StorageError) -> (journal: Journal<Storage>, index: JournalIndex) {
+        let journal = Journal(disk: disk, directory: directory, settings: settings)
+        let groups = try journal.recover()
+        let files = journal.takeIndexedFiles()
+        let index = JournalIndex(groups, files: files, directory: directory, settings: settings)
+        return (journal, index)
+    }
+
+    /// Opens the journal as `scan` does and reads all of its entries, so it must fit in memory.
     public static func open(
         on disk: Storage,
         in directory: String,
         settings: JournalSettings
     ) throws(StorageError) -> (journal: Journal<Storage>, recovered: [RecoveredGroup]) {
-        let journal = Journal(disk: disk, directory: directory, settings: settings)
-        let recovered = try journal.recover()
-        return (journal, recovered)
+        let (journal, index) = try scan(on: disk, in: directory, settings: settings)
+        var entries: [GroupID: [JournalEntry]] = [:]
+        try index.readEntries(on: disk, from: { _ in .zero }) { entry in
+            entries[entry.group, default: []].append(entry)
+            return true
+        }
+        var groups = index.groups
+        for place in groups.indices { groups[place].entries = entries[groups[place].group] ?? [] }
+        return (journal, groups)
     }
 
-    private func recover() throws(StorageError) -> [RecoveredGroup] {
+    private func takeIndexedFiles() -> [IndexedFile] {
+        defer { for place in files.indices { files[place].scannedIndexes = [:] } }
+        return files.map { file in
+            IndexedFile(
+                path: path(file.name),
+                header: file.header,
+                size: file.size,
+                stretches: file.stretches,
+                highestIndexes: file.scannedIndexes
+            )
+        }
+    }
+
+    private func recover() throws(StorageError) -> [ScannedGroup] {
         try mortal { (disk) throws(DiskError) in try disk.makeDirectory(directory) }
         var groups = RecoveredGroups()
         files = try openFiles()
@@ -64,10 +98,12 @@ extension Journal {
                 guard let start = log.last.unproven.first(where: { $0.file == place })?.position
                 else { continue }
                 let file = files[place]
-                let count = min(file.position, file.size) - start
-                guard count > 0 else { continue }
-                let bytes = try disk.read(file.id, at: start, count: count)
-                try disk.write(file.id, at: start, [ByteSlice(bytes)])
+                let end = min(file.position, file.size)
+                for position in stride(from: start, to: end, by: Limits.rewriteBytes) {
+                    let count = min(Limits.rewriteBytes, end - position)
+                    let bytes = try disk.read(file.id, at: position, count: count)
+                    try disk.write(file.id, at: position, [ByteSlice(bytes)])
+                }
             }
             for file in files { try disk.sync(file.id) }
             try disk.syncDirectory(directory)
@@ -156,9 +192,9 @@ extension Journal {
         _ last: inout LastBatch,
         into groups: inout RecoveredGroups
     ) throws(StorageError) -> UInt64? {
-        let scanner = try scanner(of: files[place])
+        let scanner = scanner(of: files[place])
         var first: UInt64?
-        while let found = scanner.batch(at: files[place].position, after: last) {
+        while let found = try scanner.batch(at: files[place].position, after: last) {
             let position = files[place].position
             do throws(RecoveryGap) {
                 let batch = try decode(found.body)
@@ -188,6 +224,9 @@ extension Journal {
 
     /// Of a damaged group it is not known what replaces what.
     private func note(_ entry: JournalEntry, in place: Int, isWhole: Bool) {
+        if files[place].scannedIndexes[entry.group].map({ $0 < entry.index }) ?? true {
+            files[place].scannedIndexes[entry.group] = entry.index
+        }
         if isWhole {
             note(entry.group, entry.index...entry.index, in: place)
         } else {
@@ -213,16 +252,14 @@ extension Journal {
         }
     }
 
-    func scanner(of file: JournalFile) throws(StorageError) -> BatchScanner {
-        let bytes = try mortal { (disk) throws(DiskError) in
-            try disk.read(file.id, at: 0, count: file.size)
+    func scanner(of file: JournalFile) -> BatchScanner {
+        let id = file.id
+        return BatchScanner(file.header, size: file.size, settings: settings) {
+            (position, count) throws(StorageError) in
+            try self.mortal { (disk) throws(DiskError) in
+                try disk.read(id, at: position, count: count)
+            }
         }
-        return BatchScanner(
-            bytes: ByteSlice(bytes),
-            file: file.header.number,
-            seed: file.seed,
-            settings: settings
-        )
     }
 
     func damage(_ place: Int, _ position: Int, _ reason: String) -> StorageError {

@@ -168,22 +168,12 @@ public struct RecoveredGroup: Sendable, Equatable {
     public var state: JournalState?
     public var mark: JournalMark?
 
-    /// Without gaps; the first may lie before the mark's index, or just behind it.
+    /// The part of the log that was read, without gaps; it can begin before or after the mark.
     public var entries: [JournalEntry]
 
     /// Whether more was durable than is here: what is here is right, but may lack entries, a term and
     /// a vote that others count on.
     public internal(set) var isDamaged = false
-
-    /// Whether damage lies between these entries and what the journal goes on with, which is left
-    /// aside: it may follow entries that are lost.
-    var isSuspended = false
-
-    /// Whether a cut says what the damage left.
-    var isCut = false
-
-    /// What there was before a cut that does not follow it; `entries` begin behind the cut.
-    var detached: DetachedLog?
 
     public init(
         group: GroupID,
@@ -202,13 +192,4 @@ public struct RecoveredGroup: Sendable, Equatable {
         self.init(group: group)
         isDamaged = true
     }
-}
-
-/// A log before a cut that leads elsewhere: files with what lay between are gone, as a snapshot covers
-/// it, or lost.
-struct DetachedLog: Sendable, Equatable {
-    /// Where the cut was; a mark must reach as far.
-    var end: LogIndex
-    var entries: [JournalEntry]
-    var commitIndex: LogIndex
 }

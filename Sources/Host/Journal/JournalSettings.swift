@@ -5,6 +5,9 @@ public struct JournalSettings: Sendable {
     /// Files kept to be used again.
     public var sparesMax = Limits.sparesMax
 
+    /// Bytes of a file that recovery reads at once; a larger batch is read whole.
+    public var scanWindowBytes = Limits.scanWindowBytes
+
     /// Snapshots up to this length share files, several of a group's in one.
     public var slotBytesMax = Limits.slotBytesMax
 

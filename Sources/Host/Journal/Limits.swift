@@ -54,6 +54,12 @@ public enum Limits {
     /// Where batches are so long on average, the next file is not filled with zeros.
     static let longBatchBytes = 64 << 10
 
+    /// Recovery reads so much of a journal file at once, or one batch if that is larger.
+    static let scanWindowBytes = 256 << 10
+
+    /// Recovery rewrites batches that may not be durable in pieces of this size.
+    static let rewriteBytes = 4 << 20
+
     /// The scrubber reads so much of a journal file at once, or one batch if that is larger.
     static let scrubWindowBytes = 256 << 10
 

@@ -163,6 +163,7 @@ enum RecordCodec {
         }
     }
 
+    /// The payloads are slices of `body`.
     static func decode(_ body: ByteSlice) throws(DecodeError) -> JournalBatch {
         var batch = JournalBatch()
         var reader = ByteReader(body)
@@ -215,8 +216,7 @@ enum RecordCodec {
         let term = Term(try reader.integer())
         let kind = try reader.byte()
         let length = try reader.integer(UInt32.self)
-        // A payload of its own, so that one entry does not keep a whole file in memory.
-        let payload = try reader.slice(Int(length)).compacted
+        let payload = try reader.slice(Int(length))
         return JournalEntry(group: group, index: index, term: term, kind: kind, payload: payload)
     }
 }

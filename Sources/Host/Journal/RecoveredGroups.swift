@@ -9,7 +9,7 @@ struct RecoveryGap: Error {
 
 /// All groups as the batches read so far leave them.
 struct RecoveredGroups {
-    private var groups: [GroupID: RecoveredGroup] = [:]
+    private var groups: [GroupID: ScannedGroup] = [:]
 
     /// The last batch that held something of each group; a broken link where that is not known.
     private(set) var lastBatches: [GroupID: UInt64] = [:]
@@ -44,7 +44,7 @@ struct RecoveredGroups {
             return
         }
         if groups[link.group] == nil {
-            groups[link.group] = RecoveredGroup(group: link.group)
+            groups[link.group] = ScannedGroup(group: link.group)
         } else if let wasDamaged {
             groups[link.group]?.isSuspended = false
             groups[link.group]?.isDamaged = wasDamaged
@@ -86,18 +86,19 @@ struct RecoveredGroups {
         }
         for standing in batch.standings { change(standing.group) { $0.apply(standing) } }
         let isDamaged = mayLackGroups
-        for entry in batch.entries {
-            try groups[entry.group, default: Self.new(entry.group, isDamaged)].apply(entry)
+        for (ordinal, entry) in batch.entries.enumerated() {
+            try groups[entry.group, default: Self.new(entry.group, isDamaged)]
+                .apply(entry, at: RecordPosition(batch: number, ordinal: ordinal))
         }
     }
 
-    private mutating func change(_ id: GroupID, _ body: (inout RecoveredGroup) -> Void) {
+    private mutating func change(_ id: GroupID, _ body: (inout ScannedGroup) -> Void) {
         let isDamaged = mayLackGroups
         body(&groups[id, default: Self.new(id, isDamaged)])
     }
 
-    private static func new(_ id: GroupID, _ isDamaged: Bool) -> RecoveredGroup {
-        var group = RecoveredGroup(group: id)
+    private static func new(_ id: GroupID, _ isDamaged: Bool) -> ScannedGroup {
+        var group = ScannedGroup(group: id)
         group.isDamaged = isDamaged
         group.isSuspended = isDamaged
         return group
@@ -108,24 +109,24 @@ struct RecoveredGroups {
     func checked(
         in directory: String,
         toleratesDamage: Bool
-    ) throws(StorageError) -> [RecoveredGroup] {
+    ) throws(StorageError) -> [ScannedGroup] {
         var sorted = groups.values.sorted { $0.group < $1.group }
         for place in sorted.indices {
             sorted[place].joinLog()
             let group = sorted[place]
-            guard let first = group.entries.first else { continue }
+            guard let first = group.log.firstIndex else { continue }
             let covered = group.mark?.index ?? .zero
-            guard first.index.number <= covered.number + 1 else {
+            guard first.number <= covered.number + 1 else {
                 if toleratesDamage || group.isDamaged {
                     sorted[place].isDamaged = true
-                    sorted[place].entries = []
+                    sorted[place].log = LogOutline()
                     continue
                 }
                 throw .damaged(
                     path: directory,
                     offset: 0,
                     reason:
-                        "group \(group.group) has a gap: its log starts at \(first.index), and its "
+                        "group \(group.group) has a gap: its log starts at \(first), and its "
                         + "snapshot ends at \(covered)"
                 )
             }
@@ -134,11 +135,48 @@ struct RecoveredGroups {
     }
 }
 
-extension RecoveredGroup {
+/// A log before a cut that leads elsewhere: files with what lay between are gone, as a snapshot covers
+/// it, or lost.
+struct DetachedLog {
+    /// Where the cut was; a mark must reach as far.
+    var end: LogIndex
+    var log: LogOutline
+    var commitIndex: LogIndex
+}
+
+/// One group as the batches read so far leave it.
+struct ScannedGroup {
+    let group: GroupID
+    var state: JournalState?
+    var mark: JournalMark?
+    var log = LogOutline()
+
+    /// See `RecoveredGroup.isDamaged`.
+    var isDamaged = false
+
+    /// Whether damage lies between the log and the group's later records, which are then ignored: they
+    /// may follow entries that are lost.
+    var isSuspended = false
+
+    /// Whether a cut says what the damage left.
+    var isCut = false
+
+    /// The log before a cut that does not follow it; `log` begins after the cut.
+    var detached: DetachedLog?
+
+    var isDropped: Bool { mark?.index == JournalMark.indexOfDropped }
+
+    /// The group without its entries.
+    var recovered: RecoveredGroup {
+        var recovered = RecoveredGroup(group: group, state: state, mark: mark)
+        recovered.isDamaged = isDamaged
+        return recovered
+    }
+
     fileprivate mutating func apply(_ mark: JournalMark) {
         if isDropped, mark.index < JournalMark.indexOfDropped {
             // It is here again, and nothing from before is its own.
-            entries = []
+            log = LogOutline()
             state = nil
             detached = nil
             self.mark = mark
@@ -150,14 +188,12 @@ extension RecoveredGroup {
         if let detached, mark.replacesLog || mark.index.next >= startOfLog(behind: detached) {
             self.detached = nil
         }
-        if mark.replacesLog { entries = [] }
-        guard let first = entries.first, let last = entries.last else { return }
-        let isAgreed =
-            first.index <= mark.index && mark.index <= last.index
-            && entries[mark.index - first.index].term == mark.term
+        if mark.replacesLog { log = LogOutline() }
+        guard let first = log.firstIndex else { return }
+        let isAgreed = log.term(at: mark.index) == mark.term
         // Behind a snapshot that was installed over it, a log that differs means nothing. A mark
         // before the first entry is an older one, and a newer one has let the entries between go.
-        if !isAgreed, mark.index >= first.index { entries = [] }
+        if !isAgreed, mark.index >= first { log = LogOutline() }
     }
 
     /// Behind damage it speaks of a log that is not read: entries before the damage may have been
@@ -181,31 +217,28 @@ extension RecoveredGroup {
         let covered = mark?.index ?? .zero
         if cut.index < covered || cut.index == .zero {
             mark = cut.mark
-            entries = []
+            log = LogOutline()
             detached = nil
-        } else if cut.index == covered || Self.holds(entries, cut) {
-            entries.removeAll { $0.index > cut.index }
-        } else if let before = detached?.entries, Self.holds(before, cut) {
-            entries = before.filter { $0.index <= cut.index }
+        } else if cut.index == covered || log.term(at: cut.index) == cut.term {
+            log.truncate(after: cut.index)
+        } else if let before = detached?.log, before.term(at: cut.index) == cut.term {
+            log = before
+            log.truncate(after: cut.index)
             detached = nil
         } else {
             let committed = state?.commitIndex ?? .zero
             detached = DetachedLog(
                 end: cut.index,
-                entries: detached?.entries ?? entries,
+                log: detached?.log ?? log,
                 commitIndex: min(committed, detached?.commitIndex ?? committed)
             )
-            entries = []
+            log = LogOutline()
         }
-    }
-
-    private static func holds(_ log: [JournalEntry], _ cut: JournalCut) -> Bool {
-        log.contains { $0.index == cut.index && $0.term == cut.term }
     }
 
     /// The first entry, or where it would be.
     private func startOfLog(behind before: DetachedLog) -> LogIndex {
-        entries.first?.index ?? before.end.next
+        log.firstIndex ?? before.end.next
     }
 
     /// No mark covers what lies between the log and what it was cut from: that is lost.
@@ -213,7 +246,7 @@ extension RecoveredGroup {
         guard let detached else { return }
         self.detached = nil
         guard (mark?.index ?? .zero).next < startOfLog(behind: detached) else { return }
-        entries = detached.entries
+        log = detached.log
         state?.commitIndex = detached.commitIndex
         isSuspended = true
         isDamaged = true
@@ -223,24 +256,23 @@ extension RecoveredGroup {
         isDamaged = isSuspended || !standing.isWhole
     }
 
-    fileprivate mutating func apply(_ entry: JournalEntry) throws(RecoveryGap) {
-        guard !isSuspended else { return }
-        guard let first = entries.first, let last = entries.last else {
-            entries = [entry]
-            return
+    fileprivate mutating func apply(
+        _ entry: JournalEntry,
+        at position: RecordPosition
+    ) throws(RecoveryGap) {
+        guard !isSuspended else { return log.skipRecord() }
+        if let first = log.firstIndex, let last = log.lastIndex {
+            if entry.index <= first {
+                log = LogOutline()
+            } else if entry.index <= last {
+                log.truncate(after: entry.index.previous)
+            } else if entry.index != last.next {
+                throw RecoveryGap(
+                    description:
+                        "group \(group) has a gap between entries \(last) and \(entry.index)"
+                )
+            }
         }
-        if entry.index == last.index.next {
-            entries.append(entry)
-        } else if entry.index <= last.index, entry.index >= first.index {
-            entries.removeLast(last.index - entry.index + 1)
-            entries.append(entry)
-        } else if entry.index < first.index {
-            entries = [entry]
-        } else {
-            throw RecoveryGap(
-                description:
-                    "group \(group) has a gap between entries \(last.index) and \(entry.index)"
-            )
-        }
+        log.append(entry, at: position)
     }
 }

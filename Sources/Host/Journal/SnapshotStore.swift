@@ -41,6 +41,14 @@ public final class SnapshotStore<Storage: Disk> {
         self.disk = disk
         self.directory = directory
         self.settings = settings
+        try reopen()
+    }
+
+    /// Cleans up and syncs as a start does, so that every snapshot that can be found is durable.
+    ///
+    /// No snapshot may be in progress.
+    public func reopen() throws(StorageError) {
+        slottedFiles = [:]
         var folders: [String] = []
         var slotted: [String] = []
         for group in try attempt({ (disk) throws(DiskError) in try disk.list(directory) }) {

@@ -21,6 +21,7 @@ struct SeededGenerator: RandomNumberGenerator {
 func small(_ fileBytes: Int = 4096) -> JournalSettings {
     var settings = JournalSettings()
     settings.fileBytes = fileBytes
+    settings.scanWindowBytes = 700
     return settings
 }
 

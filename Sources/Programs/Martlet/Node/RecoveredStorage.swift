@@ -79,13 +79,13 @@ struct RecoveredStorage: Sendable {
         do {
             // Side by side: the one waits for the disk while the other decodes.
             async let logged = journal.open { thread in
-                let (journal, recovered) = try Journal.open(
+                let (journal, index) = try Journal.scan(
                     on: SystemDisk(root: root),
                     in: "shard-0/journal",
                     settings: journalSettings(layout, hasPeers: hasPeers)
                 )
                 thread = JournalThread(journal)
-                return (recovered, journal.damages, journal.durableBatchNumber)
+                return (index, journal.damages, journal.durableBatchNumber)
             }
             async let loaded = snapshots.open { thread in
                 let store = try SnapshotStore(
@@ -96,9 +96,19 @@ struct RecoveredStorage: Sendable {
                 thread = SnapshotThread(store, segments: segmentSettings)
                 return try Recovery.snapshots(of: seeds, in: store, hasPeers: hasPeers)
             }
-            let (groups, journalDamages, lastBatch) = try await logged
-            let snapshots = try await loaded
-            damages = journalDamages + snapshots.damages
+            let (index, journalDamages, lastBatch) = try await logged
+            let found = try await loaded
+            let (groups, replayed) = try await snapshots.open { thread in
+                var found = found
+                let groups = try thread?.replay(
+                    index,
+                    over: &found,
+                    recordBytes: configuration.recordMemoryBytes,
+                    hasPeers: hasPeers
+                )
+                return (groups ?? [], found)
+            }
+            damages = journalDamages + replayed.damages
             batch = lastBatch
             let disk = DiskCondition(
                 hasPeers: hasPeers,
@@ -107,10 +117,10 @@ struct RecoveredStorage: Sendable {
             replicas = try Recovery.replicas(
                 of: seeds,
                 journal: groups,
-                snapshots: snapshots.loaded,
+                snapshots: replayed.loaded,
                 on: disk
             )
-            held = HeldReplicas(besides: seeds, journal: groups, snapshots: snapshots, on: disk)
+            held = HeldReplicas(besides: seeds, journal: groups, snapshots: replayed, on: disk)
         } catch {
             throw CLIError(
                 failure: "cannot recover from \(root)",
