@@ -31,6 +31,9 @@ public enum ClusterRecord: Sendable, Equatable {
     /// A record that `dependsOnLiveness`, with the members that its proposer found to be down.
     indirect case withLiveness(down: [NodeID], ClusterRecord)
 
+    /// A record that `isSubjectToCapacity`; it is rejected if it would exceed one of the capacities.
+    indirect case withCapacities([ReplicaCapacity], ClusterRecord)
+
     case memberUpdated(NodeID, peerURLs: [String])
 
     case topicCreated(TopicCreation)
@@ -77,6 +80,7 @@ extension ClusterRecord {
     public var dependsOnLiveness: Bool {
         switch self {
         case .topicCreated, .partitionsAdded, .coordinatorsFounded, .memberRemoval: true
+        case .withCapacities(_, let record): record.dependsOnLiveness
         case _: false
         }
     }
@@ -136,6 +140,9 @@ public struct NodeRecord: Sendable, Equatable {
     ///
     /// Replicas can differ in this until the node registers again.
     public var hasLostKafkaEndpoints = false
+
+    /// The replicas that the node's memory budget has room for; nil if its version does not say.
+    public var replicaCapacity: Int?
 
     /// Where it stands, such as an availability zone, as its operator calls it; empty if nobody said.
     public var rack: String

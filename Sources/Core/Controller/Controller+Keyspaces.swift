@@ -44,13 +44,7 @@ enum Planner {
     /// several such the one with the lowest ID.
     static func founders(in image: MetadataImage) -> [NodeID] {
         let voters = image.votingMembers
-        var counts = voters.map { _ in 0 }
-        for keyspace in image.keyspaces {
-            guard let place = voters.firstIndex(where: { $0 == keyspace.founders.first }) else {
-                continue
-            }
-            counts[place] += 1
-        }
+        let counts = voters.map { image.keyspacesLed[$0] ?? 0 }
         guard let least = counts.min(), let place = counts.firstIndex(of: least) else { return [] }
         return [voters[place]] + voters.filter { $0 != voters[place] }
     }

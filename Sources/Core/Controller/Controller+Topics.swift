@@ -3,7 +3,7 @@ internal import Model
 // Topics that come, grow and go. As with keyspaces, what is asked for is a name; groups and places
 // follow from the image alone.
 extension Controller {
-    mutating func createTopic(_ creation: TopicCreation, down: [NodeID]) -> MetadataDelta {
+    mutating func createTopic(_ creation: TopicCreation, hints: PlacementHints) -> MetadataDelta {
         guard TopicName.isSound(creation.name) else {
             return .refused(.topicNameMalformed(creation.name))
         }
@@ -35,7 +35,7 @@ extension Controller {
                 creation.partitionCount,
                 on: replicas,
                 at: creation.placement,
-                down: down
+                hints: hints
             )
         )
         for setting in creation.settings { topic.settings.put(setting, by: \.name) }
@@ -56,7 +56,7 @@ extension Controller {
         to name: String,
         upTo count: Int,
         _ placement: [[NodeID]],
-        down: [NodeID]
+        hints: PlacementHints
     ) -> MetadataDelta {
         guard var topic = image.topic(named: name) else {
             return .refused(.topicNotFound(name))
@@ -71,7 +71,7 @@ extension Controller {
         guard canPlace(count - first, on: replicas, at: placement) else {
             return .refused(.placementUnsound)
         }
-        topic.partitions += takeGroups(count - first, on: replicas, at: placement, down: down)
+        topic.partitions += takeGroups(count - first, on: replicas, at: placement, hints: hints)
         image.put(topic)
         return .topic(topic, addedFrom: first)
     }
@@ -95,11 +95,11 @@ extension Controller {
 
     /// The groups that keep consumers' offsets and transactions; asked for a second time they are
     /// there.
-    mutating func foundCoordinators(down: [NodeID]) -> MetadataDelta {
+    mutating func foundCoordinators(hints: PlacementHints) -> MetadataDelta {
         guard image.isFounded else { return .refused(.notFounded) }
         guard image.coordinators.isEmpty else { return .unchanged }
         let replicas = min(Limits.coordinatorReplicas, image.stayingVoters.count)
-        image.coordinators = takeGroups(Limits.coordinators, on: replicas, down: down)
+        image.coordinators = takeGroups(Limits.coordinators, on: replicas, hints: hints)
         return .coordinators(image.coordinators)
     }
 
@@ -108,9 +108,9 @@ extension Controller {
         _ count: Int,
         on replicas: Int,
         at placement: [[NodeID]] = [],
-        down: [NodeID]
+        hints: PlacementHints
     ) -> [ReplicatedGroup] {
-        var planner = ReplicaPlanner(image, down: down)
+        var planner = ReplicaPlanner(image, down: hints.down, capacities: hints.capacities)
         return (0..<count).map { place in
             ReplicatedGroup(
                 group: image.takeGroup(),

@@ -22,12 +22,25 @@ public struct Controller: Sendable, Equatable {
     public init(image: MetadataImage = MetadataImage()) { self.image = image }
 
     /// Applies a committed record; says what it changed, which may be nothing.
-    public mutating func apply(_ record: ClusterRecord) -> MetadataDelta { apply(record, down: []) }
+    public mutating func apply(_ record: ClusterRecord) -> MetadataDelta {
+        apply(record, hints: PlacementHints())
+    }
 
-    private mutating func apply(_ record: ClusterRecord, down: [NodeID]) -> MetadataDelta {
+    private mutating func apply(_ record: ClusterRecord, hints: PlacementHints) -> MetadataDelta {
         switch record {
-        case .withLiveness(let down, let record): return apply(record, down: down)
-        case .memberRemoval(let id, let step): return advanceRemoval(of: id, by: step, down: down)
+        case .withLiveness(let down, let record):
+            return apply(record, hints: PlacementHints(down: down, capacities: hints.capacities))
+        case .withCapacities(let capacities, let record):
+            let former = image
+            let delta = apply(
+                record,
+                hints: PlacementHints(down: hints.down, capacities: capacities)
+            )
+            guard let excess = image.excess(over: capacities, since: former) else { return delta }
+            image = former
+            return .refused(.replicaLimitExceeded(excess))
+        case .memberRemoval(let id, let step):
+            return advanceRemoval(of: id, by: step, down: hints.down)
         case .nodeRegistered(let node):
             guard !image.isFounded || image.member(node.id) != nil else {
                 return .refused(.memberNotFound(node.id))
@@ -44,16 +57,16 @@ public struct Controller: Sendable, Equatable {
         case .memberPromoted(let id): return promote(id)
         case .memberRemoved(let id): return remove(id)
         case .memberUpdated(let id, let peerURLs): return update(id, peerURLs: peerURLs)
-        case .topicCreated(let creation): return createTopic(creation, down: down)
+        case .topicCreated(let creation): return createTopic(creation, hints: hints)
         case .topicDropped(let name): return dropTopic(name)
         case .partitionsAdded(let name, let count, let placement):
-            return addPartitions(to: name, upTo: count, placement, down: down)
+            return addPartitions(to: name, upTo: count, placement, hints: hints)
         case .topicConfigured(let name, let settings, let removed):
             return configureTopic(name, settings, removing: removed)
         case .groupConfigured(let change, let removed):
             return configureGroup(change, removing: removed)
         case .clusterConfigured(let change): return configureCluster(change)
-        case .coordinatorsFounded: return foundCoordinators(down: down)
+        case .coordinatorsFounded: return foundCoordinators(hints: hints)
         case .partitionMoved(let topic, let partition, let replicas):
             return movePartition(partition, of: topic, to: replicas)
         case .moveConcluded(let group, let change): return concludeMove(of: group, change)
@@ -128,6 +141,7 @@ public enum MetadataRefusal: Sendable, Equatable {
     case tooManyGroupConfigs(limit: Int)
     case partitionCountOutOfRange(limit: Int)
     case tooManyPartitions(limit: Int)
+    case replicaLimitExceeded(ReplicaExcess)
 
     /// A topic's partitions only become more; it has that many.
     case partitionsNotMore(Int)

@@ -2,47 +2,57 @@ public import Model
 
 // Topics, and the groups of their partitions.
 extension MetadataImage {
-    public func topic(named name: String) -> TopicRecord? {
-        let place = topics.place(of: name, by: \.name)
-        return place < topics.count && topics[place].name == name ? topics[place] : nil
+    /// Sorted by name.
+    public var topics: SortedRecords<TopicRecord> { topicTable.byName }
+
+    public func topic(named name: String) -> TopicRecord? { topics[key: name] }
+
+    public func topic(_ id: TopicID) -> TopicRecord? { topicTable[id] }
+
+    public var partitionCount: Int { topicTable.partitionCount }
+
+    /// Returns the partition that a group holds; nil for any other group.
+    public func partition(of group: GroupID) -> (topic: TopicRecord, partition: Int)? {
+        topicTable.partition(of: group)
     }
-
-    public func topic(_ id: TopicID) -> TopicRecord? { topics.first { $0.id == id } }
-
-    public var partitionCount: Int { topics.reduce(0) { $0 + $1.partitions.count } }
 
     /// One of the groups that are on some of the members.
     public func replicatedGroup(_ id: GroupID) -> ReplicatedGroup? {
-        for topic in topics {
-            if let found = topic.partitions.first(where: { $0.group == id }) { return found }
-        }
-        return coordinators.first { $0.group == id }
+        partition(of: id).map { $0.partitions[$1] } ?? coordinators.first { $0.group == id }
     }
 
     /// All partitions and coordinators: the groups that are placed on a subset of the members.
     public var placedGroups: [ReplicatedGroup] { topics.flatMap(\.partitions) + coordinators }
 
     mutating func updatePlacedGroups(_ update: (inout ReplicatedGroup) -> Void) {
-        for var topic in topics {
+        for former in topics {
+            var topic = former
             for place in topic.partitions.indices { update(&topic.partitions[place]) }
-            put(topic)
+            if topic != former { put(topic) }
         }
         for place in coordinators.indices { update(&coordinators[place]) }
     }
 
     mutating func put(_ topic: TopicRecord) {
         loads.add(topic.partitions)
-        let place = topics.place(of: topic.name, by: \.name)
-        if place < topics.count, topics[place].name == topic.name {
-            loads.remove(topics[place].partitions)
-            topics[place] = topic
-        } else {
-            topics.insert(topic, at: place)
-        }
+        loads.remove(topicTable.put(topic)?.partitions ?? [])
+    }
+
+    /// Changes the replicas of one partition of a current topic, and returns the topic.
+    mutating func update(
+        _ partition: Int,
+        of topic: TopicRecord,
+        _ change: (inout ReplicatedGroup) -> Void
+    ) -> TopicRecord {
+        var topic = topic
+        loads.remove([topic.partitions[partition]])
+        change(&topic.partitions[partition])
+        loads.add([topic.partitions[partition]])
+        topicTable.update(topic)
+        return topic
     }
 
     mutating func drop(_ topic: TopicRecord) {
-        loads.remove(topic.partitions)
-        topics.removeAll { $0.name == topic.name }
+        loads.remove(topicTable.remove(topic.name)?.partitions ?? [])
     }
 }

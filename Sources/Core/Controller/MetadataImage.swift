@@ -1,12 +1,17 @@
 public import Model
 
 /// The cluster's metadata at one index of the control group's log.
+///
+/// Copies share their topics and keyspaces, so holding one does not make the next change expensive.
 public struct MetadataImage: Sendable, Equatable {
     /// Sorted by ID.
     public private(set) var nodes: [NodeRecord]
 
     /// Sorted by name.
-    public private(set) var keyspaces: [KeyspaceRecord]
+    public private(set) var keyspaces: SortedRecords<KeyspaceRecord> = []
+
+    /// The number of keyspaces whose first founder each node is; no entry is zero.
+    private(set) var keyspacesLed: [NodeID: Int] = [:]
 
     /// Sorted by ID; none until the first leader has said who founded the cluster.
     public internal(set) var members: [MemberRecord]
@@ -17,8 +22,7 @@ public struct MetadataImage: Sendable, Equatable {
     /// Former members, the last removed last.
     public internal(set) var removed: [FormerMember]
 
-    /// Sorted by name.
-    public internal(set) var topics: [TopicRecord]
+    var topicTable = TopicTable()
 
     /// The groups of consumers' offsets and transactions; none before Kafka's clients came.
     public internal(set) var coordinators: [ReplicatedGroup] {
@@ -51,25 +55,25 @@ public struct MetadataImage: Sendable, Equatable {
 
     public init(
         nodes: [NodeRecord] = [],
-        keyspaces: [KeyspaceRecord] = [],
+        keyspaces: some Sequence<KeyspaceRecord> = [],
         members: [MemberRecord] = [],
         removed: [FormerMember] = [],
         lastGroup: GroupID = .lastReserved,
-        topics: [TopicRecord] = [],
+        topics: some Sequence<TopicRecord> = [],
         coordinators: [ReplicatedGroup] = [],
         lastBroker: BrokerID = BrokerID(0),
         users: UserTable = UserTable()
     ) {
         self.nodes = nodes.sorted { $0.id < $1.id }
-        self.keyspaces = keyspaces.sorted { $0.name < $1.name }
         self.members = members.sorted { $0.id < $1.id }
         self.removed = removed
         self.lastGroup = max(lastGroup, .lastReserved)
-        self.topics = topics.sorted { $0.name < $1.name }
         self.coordinators = coordinators
         self.lastBroker = lastBroker
         self.users = users
-        loads = ReplicaLoads(topics.flatMap(\.partitions) + coordinators)
+        loads = ReplicaLoads(coordinators)
+        for keyspace in keyspaces { create(keyspace) }
+        for topic in topics { put(topic) }
     }
 
     /// The same with other users.
@@ -111,8 +115,7 @@ public struct MetadataImage: Sendable, Equatable {
     public func node(_ id: NodeID) -> NodeRecord? { nodes.first { $0.id == id } }
 
     public func keyspace(named name: String) -> KeyspaceRecord? {
-        let place = keyspaces.place(of: name, by: \.name)
-        return place < keyspaces.count && keyspaces[place].name == name ? keyspaces[place] : nil
+        keyspaces[key: name]
     }
 
     /// With the number that it has, or the next.
@@ -139,13 +142,16 @@ public struct MetadataImage: Sendable, Equatable {
 
     mutating func forget(_ node: NodeID) { nodes.removeAll { $0.id == node } }
 
-    /// Of a name that none has.
     mutating func create(_ keyspace: KeyspaceRecord) {
-        keyspaces.insert(keyspace, at: keyspaces.place(of: keyspace.name, by: \.name))
+        if let namesake = keyspaces[key: keyspace.name] { drop(namesake) }
+        keyspaces.put(keyspace)
+        if let leader = keyspace.founders.first { keyspacesLed[leader, default: 0] += 1 }
     }
 
     mutating func drop(_ keyspace: KeyspaceRecord) {
-        keyspaces.removeAll { $0.group == keyspace.group }
+        keyspaces.remove(keyspace.name)
+        guard let leader = keyspace.founders.first, let count = keyspacesLed[leader] else { return }
+        keyspacesLed[leader] = count > 1 ? count - 1 : nil
     }
 
     mutating func takeGroup() -> GroupID {

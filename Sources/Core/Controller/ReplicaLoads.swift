@@ -8,6 +8,9 @@ struct ReplicaLoads: Sendable, Equatable {
     struct Load: Sendable, Equatable {
         var leads = 0
         var holds = 0
+
+        /// Replicas that are moving away and not counted in `holds`.
+        var leaving = 0
     }
 
     /// Of nodes that hold anything.
@@ -18,19 +21,26 @@ struct ReplicaLoads: Sendable, Equatable {
     subscript(node: NodeID) -> Load { byNode[node] ?? Load() }
 
     mutating func add(_ groups: [ReplicatedGroup]) {
-        for group in groups { count(group.replicas, by: 1) }
+        for group in groups { count(group, by: 1) }
     }
 
     mutating func remove(_ groups: [ReplicatedGroup]) {
-        for group in groups { count(group.replicas, by: -1) }
+        for group in groups { count(group, by: -1) }
     }
 
-    private mutating func count(_ replicas: [NodeID], by difference: Int) {
-        for node in replicas {
-            var load = self[node]
-            load.holds += difference
-            if node == replicas.first { load.leads += difference }
-            byNode[node] = load == Load() ? nil : load
+    private mutating func count(_ group: ReplicatedGroup, by difference: Int) {
+        for node in group.replicas {
+            change(node) { load in
+                load.holds += difference
+                if node == group.replicas.first { load.leads += difference }
+            }
         }
+        for node in group.moves.leaving { change(node) { $0.leaving += difference } }
+    }
+
+    private mutating func change(_ node: NodeID, _ body: (inout Load) -> Void) {
+        var load = self[node]
+        body(&load)
+        byNode[node] = load == Load() ? nil : load
     }
 }

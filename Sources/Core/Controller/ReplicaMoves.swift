@@ -107,28 +107,23 @@ extension Controller {
         of name: String,
         to replicas: [NodeID]
     ) -> MetadataDelta {
-        guard var topic = image.topic(named: name), topic.partitions.indices.contains(partition)
+        guard let topic = image.topic(named: name), topic.partitions.indices.contains(partition)
         else { return .refused(.partitionNotFound(topic: name, partition: partition)) }
         let target = replicas.isEmpty ? topic.partitions[partition].moves.origin : replicas
         guard !target.isEmpty else { return .refused(.notMoving) }
         guard image.canPlace(on: target) else { return .refused(.placementUnsound) }
         guard topic.partitions[partition].replicas != target else { return .unchanged }
-        topic.partitions[partition].move(to: target)
-        image.put(topic)
-        return .replicas(topic, partition: partition)
+        let moved = image.update(partition, of: topic) { $0.move(to: target) }
+        return .replicas(moved, partition: partition)
     }
 
     /// Said twice, or of a move that has been sent elsewhere meanwhile, it changes nothing: be it that the
     /// group is to go there again.
     mutating func concludeMove(of group: GroupID, _ change: UInt64) -> MetadataDelta {
-        for var topic in image.topics {
-            guard let partition = topic.partitions.firstIndex(where: { $0.group == group }) else {
-                continue
-            }
+        if let (topic, partition) = image.partition(of: group) {
             guard topic.partitions[partition].moves.current == change else { return .unchanged }
-            topic.partitions[partition].concludeMove()
-            image.put(topic)
-            return .replicas(topic, partition: partition)
+            let moved = image.update(partition, of: topic) { $0.concludeMove() }
+            return .replicas(moved, partition: partition)
         }
         guard let place = image.coordinators.firstIndex(where: { $0.group == group }),
             image.coordinators[place].moves.current == change

@@ -1,8 +1,14 @@
 internal import Model
 
+/// What the proposer of a record knew about the members.
+struct PlacementHints {
+    var down: [NodeID] = []
+    var capacities: [ReplicaCapacity] = []
+}
+
 /// Chooses nodes for replicas: leaders where the fewest groups are led, followers where the fewest are held.
 ///
-/// Leaving members are never chosen, and members that are down only when no other is left. Ties go to the
+/// Leaving members are never chosen, and members that are full or down only when no other is left. Ties go to the
 /// lowest node ID, so every node computes the same plan.
 struct ReplicaPlanner {
     private var loads: [Load]
@@ -13,18 +19,26 @@ struct ReplicaPlanner {
         var leads: Int
         var holds: Int
 
-        var leaderRank: (Int, Int, Int, NodeID) { (isDown ? 1 : 0, leads, holds, node) }
-        var followerRank: (Int, Int, NodeID) { (isDown ? 1 : 0, holds, node) }
+        /// The value of `holds` at which the node is full.
+        var holdsMax: Int
+
+        /// A live node that is full precedes one that is down: a rejection is better than an offline group.
+        private var penalty: Int { (isDown ? 2 : 0) + (holds >= holdsMax ? 1 : 0) }
+
+        var leaderRank: (Int, Int, Int, NodeID) { (penalty, leads, holds, node) }
+        var followerRank: (Int, Int, NodeID) { (penalty, holds, node) }
     }
 
-    init(_ image: MetadataImage, down: [NodeID] = []) {
+    init(_ image: MetadataImage, down: [NodeID] = [], capacities: [ReplicaCapacity] = []) {
         loads = image.stayingVoters.map { node in
             let load = image.loads[node]
+            let capacity = capacities.first { $0.node == node }?.replicas ?? .max
             return Load(
                 node: node,
                 isDown: down.contains(node),
                 leads: load.leads,
-                holds: load.holds
+                holds: load.holds,
+                holdsMax: capacity - (image.replicaCount(on: node) - load.holds)
             )
         }
     }

@@ -117,6 +117,7 @@ enum ErrorMapping {
         case .keyspaceNotFound(let name): unknown(keyspace: name)
         case .defaultKeyspaceStays:
             GRPCStatus(.failedPrecondition, "martlet: the default keyspace cannot be dropped")
+        case .replicaLimitExceeded(let excess): GRPCStatus(.resourceExhausted, "martlet: \(excess)")
         case .tooManyKeyspaces(let limit):
             GRPCStatus(.resourceExhausted, "etcdserver: more than \(limit) keyspaces")
         case .userExists(let name):

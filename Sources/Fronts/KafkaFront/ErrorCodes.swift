@@ -181,6 +181,7 @@ struct TopicRefusal: Error {
                 .invalidPartitions,
                 "the cluster would exceed its limit of \(limit) partitions"
             )
+        case .replicaLimitExceeded(let excess): self.init(.policyViolation, "\(excess)")
         case .partitionsNotMore(let count):
             self.init(
                 .invalidPartitions,

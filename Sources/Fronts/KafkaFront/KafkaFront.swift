@@ -202,7 +202,7 @@ public final class KafkaFront {
         indexedVersion = version
         let former = topics
         clusterSettings = ClusterSettings(image.clusterSettings)
-        topics = TopicIndex(image.topics, defaults: clusterSettings.topicDefaults)
+        topics = TopicIndex(Array(image.topics), defaults: clusterSettings.topicDefaults)
         brokers = BrokerIndex(image.nodes)
         forgetOffsets(of: topics.gone(since: former))
     }

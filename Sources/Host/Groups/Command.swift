@@ -51,6 +51,9 @@ public enum CommandKind: UInt8, Sendable, CaseIterable {
     /// Control group only: another control command, with the members that are down.
     case withLiveness = 46
 
+    /// Control group only: another control command, with the replica capacities that it must respect.
+    case withCapacities = 47
+
     // Topics and their partitions: control group only.
     case createTopic = 48
     case dropTopic = 49

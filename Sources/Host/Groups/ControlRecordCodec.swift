@@ -15,6 +15,7 @@ enum ControlRecordCodec {
         case .memberRemoved: .removeMember
         case .memberRemoval: .advanceRemoval
         case .withLiveness: .withLiveness
+        case .withCapacities: .withCapacities
         case .memberUpdated: .updateMember
         case .topicCreated(let creation):
             creation.placement.isEmpty ? .createTopic : .createPlacedTopic
@@ -51,6 +52,8 @@ enum ControlRecordCodec {
             encode(founders: down, into: &writer)
             writer.byte(kind(of: record).rawValue)
             writer.lengthPrefixed(encode(record))
+        case .withCapacities(let capacities, let record):
+            ReplicaCapacityCodec.encode(capacities, record, into: &writer)
         case .memberUpdated(let id, let peerURLs):
             writer.integer(id.number)
             encode(peerURLs, into: &writer)
@@ -98,6 +101,7 @@ enum ControlRecordCodec {
         case .removeMember: return .memberRemoved(NodeID(try reader.integer()))
         case .advanceRemoval: return try removal(from: &reader)
         case .withLiveness: return try recordWithLiveness(from: &reader)
+        case .withCapacities: return try ReplicaCapacityCodec.record(from: &reader)
         case .updateMember:
             return .memberUpdated(
                 NodeID(try reader.integer()),
@@ -164,6 +168,7 @@ enum ControlRecordCodec {
         for member in image.removed { writer.byte(member.level.number) }
         writer.varint(UInt64(image.throttles.count))
         for throttle in image.throttles { encode(throttle, into: &writer) }
+        for node in image.nodes { ReplicaCapacityCodec.encode(node.replicaCapacity, into: &writer) }
         GroupConfigCodec.encode(image.groupConfigs, into: &writer)
         encode(image.leavingMembers, into: &writer)
         encode(image.clusterSettings, into: &writer)
@@ -244,7 +249,10 @@ enum ControlRecordCodec {
                 KafkaEndpointCodec.noteOmitted(from: &node)
             }
         }
-        var image = image.with(groupConfigs: try GroupConfigCodec.configs(from: &reader))
+        var image = try image.withNodes { (node) throws(DecodeError) in
+            node.replicaCapacity = try ReplicaCapacityCodec.capacity(from: &reader)
+        }
+        image = image.with(groupConfigs: try GroupConfigCodec.configs(from: &reader))
         image = image.with(leaving: try leavingMembers(from: &reader))
         image = image.with(clusterSettings: try settings(from: &reader))
         return try image.withNodes { (node) throws(DecodeError) in
@@ -258,6 +266,7 @@ enum ControlRecordCodec {
         writer.lengthPrefixed(ByteSlice(node.kafkaAddress))
         writer.byte(node.level.number)
         writer.lengthPrefixed(ByteSlice(node.rack))
+        ReplicaCapacityCodec.encode(node.replicaCapacity, into: &writer)
         KafkaEndpointCodec.encode(endpointsOf: node, into: &writer)
     }
 
@@ -273,6 +282,7 @@ enum ControlRecordCodec {
         if reader.isAtEnd {
             KafkaEndpointCodec.noteOmitted(from: &node)
         } else {
+            node.replicaCapacity = try ReplicaCapacityCodec.capacity(from: &reader)
             try KafkaEndpointCodec.decode(endpointsOf: &node, from: &reader)
         }
         return node

@@ -146,7 +146,8 @@ public final class KeyspaceMachine {
         case .advanceTime: .advanceTime
         case .alarm: .alarm(try AlarmRequest(decoding: body))
         case .changeAccess: .changeAccess(try AccessChange(decoding: body))
-        case .advanceRemoval, .withLiveness, .registerNode, .createKeyspace, .dropKeyspace,
+        case .advanceRemoval, .withLiveness, .withCapacities, .registerNode, .createKeyspace,
+            .dropKeyspace,
             .foundMembers, .addMember,
             .promoteMember, .removeMember, .updateMember, .createTopic, .dropTopic,
             .createPlacedTopic, .addPartitions, .addPlacedPartitions, .throttleCopies,

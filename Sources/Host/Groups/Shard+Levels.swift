@@ -71,7 +71,8 @@ extension CommandKind {
         case .expireHistory: .history
         case .largeTxn: .lifecycle
         case .createPlacedTopic, .addPlacedPartitions, .throttleCopies: .placement
-        case .advanceRemoval, .withLiveness, .configureGroup, .configureCluster: .lifecycle
+        case .advanceRemoval, .withLiveness, .withCapacities, .configureGroup, .configureCluster:
+            .lifecycle
         default: rawValue < Self.createTopic.rawValue ? .first : .streams
         }
     }

@@ -13,7 +13,8 @@ internal import RaftCore
 extension Shard {
     /// Proposes a change of the cluster's metadata; `.metadataChanged` says what came of it.
     public func propose(_ record: ClusterRecord, for waiter: Waiter) {
-        let record = addingLiveness(to: record)
+        let limited = supportsHandover ? metadata?.addingCapacities(to: record) : nil
+        let record = addingLiveness(to: limited ?? record)
         propose(
             ControlRecordCodec.kind(of: record),
             body: ControlRecordCodec.encode(record),

@@ -73,7 +73,7 @@ extension FuzzTarget {
         .updateMember, .dropKeyspace, .createTopic, .createPlacedTopic, .dropTopic, .addPartitions,
         .addPlacedPartitions, .configureTopic, .foundCoordinators, .movePartition, .concludeMove,
         .throttleCopies, .wantLeaders, .changeUser, .dropUser, .configureGroup, .advanceRemoval,
-        .withLiveness, .configureCluster,
+        .withLiveness, .withCapacities, .configureCluster,
     ]
 
     private static let topic = TopicCreation(
@@ -107,6 +107,7 @@ extension FuzzTarget {
             .groupConfigured(GroupConfig(group: "g", settings: topic.settings), removed: ["a"]),
             .memberRemoval(NodeID(1), .begin),
             .withLiveness(down: [NodeID(2)], .coordinatorsFounded),
+            .withCapacities([ReplicaCapacity(node: NodeID(2), replicas: 9)], .keyspaceCreated("k")),
             .clusterConfigured(ClusterConfigChange(settings: topic.settings, removed: ["a"])),
         ]
     }()

@@ -107,6 +107,7 @@ import Testing
         ),
         .memberRemoval(NodeID(3), .force),
         .withLiveness(down: [NodeID(2)], .memberRemoval(NodeID(3), .finish)),
+        .withCapacities([ReplicaCapacity(node: NodeID(2), replicas: 300)], .keyspaceCreated("k")),
         .topicDropped("orders"),
         .partitionsAdded(topic: "orders", count: 24),
         .partitionsAdded(topic: "orders", count: 25, placement: [[NodeID(1), NodeID(2)]]),
@@ -147,7 +148,7 @@ import Testing
         // Earlier versions' records of nodes end before the life of the disk, the address for Kafka's
         // clients, the level, the rack, or the Kafka listeners.
         var whole: [Int] = []
-        if case .nodeRegistered = record { whole = [14, 5, 4, 3, 2].map { bytes.count - $0 } }
+        if case .nodeRegistered = record { whole = [15, 6, 5, 4, 3].map { bytes.count - $0 } }
         for length in 0..<bytes.count where !whole.contains(length) {
             #expect(throws: DecodeError.self) {
                 try ControlRecordCodec.decode(
@@ -219,10 +220,12 @@ import Testing
     @Test func listenersFollowTheFieldsThatOlderNodesRead() throws {
         var node = try #require(image().node(NodeID(2)))
         node.broker = .none
+        node.replicaCapacity = 300
         let bytes = ControlRecordCodec.encode(.nodeRegistered(node))
         #expect(try ControlRecordCodec.decode(.registerNode, bytes) == .nodeRegistered(node))
-        // A flag, a count, and the length-prefixed "a" and "a:9092".
-        let older = bytes[0..<bytes.count - 11]
+        // The capacity, a flag, a count, and the length-prefixed "a" and "a:9092".
+        let older = bytes[0..<bytes.count - 13]
+        node.replicaCapacity = nil
         node.kafkaEndpoints = []
         node.hasLostKafkaEndpoints = true
         #expect(try ControlRecordCodec.decode(.registerNode, older) == .nodeRegistered(node))

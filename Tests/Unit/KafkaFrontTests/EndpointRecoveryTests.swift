@@ -18,7 +18,7 @@ import Testing
         // What a level 5 node writes: the same bytes without the fields of level 6.
         let stripped = complete.withNodes { $0.kafkaEndpoints = [] }
         let bytes = ControlRecordCodec.encode(stripped)
-        let level5 = bytes[0..<bytes.count - 3 - 2 * complete.nodes.count]
+        let level5 = bytes[0..<bytes.count - 3 - 3 * complete.nodes.count]
         let image = try ControlRecordCodec.decodeImage(level5)
         restored.shard.controlMachine?.replace(Controller(image: image))
         #expect(restored.shard.metadata?.node(owner.shard.node)?.kafkaEndpoints == [])
