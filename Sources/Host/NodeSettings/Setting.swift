@@ -1,5 +1,3 @@
-internal import Groups
-
 /// One node setting.
 ///
 /// Its name is the flag, the file key and, in upper case, the variable.
@@ -44,7 +42,7 @@ public struct Setting: Sendable, Hashable {
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, kafkaAuth, kafkaSessionLifetime,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
-        heartbeat, electionTimeout, recordMemory, diskReserve, logLevel, logFormat,
+        heartbeat, electionTimeout, memory, recordMemory, diskReserve, logLevel, logFormat,
     ]
 
     static let dev = Setting(
@@ -236,11 +234,15 @@ public struct Setting: Sendable, Hashable {
         default: "\(SettingLimits.electionMillisecondsDefault)",
         "How long a follower waits for a heartbeat before it starts an election."
     )
+    static let memory = Setting(
+        "memory",
+        "size",
+        "The memory from which the node derives its budgets. By default its cgroup limit, or physical memory."
+    )
     static let recordMemory = Setting(
         "record-memory-bytes",
         "size",
-        default: "\(Limits.recordMemoryBytes)",
-        "The memory for recent records of all partitions; older records are read from disk."
+        "The memory for recent records of all partitions. By default an eighth of --memory, up to 128 MiB."
     )
     static let diskReserve = Setting(
         "disk-reserve-bytes",

@@ -25,6 +25,12 @@ public enum SettingLimits {
     /// The keyspace quota, as in etcd.
     public static let quotaBytesDefault = 2 << 30
 
+    /// A node needs about a quarter of the minimum when idle; the maximum is more than any machine has.
+    public static let memoryBytes = (128 << 20)...(1 << 50)
+
+    /// Under load, records take up to this many times their budget.
+    static let recordMemoryOverhead = 3
+
     /// Larger than any disk, and small enough that sums with it cannot overflow.
     public static let diskReserveBytes = 0...(1 << 60)
 }

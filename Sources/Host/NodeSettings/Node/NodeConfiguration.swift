@@ -67,8 +67,10 @@ public struct NodeConfiguration: Sendable {
     public var heartbeatMilliseconds: Int?
     public var electionMilliseconds: Int?
 
+    public var memory = MemoryBudget(.unlimited)
+
     /// The memory for records of all partitions together.
-    public var recordMemoryBytes = Limits.recordMemoryBytes
+    public var recordMemoryBytes: Int { memory.recordBytes }
 
     /// Free disk space that topics may not use; nil derives it from the size of the disk.
     public var diskReserveBytes: Int?

@@ -3,8 +3,11 @@ internal import Groups
 extension Settings {
     /// Validates the settings.
     ///
-    /// It reads no certificate and does not touch the data directory.
-    public func nodeConfiguration() throws(CLIError) -> NodeConfiguration {
+    /// It reads no certificate and does not touch the data directory. `available` is the memory that
+    /// the system allows the process.
+    public func nodeConfiguration(
+        available: MemoryLimit = .unlimited
+    ) throws(CLIError) -> NodeConfiguration {
         let membership = try MembershipPlan(self)
         let plan = try ListenerPlan(self, peer: membership.peer)
         var node = NodeConfiguration(
@@ -29,6 +32,7 @@ extension Settings {
         node.kafkaSessionNanoseconds =
             try self[.kafkaSessionLifetime]?.nanoseconds(atLeast: "10s", example: "1h")
         try readLimits(into: &node)
+        try readMemory(into: &node, available: available)
         try readTiming(into: &node)
         return node
     }
@@ -47,12 +51,37 @@ extension Settings {
         if let value = self[.requestBytes] {
             node.requestBytesMax = try value.bytes(in: SettingLimits.requestBytes, example: "10MiB")
         }
-        if let value = self[.recordMemory] {
-            let range = Limits.recordMemoryBytesMin...Limits.recordMemoryBytesMax
-            node.recordMemoryBytes = try value.bytes(in: range, example: "128MiB")
-        }
         node.diskReserveBytes =
             try self[.diskReserve]?.bytes(in: SettingLimits.diskReserveBytes, example: "1GiB")
+    }
+
+    private func readMemory(
+        into node: inout NodeConfiguration,
+        available: MemoryLimit
+    ) throws(CLIError) {
+        let given = try self[.memory]?.bytes(in: SettingLimits.memoryBytes, example: "4GiB")
+        let limit = given.map { MemoryLimit(bytes: $0, source: .setting) } ?? available
+        let range = Limits.recordMemoryBytesMin...Limits.recordMemoryBytesMax
+        let records = try self[.recordMemory]?.bytes(in: range, example: "128MiB")
+        node.memory = MemoryBudget(
+            limit,
+            recordBytes: records,
+            requestBytesMax: node.requestBytesMax
+        )
+        if limit.bytes > available.bytes {
+            let message =
+                "the memory setting exceeds the \(available.bytes >> 20) MiB that are available, "
+                + "so the kernel may kill the node: lower it, or raise the cgroup limit"
+            node.warnings.append(SettingWarning(setting: Setting.memory.flag, message: message))
+        }
+        if let records, records * SettingLimits.recordMemoryOverhead > limit.bytes {
+            let message =
+                "records can take \(SettingLimits.recordMemoryOverhead) times their budget, which "
+                + "exceeds the node's \(limit.bytes >> 20) MiB: lower it, or give the node more memory"
+            node.warnings.append(
+                SettingWarning(setting: Setting.recordMemory.flag, message: message)
+            )
+        }
     }
 
     private func readTiming(into node: inout NodeConfiguration) throws(CLIError) {

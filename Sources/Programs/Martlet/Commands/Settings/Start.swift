@@ -24,7 +24,7 @@ struct Start: AsyncParsableCommand {
 
     func run() async throws {
         let configuration = try Output.usage { () throws(CLIError) in
-            try settings.load().nodeConfiguration()
+            try settings.load().nodeConfiguration(available: .ofThisProcess)
         }
         do {
             try await Server.run([configuration]) { nodes in

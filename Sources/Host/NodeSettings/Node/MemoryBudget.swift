@@ -1,0 +1,76 @@
+internal import Groups
+
+/// The memory that a node may use, and the origin of that number.
+public struct MemoryLimit: Sendable, Equatable {
+    public enum Source: String, Sendable {
+        /// `--memory`.
+        case setting
+        case cgroup
+        case physical
+    }
+
+    public let bytes: Int
+    public let source: Source
+
+    /// For settings that are validated without starting a node.
+    public static let unlimited = MemoryLimit(
+        bytes: SettingLimits.memoryBytes.upperBound,
+        source: .physical
+    )
+
+    public init(bytes: Int, source: Source) {
+        self.bytes = bytes
+        self.source = source
+    }
+}
+
+/// Divides a node's memory among everything that grows with load (docs/operations/memory.md).
+///
+/// Every budget is for the whole node, whatever its number of shards. The shares add up to eleven
+/// sixteenths; the rest is for keys and values, records in transit and the allocator's free memory.
+public struct MemoryBudget: Sendable, Equatable {
+    /// The memory that one replica of a partition, a coordinator or an empty keyspace is counted for.
+    public static let replicaBytes = 8 << 10
+
+    /// Larger buffers would only let slow clients fall further behind.
+    private static let bufferBytesMax = 1 << 30
+
+    public let limit: MemoryLimit
+
+    /// Recent records of all partitions.
+    public let recordBytes: Int
+
+    /// etcd requests that have arrived in part.
+    public let etcdRequestBytes: Int
+
+    /// etcd responses that clients have not read yet.
+    public let etcdResponseBytes: Int
+
+    /// Kafka requests that have arrived in part and responses that clients have not read yet, together.
+    public let kafkaBufferBytes: Int
+
+    /// The number of replicas above which creations are rejected.
+    public let replicaCapacity: Int
+
+    /// The part of `kafkaBufferBytes` above which fetches return no records.
+    public var kafkaResponseBytes: Int { kafkaBufferBytes / 2 }
+
+    /// `recordBytes` overrides the share of records.
+    ///
+    /// Two etcd requests of `requestBytesMax` always fit.
+    public init(
+        _ limit: MemoryLimit,
+        recordBytes: Int? = nil,
+        requestBytesMax: Int = SettingLimits.requestBytesDefault
+    ) {
+        // A smaller cgroup limit cannot be met, and must not make a budget zero.
+        let total = max(limit.bytes, SettingLimits.memoryBytes.lowerBound)
+        self.limit = limit
+        // The journal grows to several times the record memory, so more is not the default.
+        self.recordBytes = recordBytes ?? min(total / 8, Limits.recordMemoryBytes)
+        etcdRequestBytes = max(min(total / 16, Self.bufferBytesMax), 2 * requestBytesMax)
+        etcdResponseBytes = min(total / 8, Self.bufferBytesMax)
+        kafkaBufferBytes = min(total / 8, Self.bufferBytesMax)
+        replicaCapacity = total / 4 / Self.replicaBytes
+    }
+}

@@ -1,0 +1,56 @@
+import NodeSettings
+import Testing
+
+@Suite struct MemoryBudgetTests {
+    private let container = MemoryLimit(bytes: 1 << 30, source: .cgroup)
+
+    private func configured(_ flags: String) throws -> NodeConfiguration {
+        try settings("--dev " + flags).nodeConfiguration(available: container)
+    }
+
+    private func mebibytes(_ budget: MemoryBudget) -> [Int] {
+        [
+            budget.recordBytes, budget.etcdRequestBytes, budget.etcdResponseBytes,
+            budget.kafkaBufferBytes,
+        ]
+        .map { $0 >> 20 }
+    }
+
+    @Test func budgetsFollowTheCgroupLimit() throws {
+        let node = try configured("")
+        #expect(node.memory.limit == container && node.warnings.isEmpty)
+        #expect(mebibytes(node.memory) == [128, 64, 128, 128])
+        #expect(node.memory.replicaCapacity == 32_768)
+    }
+
+    @Test func theSettingReplacesIt() throws {
+        let memory = try configured("--memory 256MiB").memory
+        #expect(memory.limit == MemoryLimit(bytes: 256 << 20, source: .setting))
+        #expect(mebibytes(memory) == [32, 16, 32, 32])
+        #expect(memory.replicaCapacity == 8_192)
+    }
+
+    @Test func budgetsHaveCeilingsAndFloors() {
+        let large = MemoryBudget(MemoryLimit(bytes: 64 << 30, source: .physical))
+        #expect(mebibytes(large) == [128, 1_024, 1_024, 1_024])
+        let tiny = MemoryBudget(MemoryLimit(bytes: 4_096, source: .cgroup))
+        #expect(mebibytes(tiny) == [16, 8, 16, 16])
+    }
+
+    @Test func explicitSettingsWin() throws {
+        let node = try configured(
+            "--memory 256MiB --record-memory-bytes 64MiB --max-request-bytes 32MiB"
+        )
+        #expect(mebibytes(node.memory) == [64, 64, 32, 32] && node.warnings.isEmpty)
+    }
+
+    @Test(arguments: ["--memory", "--record-memory-bytes"])
+    func aSettingThatDoesNotFitIsAWarning(_ flag: String) throws {
+        #expect(try configured("\(flag) 2GiB").warnings.map(\.setting) == [flag])
+    }
+
+    @Test(arguments: ["0", "-1GiB", "127MiB", "4G", "lots", "9999999999GiB"])
+    func anInvalidSizeIsRejected(_ size: String) {
+        #expect(throws: CLIError.self) { try configured("--memory \(size)") }
+    }
+}
