@@ -111,7 +111,8 @@ let modules: [Module] = [
         name: "Groups",
         layer: .host,
         uses: [
-            "Access", "Bytes", "Controller", "Coordinators", "Credentials", "Digests", "Environment",
+            "Access", "Bytes", "Controller", "Coordinators", "Credentials", "Digests",
+            "Environment",
             "EtcdWire",
             "Journal", "Keyspace", "KeyspaceModel", "Model", "PeerWire", "RaftCore", "Segments",
             "Streams",
@@ -170,13 +171,20 @@ let modules: [Module] = [
         name: "EtcdFront",
         layer: .fronts,
         uses: [
-            "Access", "Bytes", "Controller", "Credentials", "Digests", "Environment", "EtcdWire", "Groups",
-            "HTTP2Wire",
-            "Keyspace", "KeyspaceModel", "Model", "RaftCore", "Telemetry", "Transport",
+            "Access", "Bytes", "Controller", "Credentials", "Digests", "Environment", "EtcdWire",
+            "Groups", "HTTP2Wire", "Keyspace", "KeyspaceModel", "Model", "RaftCore", "Sessions",
+            "Telemetry",
         ],
-        packages: [nioCore],
-        testUses: ["PeerWire"],
-        testPackages: [nioEmbedded]
+        packages: [deque],
+        testUses: ["EtcdHTTP", "NodeRuntime", "PeerWire"],
+        testPackages: [nioCore, nioEmbedded]
+    ),
+    Module(
+        name: "EtcdHTTP",
+        layer: .fronts,
+        uses: ["EtcdFront", "HTTP2Wire", "SessionsNIO", "Transport"],
+        packages: [nioCore, nioHTTP1],
+        hasTests: false
     ),
 
     Module(
@@ -222,13 +230,16 @@ let modules: [Module] = [
         name: "Martlet",
         layer: .programs,
         uses: [
-            "Bytes", "Client", "Digests", "NodeSettings", "Controller", "Credentials", "Environment",
-            "EtcdFront", "EtcdWire",
+            "Bytes", "Client", "Digests", "NodeSettings", "Controller", "Credentials",
+            "Environment",
+            "EtcdFront", "EtcdHTTP", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "NodeRuntime", "Sessions", "SessionsNIO", "Transport", "YAML",
         ],
-        packages: [argumentParser, nioCore, nioHTTP1, nioPosix, nioSSL, logging, deque, heap, hummingbird]
+        packages: [
+            argumentParser, nioCore, nioHTTP1, nioPosix, nioSSL, logging, deque, heap, hummingbird,
+        ]
     ),
     Module(
         name: "Simulator",
@@ -268,7 +279,7 @@ let wanted: [String] =
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
     "Bytes", "Compression", "NodeSettings", "Controller", "Coordinators", "Credentials",
-    "Environment", "EtcdFront",
+    "Environment", "EtcdFront", "EtcdHTTP", "NodeRuntime", "Sessions",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
     "Transport",
@@ -364,7 +375,7 @@ if wanted.contains("FuzzTargets") {
     targets += [
         .target(
             name: "FuzzTargets",
-            dependencies: reach(of: fuzzed) + [nioCore],
+            dependencies: reach(of: fuzzed) + [nioCore, nioEmbedded],
             path: "Tests/Fuzz/Targets",
             swiftSettings: settings
         ),

@@ -1,3 +1,7 @@
+internal import Credentials
+public import HTTP2Wire
+public import Model
+
 /// What an operator may tune.
 public struct EtcdFrontSettings: Sendable {
     /// How long a watch with `progress_notify` stays without word; etcd's default.
@@ -13,7 +17,27 @@ public struct EtcdFrontSettings: Sendable {
 
     public var limits = RequestLimits()
 
-    public init() {}
+    /// The node-wide limit on the bytes of requests that are incomplete or on their way to a shard.
+    public var requestBudgetBytes = 1 << 30
+
+    /// The node-wide limit on the bytes of responses that wait for their clients.
+    ///
+    /// Above it, a response that its client does not take at once ends its stream.
+    public var responseBudgetBytes = 1 << 30
+
+    /// The PBKDF2 iterations for new passwords.
+    public var passwordIterations = SCRAMCredential.iterationsByDefault
+
+    /// What each gRPC connection allows its client.
+    public var http2 = HTTP2Settings()
+
+    /// Chooses the ID of an added member from its peer URLs; by default the ID is random.
+    public var chooseMemberID: (@Sendable ([String]) -> NodeID)?
+
+    public init() { http2.concurrentStreams = Limits.streamsPerConnectionMax }
+
+    /// The response bytes that a call may have on their way to, or waiting on, another shard.
+    var remoteWindowBytes: Int { http2.streamWritableBytes }
 
     /// Lengthens the timeouts that must outlast an election, by etcd's rules.
     public mutating func allow(electionMilliseconds: Int) {

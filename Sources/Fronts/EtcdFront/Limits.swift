@@ -1,15 +1,15 @@
 /// What a client may cost before it is told to stop.
 public enum Limits {
-    /// Connections of one shard; each costs a socket and some kilobytes.
+    /// Connections of one node; each costs a socket and some kilobytes.
     public static let connectionsMax = 20_000
 
     /// How long a connection may take to say whether it speaks HTTP/2 or HTTP/1: longer than any
     /// client and network need, and short beside what it takes to fill all places.
     public static let silenceNanosecondsMax: UInt64 = 30_000_000_000
 
-    /// How long a connection of plain HTTP is kept between two requests, or within one that does not
+    /// How long an HTTP/1 connection is kept between two requests, or within one that does not
     /// come to its end: Prometheus asks once a minute.
-    public static let plainSilenceNanosecondsMax: UInt64 = 120_000_000_000
+    public static let http1IdleNanosecondsMax: UInt64 = 120_000_000_000
 
     /// How often it is looked whether a stream that wants a leader still has one, in the time that it may
     /// be without.
@@ -34,14 +34,8 @@ public enum Limits {
     /// from filling the memory with requests that never end.
     static let gatheredBytesMin = 64 << 20
 
-    /// The same of all connections of a shard: so many hold parts of requests only together.
-    public static let gatheredBytesOfAllMax = 1 << 30
-
-    /// Answers of all connections of a shard that wait for clients who do not read.
-    ///
-    /// Above, an answer that its client does not take at once ends its stream. One connection may
-    /// hold a quarter.
-    public static let queuedBytesOfAllMax = 1 << 30
+    /// What a message between shards is charged beyond its payload.
+    static let hopOverheadBytes = 128
 
     /// A range that passes more keys, deleted ones too, is read by workers, so that it does not hold
     /// up the loop: to read, encode and send as many takes a fifth of a millisecond.
@@ -74,13 +68,13 @@ public enum Limits {
     /// Calls of Lock and Election that one connection may have wait; each costs a watch.
     public static let recipesPerConnectionMax = 1_024
 
-    /// The same of all connections, with those whose callers have gone and that leave their queues.
+    /// The same for the whole node, with those whose callers have gone and that leave their queues.
     public static let recipesMax = 50_000
 
     /// How long a login's token is good that nobody uses: etcd's `--auth-token-ttl`.
     static let tokenNanoseconds: UInt64 = 300_000_000_000
 
-    /// Tokens that are remembered: some dozen megabytes.
+    /// Tokens that a node remembers: some dozen megabytes.
     static let tokensMax = 100_000
 
     /// Of the key that signs tokens: as long as the hash's words are worth.
@@ -143,19 +137,11 @@ public enum Limits {
     /// The largest answer, as etcd's server sends none above: 2 GiB less a byte.
     public static let responseBytesMax = Int(Int32.max)
 
-    /// The head of a plain HTTP request; browsers' cookies included.
-    public static let plainHeadBytesMax = 16 * 1024
+    /// The request line and headers of an HTTP/1 request, including a browser's cookies.
+    public static let http1HeadBytesMax = 16 * 1024
 
-    /// The line before a chunk of a body, or one behind the last.
-    static let chunkLineBytesMax = 4 * 1024
-
-    /// Answers of plain HTTP that wait for the client before no more requests are looked at; with
-    /// the last answer it may be more.
-    public static let plainOutputBytesMax = 256 * 1024
-
-    /// Plain HTTP requests that wait behind the one being answered, in bytes; with more waiting,
-    /// nothing is read.
-    public static let plainInputBytesMax = 64 * 1024
+    /// The bytes of pipelined HTTP/1 requests at which a connection stops reading.
+    static let http1PipelinedBytesMax = 64 * 1024
 
     /// Peer URLs of one member: each is dialled in turn.
     static let peerURLsMax = 16

@@ -1,13 +1,18 @@
 import Bytes
+import Environment
+import EtcdHTTP
 import EtcdWire
+import Model
+import NIOCore
+import NIOEmbedded
+import NodeRuntime
 
 @testable import EtcdFront
 
 /// HTTP/1.1 as probes and the JSON gateway get it, and the keys of the recipes.
 extension FuzzTarget {
     static let frontTargets: [FuzzTarget] = [
-        // A head's lines become strings; `plainHeadBytesMax` bounds them.
-        FuzzTarget("http1", bytesPerByte: 64, samples: { http1Samples }, http1),
+        FuzzTarget("http1", samples: { http1Samples }, http1),
         FuzzTarget("recipe-keys", samples: { [ByteSlice("election").prefixed(7)] }, recipeKeys),
     ]
 
@@ -18,62 +23,44 @@ extension FuzzTarget {
         "POST /v3/kv/put HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n3\r\n{\"a\r\n4;x=y\r\n\":1}\r\n0\r\nt: u\r\n\r\n",
     ]
 
-    private static let bodyBytesMax = 4_096
-
-    /// Pieces this long cost the square of their length.
+    /// Longer inputs are not also sent byte by byte.
     private static let piecesBytesMax = 1_024
 
+    /// The target runs the etcd port's pipeline on a node, so it has no bound on decoding memory.
     private static func http1(_ input: ByteSlice, _ run: FuzzRun) {
-        var whole = PlainConversation()
-        run.decoding { whole.hear(input.array) }
-        for request in whole.requests {
-            _ = PlainHTTP(request)
-            _ = GatewayRequest.method(of: request.path)
-        }
+        let whole = statuses(for: [input.array], run)
         guard input.count <= piecesBytesMax else { return }
-        var pieces = PlainConversation()
-        for byte in input.array { pieces.hear([byte]) }
-        run.expect(whole.requests == pieces.requests, "fragments changed what was asked")
-        run.expect(whole.bodies == pieces.bodies, "fragments changed a body")
-        run.expect(whole.failure == pieces.failure, "fragments changed why it was refused")
+        let pieces = statuses(for: input.array.map { [$0] }, run)
+        run.expect(whole == pieces, "fragments changed the statuses from \(whole) to \(pieces)")
     }
 
-    /// The requests of a connection, as the front takes them from what has come so far.
-    private struct PlainConversation {
-        private var input: [UInt8] = []
-        private var open: PlainBody?
-        private(set) var requests: [PlainRequest] = []
-        private(set) var bodies: [[UInt8]] = []
-        private(set) var failure: PlainRequest.Failure?
-
-        mutating func hear(_ bytes: [UInt8]) {
-            guard failure == nil else { return }
-            input += bytes
-            do throws(PlainRequest.Failure) {
-                while try takeHead(), try takeBody() {}
-            } catch {
-                failure = error
-            }
+    /// Sends the pieces to a new node, and returns the final status lines of its responses.
+    private static func statuses(for pieces: [[UInt8]], _ run: FuzzRun) -> [String] {
+        let id = NodeID(1)
+        let node = InMemoryNode(
+            .inMemory(id, of: [id]),
+            random: ConstantRandom(),
+            fronts: [EtcdFront.factory(EtcdFrontSettings())]
+        )
+        node.advance(milliseconds: 100)
+        let front = node.front(EtcdFront.self)
+        let channel = EmbeddedChannel(handler: EtcdPortHandler(front))
+        for piece in pieces { channel.pipeline.fireChannelRead(ByteBuffer(bytes: piece)) }
+        channel.pipeline.fireChannelReadComplete()
+        repeat { node.settle() } while node.workers.runNext()
+        var lines: [String] = []
+        while let buffer = try? channel.readOutbound(as: ByteBuffer.self) {
+            let start = String(decoding: buffer.readableBytesView.prefix(12), as: UTF8.self)
+            if start.hasPrefix("HTTP/1.1 "), start != "HTTP/1.1 100" { lines.append(start) }
         }
+        _ = try? channel.finish(acceptAlreadyClosed: true)
+        run.expect(front.connectionCount == 0, "the connection outlived its channel")
+        run.expect(front.connections.requestBytes == 0, "request bytes stayed in the budget")
+        return lines
+    }
 
-        private mutating func takeHead() throws(PlainRequest.Failure) -> Bool {
-            if open != nil { return true }
-            guard let head = try PlainRequest.take(from: &input) else { return false }
-            requests.append(head)
-            open = try PlainBody(head.body, limit: bodyBytesMax)
-            return true
-        }
-
-        private mutating func takeBody() throws(PlainRequest.Failure) -> Bool {
-            guard var body = open else { return false }
-            open = nil
-            guard try body.take(from: &input) else {
-                open = body
-                return false
-            }
-            bodies.append(body.bytes)
-            return true
-        }
+    private final class ConstantRandom: RandomSource {
+        func next() -> UInt64 { 1 << 63 }
     }
 
     private static func recipeKeys(_ input: ByteSlice, _ run: FuzzRun) {

@@ -15,10 +15,7 @@ import Testing
     }
 
     private static func get(_ path: String, _ node: Node) throws -> String {
-        let client = try TestClient(node)
-        try client.send(Array("GET \(path) HTTP/1.1\r\nHost: localhost\r\n\r\n".utf8))
-        node.turn()
-        return try client.takeText()
+        try RawClient(node).ask("GET \(path) HTTP/1.1\r\nHost: localhost\r\n\r\n")
     }
 
     @Test func whatWouldExceedTheQuotaIsRefusedAndRaisesTheAlarm() throws {

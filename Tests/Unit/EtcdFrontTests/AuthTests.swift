@@ -5,6 +5,7 @@ import HTTP2Wire
 import Keyspace
 import KeyspaceModel
 import Model
+import NodeRuntime
 import Testing
 
 @testable import EtcdFront
@@ -72,7 +73,7 @@ import Testing
         for method in EtcdMethod.allCases where !open.contains(method) {
             let nobody = try client.call(method, RangeRequest(key: "a"))
             let liar = try client.call(method, RangeRequest(key: "a"), fields: [("token", "1.2.3")])
-            guard method.isOfRecipes else {
+            guard method.family == .concurrency else {
                 #expect(Self.said(nobody) == Self.nobody, "\(method)")
                 #expect(Self.said(liar) == Self.ended, "\(method)")
                 continue
@@ -313,14 +314,14 @@ import Testing
     @Test func aLoginUnderWayDoesNotEnableWhatRootDisables() throws {
         let (node, client) = try Self.guarded()
         let root = try Self.logIn(client, "root", "r")
-        node.workers.pause()
+        node.areWorkersPaused = true
         let other = try TestClient(node)
         let stream = other.open(.authenticate)
         other.http.finishRequest(stream, AuthenticateRequest(name: "ann", password: "a").encoded)
         try other.exchange()
         #expect(node.workers.waitingCount == 1)
         #expect(try client.call(.authDisable, AuthDisableRequest(), fields: root).status == .ok)
-        node.workers.resume()
+        node.areWorkersPaused = false
         try other.exchange()
         #expect(other.replies[stream]?.message == "etcdserver: authentication is not enabled")
         #expect(try client.call(.put, PutRequest(key: "z")).status == .ok)
@@ -367,7 +368,7 @@ import Testing
     @Test func theGatewayTakesAnAuthorization() throws {
         let (node, client) = try Self.guarded()
         let ann = try Self.logIn(client, "ann", "a")
-        let plain = try TestClient(node)
+        let plain = try RawClient(node)
         for (header, status) in [
             ("", "400 Bad Request"), ("Authorization: x\r\n", "401 Unauthorized"),
             ("Authorization: \(ann[0].1)\r\n", "200 OK"),

@@ -3,8 +3,6 @@ import EtcdWire
 import HTTP2Wire
 import Keyspace
 import KeyspaceModel
-import NIOCore
-import NIOEmbedded
 import Testing
 
 @testable import EtcdFront
@@ -14,13 +12,13 @@ import Testing
     private static let big = ByteSlice([UInt8](repeating: 1, count: 1_000_000))
 
     @Test func anAnswerWithoutRoomEndsWithAReasonAndNotWithAHole() throws {
-        let node = Node()
+        var settings = EtcdFrontSettings()
+        settings.http2.queuedBytesMax = 300_000
+        let node = Node(settings: settings)
         var own = HTTP2Settings()
         own.streamWindowBytes = 65_535
         own.connectionWindowBytes = 65_535
-        var servers = EtcdConnection.settings
-        servers.queuedBytesMax = 300_000
-        let client = try TestClient(node, own: own, servers: servers)
+        let client = try TestClient(node, own: own)
         let _: PutResponse = try client.call(.put, PutRequest(key: "a", value: Self.big))
         let request = RangeRequest(key: "a", serializable: true)
         let streams = [client.open(.range), client.open(.range), client.open(.range)]
@@ -44,7 +42,7 @@ import Testing
         let stream = client.open(.range)
         client.http.finishRequest(stream, RangeRequest(key: "a").encoded)
         client.http.beginShutdown()
-        client.channel.isWritable = false
+        client.becomeUnwritable()
         try client.exchange()
         #expect(client.isConnected)
         try client.becomeWritable()
@@ -60,7 +58,7 @@ import Testing
         let stream = client.open(.range)
         client.http.finishRequest(stream, RangeRequest(key: "a").encoded)
         client.http.beginShutdown()
-        client.channel.isWritable = false
+        client.becomeUnwritable()
         try client.exchange()
         node.pass(milliseconds: 29_000)
         #expect(client.isConnected)
@@ -75,10 +73,10 @@ import Testing
         let stream = client.open(.put)
         client.http.finishRequest(stream, PutRequest(key: "a").encoded)
         try client.exchange()
-        node.front.stop()
+        node.beginShutdown()
         try client.exchange()
         #expect(client.reply(stream).status == nil)
-        node.front.finishStop()
+        node.finishShutdown()
         try client.exchange()
         #expect(client.reply(stream).status == .unavailable)
         #expect(client.reply(stream).message == "etcdserver: server stopped")
@@ -105,36 +103,12 @@ import Testing
         #expect(client.reply(stream).status == .deadlineExceeded)
     }
 
-    @Test func requestsWithLargeAnswersWaitUntilTheClientReads() throws {
-        let node = Node()
-        var session = PlainHTTPSession(servesCalls: true)
-        let requests = 60
-        let text = String(repeating: "GET /metrics HTTP/1.1\r\nHost: h\r\n\r\n", count: requests)
-        Array(text.utf8).withUnsafeBytes { session.receive($0) }
-        var answers = 0
-        var rounds = 0
-        while answers < requests, rounds < 2 * requests {
-            guard case .nothing = session.advance(node.front) else { break }
-            rounds += 1
-            let output = String(decoding: session.output, as: UTF8.self)
-            let given = output.split(separator: "HTTP/1.1 200 OK").count
-            try #require(given > 0)
-            #expect(session.output.count <= Limits.plainOutputBytesMax + output.utf8.count / given)
-            answers += given
-            session.output = []
-        }
-        #expect(answers == requests)
-        #expect(rounds > 1)
-    }
-
-    @Test func plainAnswersWaitForTheSocket() throws {
-        let client = try TestClient(Node())
-        client.channel.isWritable = false
+    @Test func pipelinedHTTP1RequestsWaitForTheSocket() throws {
+        let client = try RawClient(Node())
+        client.setWritable(false)
         let request = "GET /version HTTP/1.1\r\nHost: h\r\n\r\n"
-        try client.send(Array(String(repeating: request, count: 3).utf8))
-        #expect(try client.takeText().isEmpty)
-        client.channel.isWritable = true
-        client.channel.pipeline.fireChannelWritabilityChanged()
-        #expect(try client.takeText().split(separator: "HTTP/1.1 200 OK").count == 3)
+        #expect(try client.ask(String(repeating: request, count: 3)).isEmpty)
+        client.setWritable(true)
+        #expect(try client.ask("").split(separator: "HTTP/1.1 200 OK").count == 3)
     }
 }

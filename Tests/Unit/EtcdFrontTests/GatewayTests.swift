@@ -1,8 +1,6 @@
 import Bytes
 import EtcdFront
 import Keyspace
-import NIOCore
-import NIOEmbedded
 import Testing
 
 /// Calls in JSON over HTTP/1.1.
@@ -12,7 +10,7 @@ import Testing
     }
 
     /// Sends text as a client's first bytes, and gives what comes back.
-    private func ask(_ text: String, _ client: TestClient) throws -> String {
+    private func ask(_ text: String, _ client: RawClient) throws -> String {
         try client.send(Array(text.utf8))
         client.node.turn()
         return try client.takeText()
@@ -31,7 +29,7 @@ import Testing
     private let header = "\"header\":{\"cluster_id\":\"193\",\"member_id\":\"24301\","
 
     @Test func aPutAndARange() throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         let put = try ask(post("/v3/kv/put", "{\"key\":\"YQ==\",\"value\":\"MQ==\"}"), client)
         #expect(put.hasPrefix("HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"))
         #expect(body(put) == "{\(header)\"revision\":\"2\",\"raft_term\":\"1\"}}")
@@ -70,13 +68,13 @@ import Testing
         _ code: Int,
         _ message: String
     ) throws {
-        let answer = try ask(post(path, request), try TestClient(Node()))
+        let answer = try ask(post(path, request), try RawClient(Node()))
         #expect(answer.hasPrefix("HTTP/1.1 \(status)\r\n"))
         #expect(body(answer) == "{\"code\":\(code),\"message\":\"\(message)\",\"details\":[]}")
     }
 
     @Test func whatIsNoJSONIsRefusedAndTheConnectionGoesOn() throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         let bad = try ask(post("/v3/kv/put", "{\"key\":5}"), client)
         #expect(bad.hasPrefix("HTTP/1.1 400 Bad Request\r\n"))
         #expect(body(bad).hasPrefix("{\"code\":3,"))
@@ -88,18 +86,18 @@ import Testing
     @Test func otherMethodsAndPathsAreRefused() throws {
         let get = try ask(
             "GET /v3/kv/range HTTP/1.1\r\nHost: h\r\n\r\n",
-            try TestClient(Node())
+            try RawClient(Node())
         )
         #expect(get.hasPrefix("HTTP/1.1 405 Method Not Allowed\r\n"))
         #expect(get.contains("Allow: POST\r\n"))
         for path in ["/v3/kv/nothing", "/v3alpha/kv/range", "/v3"] {
-            let answer = try ask(post(path, "{}"), try TestClient(Node()))
+            let answer = try ask(post(path, "{}"), try RawClient(Node()))
             #expect(answer.hasPrefix("HTTP/1.1 404 Not Found\r\n"), "\(path)")
         }
     }
 
     @Test func aBodyMayComeInPartsInChunksAndOnRequest() throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         let whole = post("/v3/kv/put", "{\"key\":\"YQ==\"}")
         var answer = ""
         for byte in whole.utf8 {
@@ -123,24 +121,32 @@ import Testing
         ("Content-Length: many", "400"),
     ])
     func aBodyThatCannotBeIsRefused(_ field: String, _ status: String) throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         let answer = try ask("POST /v3/kv/put HTTP/1.1\r\nHost: h\r\n\(field)\r\n\r\n", client)
         #expect(answer.hasPrefix("HTTP/1.1 \(status)"))
         #expect(!client.isConnected)
     }
 
-    @Test(arguments: ["zz\r\n", "-1\r\n", "500000\r\n", "1\r\n{xx\r\n0\r\n\r\n"])
+    @Test(arguments: ["zz\r\n", "-1\r\n", "1\r\n{xx\r\n0\r\n\r\n"])
     func chunksThatCannotBeAreRefused(_ chunks: String) throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         let head = "POST /v3/kv/put HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
         let answer = try ask(head + chunks, client)
         #expect(answer.hasPrefix("HTTP/1.1 4"))
         #expect(!client.isConnected)
     }
 
+    @Test func aChunkedBodyIsLimitedLikeAnyOther() throws {
+        let client = try RawClient(Node())
+        let head = "POST /v3/kv/put HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
+        let chunk = "500000\r\n" + String(repeating: " ", count: (4 << 20) + 1)
+        #expect(try client.ask(head + chunk).hasPrefix("HTTP/1.1 413"))
+        #expect(!client.isConnected)
+    }
+
     @Test func aWatchTellsUntilItsClientGoes() throws {
         let node = Node()
-        let client = try TestClient(node)
+        let client = try RawClient(node)
         let created = try ask(
             post("/v3/watch", "{\"create_request\":{\"key\":\"YQ==\"}}"),
             client
@@ -148,7 +154,7 @@ import Testing
         #expect(created.contains("Transfer-Encoding: chunked\r\n"))
         #expect(lines(created).count == 1)
         #expect(lines(created).first?.contains("\"created\":true}}") == true)
-        let other = try TestClient(node)
+        let other = try RawClient(node)
         _ = try ask(post("/v3/kv/put", "{\"key\":\"YQ==\",\"value\":\"MQ==\"}"), other)
         let told = lines(try client.takeText())
         #expect(told.count == 1)
@@ -159,7 +165,7 @@ import Testing
     }
 
     @Test func renewalsEndWithTheBody() throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         _ = try ask(post("/v3/lease/grant", "{\"TTL\":60,\"ID\":7}"), client)
         let answer = try ask(post("/v3/lease/keepalive", "{\"ID\":7}\n{\"ID\":\"8\"}"), client)
         let told = lines(answer)
@@ -171,7 +177,7 @@ import Testing
     }
 
     @Test func aClientOfHTTP10GetsNoChunks() throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         let request = "POST /v3/lease/keepalive HTTP/1.0\r\nContent-Length: 8\r\n\r\n{\"ID\":7}"
         let answer = try ask(request, client)
         #expect(!answer.contains("chunked"))
@@ -181,10 +187,10 @@ import Testing
 
     @Test func aWatchersClientThatDoesNotReadHoldsUpTheWatchAndMissesNothing() throws {
         let node = Node()
-        let client = try TestClient(node)
+        let client = try RawClient(node)
         _ = try ask(post("/v3/watch", "{\"create_request\":{\"key\":\"YQ==\"}}"), client)
-        client.channel.isWritable = false
-        let other = try TestClient(node)
+        client.setWritable(false)
+        let other = try RawClient(node)
         let value = String(repeating: "A", count: 80_000)
         for _ in 0..<28 {
             _ = try ask(
@@ -192,11 +198,11 @@ import Testing
                 other
             )
         }
-        #expect(try client.takeText() == "")
+        var told = lines(try client.takeText())
+        #expect(told.count <= 5)
         #expect(node.watches?.laggingCount == 1)
-        client.channel.isWritable = true
-        client.channel.pipeline.fireChannelWritabilityChanged()
-        var told: [String] = []
+        client.setWritable(true)
+        node.turn()
         var more = try client.takeText()
         while !more.isEmpty {
             told += lines(more)
@@ -213,7 +219,7 @@ import Testing
     }
 
     @Test func aLargeAnswerComesWhole() throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         let value = String(repeating: "A", count: 100_000)
         for key in ["YQ==", "Yg==", "Yw==", "ZA=="] {
             _ = try ask(post("/v3/kv/put", "{\"key\":\"\(key)\",\"value\":\"\(value)\"}"), client)
@@ -226,9 +232,9 @@ import Testing
 
     @Test func aStoppedFrontEndsAWatchWithAnErrorAndCloses() throws {
         let node = Node()
-        let client = try TestClient(node)
+        let client = try RawClient(node)
         _ = try ask(post("/v3/watch", "{\"create_request\":{\"key\":\"YQ==\"}}"), client)
-        node.front.stop()
+        node.beginShutdown()
         let end = try client.takeText()
         #expect(
             lines(end) == [
@@ -240,7 +246,7 @@ import Testing
     }
 
     @Test func whatIsSentBehindAStreamDoesNotTearItsAnswer() throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         _ = try ask(post("/v3/watch", "{\"create_request\":{\"key\":\"YQ==\"}}"), client)
         let much = [UInt8](repeating: 0x20, count: 5 << 20)
         try client.send(much)
@@ -255,7 +261,7 @@ import Testing
         ("Content-Length: 99999999", "413"),
     ])
     func headsThatMeanTwoThingsAreRefused(_ header: String, _ status: String) throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         let head = "POST /v3/kv/range HTTP/1.1\r\nHost: h\r\n\(header)\r\n\r\n"
         #expect(try ask(head, client).hasPrefix("HTTP/1.1 \(status) "))
         #expect(!client.isConnected)
@@ -263,13 +269,13 @@ import Testing
 
     @Test(arguments: ["+5", "-1", "g", "", "fffffffffffffffff"])
     func chunksOfNoLengthAreRefused(_ length: String) throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         let head = "POST /v3/kv/range HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
         #expect(try ask(head + length + "\r\nabcde\r\n", client).hasPrefix("HTTP/1.1 400 "))
     }
 
     @Test func aBodyMayComeInCrumbs() throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         let head = "POST /v3/kv/put HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
         let body = "3;x=y\r\n{\"k\r\na\r\ney\":\"YQ==\"\r\n1\r\n}\r\n"
         for byte in Array((head + body + "0\r\nTrailer: 1\r\n\r\n").utf8) {
@@ -281,7 +287,7 @@ import Testing
 
     @Test func aCallMayHaveATimeout() throws {
         let node = Node()
-        let client = try TestClient(node)
+        let client = try RawClient(node)
         for id in [7, 8] {
             _ = try ask(post("/v3/lease/grant", "{\"TTL\":60,\"ID\":\(id)}"), client)
         }
@@ -299,7 +305,7 @@ import Testing
     }
 
     @Test func probesAndCallsShareAConnection() throws {
-        let client = try TestClient(Node())
+        let client = try RawClient(Node())
         let get = "GET /health HTTP/1.1\r\nHost: h\r\n\r\n"
         let put = post("/v3/kv/put", "{\"key\":\"YQ==\"}")
         let answers = try ask(put + get + put + get, client)

@@ -6,15 +6,15 @@ import Keyspace
 import KeyspaceModel
 import NIOCore
 import NIOEmbedded
+import Sessions
 import Testing
 
 /// Clients that shut down their sending side before they have read their responses.
 @Suite struct HalfCloseTests {
     private func closeInput(_ client: TestClient, after bytes: [UInt8]) throws {
         try client.send(bytes)
-        client.channel.pipeline.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
+        client.channel.shutDownInput()
         client.node.turn()
-        client.channel.embeddedEventLoop.run()
     }
 
     @Test func completeCallsAreAnsweredAndOpenEndedOnesCancelled() throws {
@@ -69,8 +69,10 @@ import Testing
         ("POST /v3/watch HTTP/1.1\r\nHost: h\r\n\r\n", "context canceled\",\"details\":[]}"),
     ])
     func pipelinedRequestsAreAnsweredBeforeTheClose(_ last: String, _ ending: String) throws {
-        let client = try TestClient(Node())
-        try closeInput(client, after: Array("GET /health HTTP/1.1\r\nHost: h\r\n\r\n\(last)".utf8))
+        let client = try RawClient(Node())
+        try client.send(Array("GET /health HTTP/1.1\r\nHost: h\r\n\r\n\(last)".utf8))
+        client.channel.pipeline.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
+        client.node.turn()
         let text = try client.takeText()
         #expect(text.hasPrefix("HTTP/1.1 200") && text.hasSuffix(ending), "\(text)")
         #expect(client.node.keyspace?.keyCount == 0)

@@ -4,6 +4,7 @@ import HTTP2Wire
 import Keyspace
 import KeyspaceModel
 import Model
+import Sessions
 import Testing
 
 @testable import EtcdFront
@@ -21,7 +22,7 @@ import Testing
     }
 
     private func status(_ line: String, _ headers: String, body: String = "") throws -> Int? {
-        let plain = try TestClient(client.node)
+        let plain = try RawClient(client.node)
         let text = "\(line) HTTP/1.0\r\n\(headers)\r\nContent-Length: \(body.count)\r\n\r\n\(body)"
         try plain.send(Array(text.utf8))
         plain.node.turn()
@@ -94,7 +95,7 @@ import Testing
     ])
     func clientURLsAreRewritten(_ domain: String, _ advertised: String, _ listed: String) throws {
         let members = advertised.split(separator: " ").enumerated().map { index, address in
-            ClusterView.Member(
+            ClusterMember(
                 id: NodeID(UInt64(index + 1)),
                 name: "",
                 peerURLs: [],
@@ -102,12 +103,9 @@ import Testing
             )
         }
         let host = try #require(KeyspaceHost("a.keyspace.\(domain)"))
-        let view = host.rewriting(
-            ClusterView(cluster: ClusterID(1), members: members),
-            local: members[0]
-        )
+        let view = host.rewriting(members, local: members[0])
         let expected = listed.split(separator: " ").map { "https://a.keyspace.\($0)" }
-        #expect(view.members.flatMap(\.clientURLs) == expected)
-        #expect(view.members.count == members.count)
+        #expect(view.flatMap(\.clientURLs) == expected)
+        #expect(view.count == members.count)
     }
 }

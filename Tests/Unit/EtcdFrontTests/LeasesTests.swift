@@ -3,6 +3,7 @@ import EtcdFront
 import EtcdWire
 import HTTP2Wire
 import KeyspaceModel
+import NodeRuntime
 import Testing
 
 @Suite struct LeasesTests {
@@ -107,13 +108,13 @@ import Testing
             node.grant(LeaseGrantRequest(ttl: 1_000_000 - id, id: id))
         }
         node.turn()
-        node.workers.pause()
+        node.areWorkersPaused = true
         let stream = client.open(.leaseLeases)
         client.http.finishRequest(stream, LeaseLeasesRequest().encoded)
         try client.exchange()
         #expect(node.workers.waitingCount == 1)
         let _: LeaseRevokeResponse = try client.call(.leaseRevoke, LeaseRevokeRequest(id: 7))
-        node.workers.resume()
+        node.areWorkersPaused = false
         let lists = try client.take(stream, as: LeaseLeasesResponse.self)
         #expect(lists.first?.leases.map(\.id) == (1...count).reversed())
         #expect(client.reply(stream).status == .ok)
@@ -129,12 +130,12 @@ import Testing
         let keys = (0...Limits.keysReadOnLoopMax).map { ByteSlice("k\(100_000 + $0)") }
         for key in keys { node.put(PutRequest(key: key, lease: 77)) }
         node.turn()
-        node.workers.pause()
+        node.areWorkersPaused = true
         let stream = client.open(.leaseTimeToLive)
         client.http.finishRequest(stream, LeaseTimeToLiveRequest(id: 77, keys: true).encoded)
         try client.exchange()
         #expect(node.workers.waitingCount == 1)
-        node.workers.resume()
+        node.areWorkersPaused = false
         let answers = try client.take(stream, as: LeaseTimeToLiveResponse.self)
         #expect(answers.first?.keys == keys)
         #expect(answers.first?.grantedTTL == 60)

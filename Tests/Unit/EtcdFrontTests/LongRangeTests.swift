@@ -5,6 +5,7 @@ import Keyspace
 import KeyspaceModel
 import Model
 import NIOEmbedded
+import NodeRuntime
 import Testing
 
 @testable import EtcdFront
@@ -44,7 +45,7 @@ import Testing
     @Test func allKeysComeOfTheRevisionThatWasAskedFor() throws {
         let node = Node()
         let client = try client(of: node)
-        node.workers.pause()
+        node.areWorkersPaused = true
         let stream = client.open(.range)
         client.http.finishRequest(stream, all.encoded)
         try client.exchange()
@@ -52,7 +53,7 @@ import Testing
             .deleteRange,
             DeleteRangeRequest(key: "k", rangeEnd: "k03")
         )
-        node.workers.resume()
+        node.areWorkersPaused = false
         let responses = try client.take(stream, as: RangeResponse.self)
         let response = try #require(responses.first)
         #expect(response.kvs.map(\.key) == (0..<Self.keys).map(key))
@@ -97,15 +98,11 @@ import Testing
         try client.send(client.http.takeOutput())
         node.turn()
         // Nothing that the server sends is read, so no window opens.
-        while node.workers.runNext() { client.channel.embeddedEventLoop.run() }
         #expect(client.reply(stream).messages.isEmpty)
         let most = Limits.streamBacklogBytes + Limits.workerPieceBytes
-        guard case .etcd(let connection) = node.front.connection(0) else {
-            Issue.record("no connection")
-            return
-        }
-        #expect(connection.http.queuedBytes > 0)
-        #expect(connection.http.queuedBytes <= most)
+        let queued = node.front.connections.queueAllowance.bytes
+        // A hop adds its window.
+        #expect(queued > 0 && queued <= (node.fronts.count == 1 ? most : 2 * most))
         client.http.reset(stream, .cancel)
         try client.exchange()
         #expect(node.workers.waitingCount == 0)

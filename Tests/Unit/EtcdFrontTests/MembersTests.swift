@@ -24,21 +24,6 @@ import Testing
             )
         }
         node.turn()
-        node.front.refreshCluster = { [weak node] in
-            guard let node, let image = node.shard.metadata else { return }
-            node.front.cluster = ClusterView(
-                cluster: ClusterID(0xc1),
-                members: image.members.map {
-                    ClusterView.Member(
-                        id: $0.id,
-                        name: image.node($0.id)?.name ?? "",
-                        peerURLs: $0.peerURLs,
-                        clientURLs: [],
-                        isLearner: $0.isLearner
-                    )
-                }
-            )
-        }
         return try TestClient(node)
     }
 
@@ -168,7 +153,7 @@ import Testing
         let client = try client()
         let request = MemberAddRequest(peerURLs: ["http://10.0.0.2:2380"])
         let _: MemberAddResponse = try client.call(.memberAdd, request)
-        client.node.front.isConnected = { _ in false }
+        client.node.disconnectPeers()
         let learner = MemberAddRequest(peerURLs: ["http://10.0.0.3:2380"], isLearner: true)
         let refusal = try client.refusal(.memberAdd, learner)
         #expect(refusal.status == .unavailable)
@@ -178,7 +163,7 @@ import Testing
     /// Else who is down would have to go before there is anybody in its place.
     @Test func aLearnerInThePlaceOfAnotherIsAddedWhileAMemberCannotBeReached() throws {
         let client = try client()
-        client.node.front.isConnected = { _ in false }
+        client.node.disconnectPeers()
         let request = MemberAddRequest(peerURLs: ["http://10.0.0.2:2380"])
         let _: MemberAddResponse = try client.call(.memberAdd, request)
         var third = MemberAddRequest(peerURLs: ["http://10.0.0.3:2380"], isReplacement: true)
@@ -204,18 +189,7 @@ import Testing
     @Test func aLearnerServesOnlyWhatNeedNotBeFresh() throws {
         let client = try client()
         let _: PutResponse = try client.call(.put, PutRequest(key: "a", value: "1"))
-        client.node.front.cluster = ClusterView(
-            cluster: ClusterID(0xc1),
-            members: [
-                ClusterView.Member(
-                    id: own.id,
-                    name: "n1",
-                    peerURLs: [],
-                    clientURLs: [],
-                    isLearner: true
-                )
-            ]
-        )
+        client.node.becomeLearner()
         let stale: RangeResponse = try client.call(
             .range,
             RangeRequest(key: "a", serializable: true)

@@ -9,10 +9,7 @@ import Testing
 
 @Suite struct MetricsTests {
     private func page(_ node: Node) throws -> String {
-        let client = try TestClient(node)
-        try client.send(Array("GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n".utf8))
-        node.turn()
-        return try client.takeText()
+        try RawClient(node).ask("GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n")
     }
 
     private func value(_ name: String, _ page: String) -> String? {
@@ -109,26 +106,26 @@ import Testing
 
     @Test func healthsAreCounted() throws {
         let node = Node()
-        let client = try TestClient(node)
+        let client = try RawClient(node)
         try client.send(Array("GET /health HTTP/1.1\r\nHost: h\r\n\r\n".utf8))
         node.turn()
         #expect(value("etcd_server_health_success", try page(node)) == "1")
         #expect(value("etcd_server_health_failures", try page(Node(isAlone: false))) == "0")
     }
 
-    /// What a driver adds included, as it runs in a node.
     @Test func aNodeShowsEveryFamilyOfTheTableOnce() throws {
         let node = Node(isAlone: false)
-        let metrics = ShardMetrics(of: .defaultKeyspace, peers: [NodeID(0x5eee)])
-        node.front.writeMetrics = { page in
-            page.write(.build, labelled: "1")
-            page.write(.loopHolds, Histogram.loopTime)
-            page.write(metrics, of: node.shard) { _ in 0 }
-            page.writeProcess()
-        }
+        var ofProgram = Exposition()
+        ofProgram.write(.build, labelled: "1")
+        ofProgram.write(.loopHolds, Histogram.loopTime)
+        ofProgram.writeProcess()
+        let ofThreads = [
+            "etcd_network_peer_sent_failures_total", "martlet_per_shard_cpu_seconds_total",
+        ]
         let shown = try page(node).split(separator: "\n").filter { $0.hasPrefix("# TYPE ") }
         let table = Metric.all.filter {
-            !Metric.streams.contains($0) && ($0 != .quota || node.shard.quotaBytes != nil)
+            !Metric.streams.contains($0) && !ofProgram.families.contains($0) && $0 != .quota
+                && !ofThreads.contains($0.name)
         }.map {
             "# TYPE \($0.name) \($0.kind)"
         }

@@ -1,64 +1,54 @@
 import Bytes
 import Controller
 import Environment
-import EtcdFront
 import EtcdWire
+import Glibc
 import Groups
 import Keyspace
 import KeyspaceModel
 import Model
+import NodeRuntime
 import PeerWire
 import RaftCore
+import Sessions
+import Synchronization
+import Telemetry
 
-/// A cluster of one: the shard and its front as they run, with a disk that is always at once done.
+@testable import EtcdFront
+
+/// A node with the etcd front on the real runtime, in memory and on a manual clock.
 final class Node {
-    let shard: Shard
-    let front: EtcdFront
-    let workers = TestWorkers()
-    private let clock = HandClock()
+    /// `MARTLET_TEST_SHARDS=3` makes the clients of all tests reach their keyspaces through a hop.
+    static let defaultShardCount =
+        getenv("MARTLET_TEST_SHARDS").flatMap { Int(String(cString: $0)) } ?? 1
 
-    /// How many appends the disk still carries out; the rest waits.
-    var appendsLeft = Int.max
+    let memory: InMemoryNode
+    let overrides = HostOverrides()
 
-    private var effects = ShardEffects()
+    /// While true, `turn` leaves worker jobs waiting.
+    var areWorkersPaused = false
 
     init(
         settings: EtcdFrontSettings = EtcdFrontSettings(),
         isAlone: Bool = true,
-        quotaBytes: Int? = nil
+        quotaBytes: Int? = nil,
+        shardCount: Int = Node.defaultShardCount
     ) {
         var shardSettings = ShardSettings()
         shardSettings.quotaBytes = quotaBytes
         let id = NodeID(0x5eed)
-        let voters = isAlone ? [id] : [id, NodeID(0x5eee), NodeID(0x5eef)]
-        let configuration = GroupConfiguration(voters: voters.map { ReplicaID($0.number) })
-        let seeds = GroupSeed.ofNewCluster(configuration)
-        shard = Shard(
-            node: id,
-            peers: voters,
-            boots: 1,
-            settings: shardSettings,
-            recovered: seeds.map { RecoveredReplica(new: $0) },
-            seed: 7
+        var runtime = RuntimeSettings.inMemory(
+            id,
+            of: isAlone ? [id] : [id, NodeID(0x5eee), NodeID(0x5eef)]
         )
-        let cluster = ClusterView(
-            cluster: ClusterID(0xc1),
-            members: voters.map {
-                ClusterView.Member(
-                    id: $0,
-                    name: "node-\($0)",
-                    peerURLs: ["http://127.0.0.1:2380"],
-                    clientURLs: ["http://127.0.0.1:2379"]
-                )
-            }
-        )
-        front = EtcdFront(
-            shard: shard,
-            cluster: cluster,
-            settings: settings,
+        runtime.registersNode = false
+        let factory = EtcdFront.factory(settings)
+        memory = InMemoryNode(
+            runtime,
+            shardCount: shardCount,
+            shardSettings: shardSettings,
             random: FixedRandom(),
-            clock: clock,
-            workers: workers
+            fronts: [{ [overrides] in factory(overrides.applied(to: $0)) }]
         )
         guard isAlone else {
             pass(milliseconds: 100)
@@ -68,24 +58,44 @@ final class Node {
         pass(milliseconds: 50)
     }
 
+    /// The home shard and its front.
+    var shard: Shard { memory.home }
+    var home: EtcdFront { memory.front(EtcdFront.self) }
+
+    /// The fronts of all shards; clients connect to the last one unless they choose.
+    var fronts: [EtcdFront] { memory.shards.map { $0.front(EtcdFront.self) } }
+    var front: EtcdFront { fronts[fronts.count - 1] }
+
+    var workers: ManualWorkers { memory.workers }
+
+    /// How many appends the home shard's disk still completes; the rest wait.
+    var appendsLeft: Int {
+        get { memory.storage[0].appendsLeft }
+        set { memory.storage[0].appendsLeft = newValue }
+    }
+
     var watches: WatchHub? { shard.keyspace(.defaultKeyspace)?.watches }
 
     var keyspace: Keyspace? { shard.keyspace(.defaultKeyspace)?.keyspace }
 
     var lastIndex: LogIndex? { shard.status(.defaultKeyspace)?.lastIndex }
 
-    /// The append that the disk did not carry out is done after all.
-    func finishAppend() { shard.completed(.appended(upTo: 0)) }
+    /// Completes the append that the disk held back.
+    func finishAppend() { memory.storage[0].completeHeldAppend() }
 
-    /// Lets time pass, a tick at a time.
-    func pass(milliseconds: Int) {
-        for _ in 0..<max(1, milliseconds / 50) {
-            clock.now = clock.now + 50_000_000
-            shard.advance(to: clock.now)
-            front.advance(to: clock.now)
-            turn()
-        }
+    func pass(milliseconds: Int) { memory.advance(milliseconds: milliseconds) }
+
+    /// Runs turns and worker jobs until there is nothing left to do.
+    func turn() {
+        repeat { memory.settle() } while !areWorkersPaused && workers.runNext()
     }
+
+    func beginShutdown() {
+        for front in fronts { front.beginShutdown() }
+        turn()
+    }
+
+    func finishShutdown() { for front in fronts { front.finishShutdown() } }
 
     /// Commands that no client waits for; applied by the next turn.
     func grant(_ request: LeaseGrantRequest) { propose(.leaseGrant, request.encoded) }
@@ -96,13 +106,21 @@ final class Node {
         shard.propose(kind, body: body, to: .defaultKeyspace, for: Waiter(client: .max, request: 0))
     }
 
-    /// Says who belongs to the cluster, as a first leader does.
+    /// Proposes the cluster's members, as a first leader does.
     func found() {
         shard.propose(
             .membersFounded([MemberRecord(id: shard.node, peerURLs: ["http://127.0.0.1:2380"])])
         )
         turn()
     }
+
+    /// Makes the fronts see this node as a learner.
+    func becomeLearner() {
+        overrides.isLearner.store(true, ordering: .relaxed)
+        pass(milliseconds: 50)
+    }
+
+    func disconnectPeers() { overrides.arePeersConnected.store(false, ordering: .relaxed) }
 
     /// Another node says that it leads the default keyspace.
     func hear(leader: NodeID) {
@@ -117,28 +135,55 @@ final class Node {
         shard.receive(writer.finish().joined, from: leader)
         turn()
     }
+}
 
-    /// Takes turns until there is nothing left to do.
-    func turn() {
-        repeat {
-            shard.turn(into: &effects)
-            for job in effects.journalJobs {
-                guard case .append = job, appendsLeft > 0 else { continue }
-                appendsLeft -= 1
-                shard.completed(.appended(upTo: 0))
-            }
-            front.deliver(effects.completions, effects.watches)
-            if !effects.droppedGroups.isEmpty { front.end(effects.droppedGroups) }
-        } while shard.hasWork
+/// The facts about other nodes that a single node cannot produce by itself.
+final class HostOverrides: Sendable {
+    private final class Host: FrontHost {
+        let base: any FrontHost
+        let overrides: HostOverrides
+
+        init(_ base: any FrontHost, _ overrides: HostOverrides) {
+            self.base = base
+            self.overrides = overrides
+        }
+
+        var members: [ClusterMember] {
+            var members = base.members
+            if overrides.isLearner.load(ordering: .relaxed) { members[0].isLearner = true }
+            return members
+        }
+
+        func isConnected(to node: NodeID) -> Bool {
+            overrides.arePeersConnected.load(ordering: .relaxed)
+        }
+
+        func requestTurn() { base.requestTurn() }
+
+        func collectMetrics(_ completion: @escaping (Exposition) -> Void) {
+            base.collectMetrics(completion)
+        }
+    }
+
+    let isLearner = Atomic(false)
+    let arePeersConnected = Atomic(true)
+
+    func applied(to context: FrontContext) -> FrontContext {
+        FrontContext(
+            shard: context.shard,
+            cluster: context.cluster,
+            host: Host(context.host, self),
+            routes: context.routes,
+            clock: context.clock,
+            wallClock: context.wallClock,
+            random: context.random,
+            workers: context.workers,
+            codecWorkers: context.codecWorkers
+        )
     }
 }
 
-/// A clock whose hands the test moves.
-final class HandClock: Clock {
-    var now = Instant(1_000_000_000)
-}
-
-/// Chance without surprises: the middle of what is possible.
+/// Always returns the middle of the range.
 final class FixedRandom: RandomSource {
     func next() -> UInt64 { 1 << 63 | 0x2a }
 }

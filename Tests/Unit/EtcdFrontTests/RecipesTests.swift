@@ -121,12 +121,12 @@ import Testing
         try client.exchange()
         // 7 s without an outcome, half a second of rest, and the same again.
         node.pass(milliseconds: 16_000)
-        #expect(node.front.recipes.count == 1)
+        #expect(node.home.dispatcher.recipes.count == 1)
         node.appendsLeft = .max
         node.finishAppend()
         node.pass(milliseconds: 8_000)
         #expect(try client.keys() == ["a/7"])
-        #expect(node.front.recipes.count == 0)
+        #expect(node.home.dispatcher.recipes.count == 0)
     }
 
     @Test func whoseLeaseEndsWhileWaitingIsToldAtItsTurn() throws {
@@ -222,7 +222,7 @@ import Testing
         let (node, client) = try start()
         let _: LockResponse = try client.call(.lock, LockRequest(name: "a", lease: 7))
         let waiting = try client.begin(.lock, LockRequest(name: "a", lease: 8))
-        node.front.stop()
+        node.beginShutdown()
         try client.exchange()
         #expect(client.reply(waiting).status == .unavailable)
         #expect(client.reply(waiting).message == "etcdserver: server stopped")

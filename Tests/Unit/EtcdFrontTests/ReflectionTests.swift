@@ -83,7 +83,7 @@ import Testing
         let client = try TestClient(node)
         let stream = client.open(.serverReflectionInfo)
         try client.exchange()
-        node.front.stop()
+        node.beginShutdown()
         try client.exchange()
         #expect(client.reply(stream).status == .unavailable)
     }

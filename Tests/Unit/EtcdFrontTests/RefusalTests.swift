@@ -161,7 +161,7 @@ import Testing
         let stream = client.open(.watch)
         let create = WatchCreateRequest(key: "a")
         try client.say(WatchRequest(requestUnion: .createRequest(create)), on: stream)
-        node.front.stop()
+        node.beginShutdown()
         try client.exchange()
         #expect(client.reply(stream).status == .unavailable)
         #expect(client.reply(stream).message == "etcdserver: server stopped")

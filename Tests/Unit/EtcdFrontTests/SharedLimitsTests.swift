@@ -6,39 +6,42 @@ import Testing
 
 @testable import EtcdFront
 
-/// What all clients of a shard may hold together, whatever each may alone.
+/// What all clients of a node may hold together, whatever each may alone.
 @Suite struct SharedLimitsTests {
+    private func node(requestBudgetBytes: Int) -> Node {
+        var settings = EtcdFrontSettings()
+        settings.requestBudgetBytes = requestBudgetBytes
+        return Node(settings: settings)
+    }
+
     @Test func partsOfRequestsAreBoundedOverAllConnections() throws {
-        let node = Node()
+        let node = node(requestBudgetBytes: 1_000)
         // The beginning of a message of a thousand bytes.
-        let part = ByteSlice([0, 0, 0, 3, 232] + [UInt8](repeating: 1, count: 100))
+        let part = ByteSlice([0, 0, 0, 3, 232] + [UInt8](repeating: 1, count: 600))
         let first = try TestClient(node)
         let held = first.open(.put)
         first.http.sendBody(held, part, endStream: false)
         try first.exchange()
-        #expect(node.front.gatheredBytes == part.count)
-        node.front.gatheredBytes = Limits.gatheredBytesOfAllMax
+        #expect(node.front.connections.requestBytes == part.count)
         let second = try TestClient(node)
         let refused = second.open(.put)
         second.http.sendBody(refused, part, endStream: false)
         try second.exchange()
         #expect(second.reply(refused).message == "etcdserver: too many requests")
-        #expect(node.front.gatheredBytes == Limits.gatheredBytesOfAllMax)
+        #expect(node.front.connections.requestBytes == part.count)
         try first.close()
-        #expect(node.front.gatheredBytes == Limits.gatheredBytesOfAllMax - part.count)
+        #expect(node.front.connections.requestBytes == 0)
     }
 
     @Test func bodiesOfCallsInJSONAreCountedAsWell() throws {
-        let node = Node()
+        let node = node(requestBudgetBytes: 6)
         let head = "POST /v3/kv/put HTTP/1.1\r\nHost: h\r\nContent-Length: 500\r\n\r\n"
-        let first = try TestClient(node)
-        try first.send(Array((head + "{\"key\"").utf8))
-        #expect(node.front.gatheredBytes > 0)
-        node.front.gatheredBytes += Limits.gatheredBytesOfAllMax
-        try first.send(Array(":".utf8))
-        #expect(try first.takeText().hasPrefix("HTTP/1.1 429"))
-        #expect(!first.isConnected)
-        #expect(node.front.gatheredBytes == Limits.gatheredBytesOfAllMax)
+        let client = try RawClient(node)
+        #expect(try client.ask(head + "{\"key\"").isEmpty)
+        #expect(node.front.connections.requestBytes == 6)
+        #expect(try client.ask(":").hasPrefix("HTTP/1.1 429"))
+        #expect(!client.isConnected)
+        #expect(node.front.connections.requestBytes == 0)
     }
 
     @Test func answersThatWaitAreCountedUntilTheirConnectionIsGone() throws {
@@ -53,8 +56,8 @@ import Testing
         // It never reads, and so never widens its window.
         try slow.send(slow.http.takeOutput())
         node.turn()
-        #expect(node.front.allowance.bytes > 100_000)
+        #expect(node.front.connections.queueAllowance.bytes > 100_000)
         try slow.close()
-        #expect(node.front.allowance.bytes == 0)
+        #expect(node.front.connections.queueAllowance.bytes == 0)
     }
 }

@@ -2,8 +2,7 @@ import Bytes
 import EtcdFront
 import EtcdWire
 import HTTP2Wire
-import NIOCore
-import NIOEmbedded
+import Sessions
 
 /// A gRPC client on the other end of a connection, with HTTP/2 of its own.
 final class TestClient: HTTP2EventSink {
@@ -17,70 +16,53 @@ final class TestClient: HTTP2EventSink {
     }
 
     let node: Node
-    let channel: EmbeddedChannel
+    let channel: MemoryChannel
     let http: HTTP2Connection
     private(set) var replies: [StreamID: Reply] = [:]
     private(set) var failure: HTTP2Failure?
 
-    /// `own` is what the client allows, `servers` what the server does.
-    init(
-        _ node: Node,
-        own: HTTP2Settings = HTTP2Settings(),
-        servers: HTTP2Settings = EtcdConnection.settings
-    ) throws {
+    /// `own` is what the client allows; it connects to `front`, or else to the node's default one.
+    init(_ node: Node, own: HTTP2Settings = HTTP2Settings(), front: EtcdFront? = nil) throws {
         self.node = node
         http = HTTP2Connection(role: .client, settings: own)
-        channel = EmbeddedChannel()
-        try channel.pipeline.syncOperations.addHandler(
-            EtcdConnection(node.front, settings: servers)
-        )
-        channel.connect(to: try SocketAddress(ipAddress: "127.0.0.1", port: 1), promise: nil)
+        channel = MemoryChannel(EtcdSession(front ?? node.front))
     }
 
-    var isConnected: Bool { channel.isActive }
+    var isConnected: Bool { channel.isOpen }
 
-    func close() throws { _ = try channel.finish(acceptAlreadyClosed: true) }
+    func close() throws {
+        channel.disconnect()
+        node.turn()
+    }
 
     /// Carries bytes between both ends, and takes turns, until all is quiet.
     func exchange() throws {
         var isQuiet = false
         while !isQuiet {
-            isQuiet = true
+            isQuiet = !channel.poll()
             if http.hasOutput {
                 isQuiet = false
                 try send(http.takeOutput())
                 http.resumeSending(into: self)
             }
             node.turn()
-            while node.workers.runNext() { isQuiet = false }
-            channel.embeddedEventLoop.run()
-            while let buffer = try channel.readOutbound(as: ByteBuffer.self) {
-                isQuiet = false
-                buffer.withUnsafeReadableBytes { http.receive($0, atMilliseconds: 0, into: self) }
-            }
+            let output = channel.takeOutput()
+            if !output.isEmpty { isQuiet = false }
+            output.withUnsafeBytes { http.receive($0, atMilliseconds: 0, into: self) }
         }
+        if channel.isOutputClosed { try close() }
     }
 
     /// Bytes as they are, past the client's HTTP/2.
-    func send(_ bytes: [UInt8]) throws {
-        guard channel.isActive else { return }
-        try channel.writeInbound(channel.allocator.buffer(bytes: bytes))
-    }
+    func send(_ bytes: [UInt8]) throws { channel.send(bytes) }
+
+    /// The socket takes no more bytes.
+    func becomeUnwritable() { channel.highWaterBytes = 0 }
 
     /// The socket takes bytes again.
     func becomeWritable() throws {
-        channel.isWritable = true
-        channel.pipeline.fireChannelWritabilityChanged()
+        channel.highWaterBytes = .max
         try exchange()
-    }
-
-    /// All that the server has sent and nobody has read.
-    func takeText() throws -> String {
-        var text = ""
-        while let buffer = try channel.readOutbound(as: ByteBuffer.self) {
-            text += String(buffer: buffer)
-        }
-        return text
     }
 
     /// The host that it connects to, by its own words.

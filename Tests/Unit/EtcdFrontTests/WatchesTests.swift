@@ -152,9 +152,9 @@ import Testing
             RequestOp(request: .requestPut(PutRequest(key: "a", value: "1"))),
             RequestOp(request: .requestPut(PutRequest(key: "b", value: "2"))),
         ])
-        let before = node.front.sharedEvents.encodedCount
+        let before = node.home.dispatcher.watch.sharedEvents.encodedCount
         let _: TxnResponse = try clients[0].call(.txn, put)
-        #expect(node.front.sharedEvents.encodedCount - before == 2)
+        #expect(node.home.dispatcher.watch.sharedEvents.encodedCount - before == 2)
         for (client, stream) in zip(clients, streams) {
             try client.exchange()
             let responses = try client.reply(stream).messages.map {

@@ -2,6 +2,7 @@ import Bytes
 import EtcdWire
 import HTTP2Wire
 import KeyspaceModel
+import NodeRuntime
 import Testing
 
 /// Answers that take too long for the loop, as a hash of several megabytes does.
@@ -26,12 +27,12 @@ import Testing
     @Test func itIsOfTheStateWhenItWasAskedFor() throws {
         let node = Node()
         let client = try client(of: node)
-        node.workers.pause()
+        node.areWorkersPaused = true
         let stream = try begin(client)
         #expect(node.workers.waitingCount == 1)
         let _: PutResponse = try client.call(.put, PutRequest(key: "later"))
         #expect(client.reply(stream).status == nil)
-        node.workers.resume()
+        node.areWorkersPaused = false
         let hashes = try client.take(stream, as: HashKVResponse.self)
         let hash = try #require(hashes.first)
         #expect(hash.header?.revision == 6)
@@ -42,7 +43,7 @@ import Testing
     @Test func aCallThatEndsTakesItsWorkAlong() throws {
         let node = Node()
         let client = try client(of: node)
-        node.workers.pause()
+        node.areWorkersPaused = true
         let stream = try begin(client)
         client.http.reset(stream, .cancel)
         try client.exchange()

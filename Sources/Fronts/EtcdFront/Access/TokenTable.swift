@@ -24,6 +24,20 @@ struct TokenTable {
     private var uses: [Name: Use] = [:]
     private var sweepAt = Instant.zero
 
+    /// Counts the tokens that all shards remember.
+    private let limit: SharedLimit
+
+    init(limit: SharedLimit) { self.limit = limit }
+
+    /// Forgets expired tokens, at most once per token lifetime.
+    mutating func sweep(at now: Instant) {
+        guard now >= sweepAt else { return }
+        sweepAt = now + Limits.tokenNanoseconds
+        let count = uses.count
+        uses = uses.filter { isGood($0.value, at: now) }
+        limit.release(count - uses.count)
+    }
+
     /// Whose token it is, if it was used here lately; now it was again.
     mutating func login(
         by text: ByteSlice,
@@ -45,12 +59,9 @@ struct TokenTable {
         signedBy key: ByteSlice,
         at now: Instant
     ) {
-        if now >= sweepAt {
-            sweepAt = now + Limits.tokenNanoseconds
-            uses = uses.filter { isGood($0.value, at: now) }
-        }
-        guard uses.count < Limits.tokensMax else { return }
-        uses[Name(group: group, text: text.compacted)] = Use(login: login, key: key, at: now)
+        let name = Name(group: group, text: text.compacted)
+        guard uses[name] != nil || limit.reserve(1) else { return }
+        uses[name] = Use(login: login, key: key, at: now)
     }
 
     private func isGood(_ use: Use, at now: Instant) -> Bool {

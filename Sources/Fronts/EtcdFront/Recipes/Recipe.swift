@@ -11,8 +11,8 @@ internal import KeyspaceModel
 //     ProclaimRecipe   Proclaim: a new value for the key of one who leads
 //     ObserveRecipe    Observe: who leads, and whatever its leaders proclaim
 //
-// RecipeTable holds those under way, EtcdFront+Recipes carries their effects out. Unlock, Leader and
-// Resign take one step and need no recipe: EtcdConnection+Recipes.
+// RecipeRunner executes their effects. Unlock, Leader and Resign take one step and need no recipe;
+// see ConcurrencyHandler.
 //
 // The order of a queue is that of create revisions, which never changes: once this node has applied
 // the entry of a key, its own keyspace knows all that come before it. So a recipe waits on local

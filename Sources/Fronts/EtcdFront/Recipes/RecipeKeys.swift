@@ -91,3 +91,14 @@ extension GRPCStatus {
     static let noElectedLeader = GRPCStatus(.unknown, "election: no leader")
     static let leaderKeyMissing = GRPCStatus(.unknown, "\"leader\" field must be provided")
 }
+
+extension GRPCStatus {
+    static let tooManyInQueue = ofRecipe(ErrorMapping.tooManyRequests)
+
+    /// A failure of what a recipe is made of, with the code that etcd's recipes give it.
+    ///
+    /// What gRPC itself says, of bytes that are no message, stays as it is.
+    static func ofRecipe(_ status: GRPCStatus) -> GRPCStatus {
+        status.message.hasPrefix("etcdserver: ") ? GRPCStatus(.unknown, status.message) : status
+    }
+}

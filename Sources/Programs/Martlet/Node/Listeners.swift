@@ -1,5 +1,6 @@
 import NodeSettings
 import EtcdFront
+import EtcdHTTP
 import KafkaFront
 import NIOCore
 import NIOPosix
@@ -72,7 +73,10 @@ struct Listeners: Sendable {
         switch service {
         case .etcd:
             let identifying = listener.identifiesUserByCertificate ? session : nil
-            try pipeline.addHandler(etcdConnection(shard, identifiedBy: identifying))
+            let handler = EtcdPortHandler(shard.front(EtcdFront.self)) {
+                identifying?.peerCertificate?.subjectName.first { $0.type == .commonName }?.value
+            }
+            try pipeline.addHandler(handler)
         case .kafka:
             let kafka = KafkaListener(
                 name: listener.name,
@@ -83,19 +87,9 @@ struct Listeners: Sendable {
                 KafkaConnection(shard.front(HostedKafkaFront.self).front, listener: kafka)
             )
         case .http:
-            try pipeline.addHandler(PlainHTTPConnection(shard.front(HostedEtcdFront.self).front))
-        }
-    }
-
-    /// With a session, the common name of the client's certificate is its user name.
-    private func etcdConnection(
-        _ shard: ShardRuntime,
-        identifiedBy session: NIOSSLServerHandler?
-    ) -> EtcdConnection {
-        let front = shard.front(HostedEtcdFront.self).front
-        guard let session else { return EtcdConnection(front) }
-        return EtcdConnection(front) {
-            session.peerCertificate?.subjectName.first { $0.type == .commonName }?.value
+            try pipeline.addHandler(
+                EtcdPortHandler(shard.front(EtcdFront.self), isProbesOnly: true)
+            )
         }
     }
 

@@ -3,7 +3,8 @@
 /// One client cannot make a server hold more than `HTTP2Settings.queuedBytesMax`; thousands of them
 /// together are bounded here. Lives on the loop of its connections.
 public final class QueueAllowance {
-    public let bytesMax: Int
+    /// The owner lowers it while other loops use part of a shared budget.
+    public var bytesMax: Int
 
     /// What waits on all connections.
     public internal(set) var bytes = 0

@@ -1,0 +1,304 @@
+internal import Bytes
+internal import Controller
+internal import Environment
+internal import EtcdWire
+internal import Groups
+internal import HTTP2Wire
+internal import Keyspace
+internal import KeyspaceModel
+internal import Model
+internal import Sessions
+
+/// An admitted call, as its handler sees it.
+///
+/// The value stays safe to use after the call has ended.
+struct Call: Sendable {
+    let id: SlotID
+    let method: EtcdMethod
+
+    /// The group of the keyspace that the call selects.
+    let group: GroupID
+
+    /// The caller's login in that keyspace, or in the default one if the call manages the cluster.
+    let login: Login
+    let request: RequestContext
+
+    /// The waiter whose completions reach the call's handler.
+    var waiter: Waiter { Waiter(client: WaiterClient.calls, request: id.number) }
+}
+
+/// Where the session half of a call is.
+enum CallOrigin {
+    case local(ClientConnection, SlotID)
+    case remote(CallAddress)
+}
+
+/// The calls that execute on one shard, and the way back to their sessions.
+///
+/// Every method does nothing for a call that has ended, so late results need no special care.
+final class ActiveCalls {
+    private struct Entry {
+        let call: Call
+        let origin: CallOrigin
+
+        /// The response bytes sent to another shard for which no credit has come back.
+        var uncreditedBytes = 0
+
+        /// The call fails with `NOSPACE` when its alarm's proposal completes.
+        var isRaisingAlarm = false
+    }
+
+    let context: ShardContext
+
+    /// Called once for each call when it ends, after it has left the table.
+    var onRelease: (Call) -> Void = { _ in }
+
+    private let connections: ConnectionRegistry
+    private var entries = SlotTable<Entry>()
+    private var jobs = SlotMap<ShardContext.Job>()
+    private var remoteCalls: [CallAddress: SlotID] = [:]
+
+    init(_ context: ShardContext, _ connections: ConnectionRegistry) {
+        self.context = context
+        self.connections = connections
+    }
+
+    var count: Int { entries.count }
+
+    /// A snapshot of all calls in a deterministic order.
+    var all: [Call] { entries.ids.compactMap { self[$0] } }
+
+    subscript(id: SlotID) -> Call? { entries[id]?.call }
+
+    subscript(address: CallAddress) -> Call? { remoteCalls[address].flatMap { self[$0] } }
+
+    func isActive(_ call: Call) -> Bool { entries.contains(call.id) }
+
+    func insert(
+        _ head: CallHead,
+        _ login: Login,
+        _ request: RequestContext,
+        from origin: CallOrigin
+    )
+        -> Call
+    {
+        let call = Call(
+            id: entries.nextID,
+            method: head.method,
+            group: head.group,
+            login: login,
+            request: request
+        )
+        if case .remote(let address) = origin { remoteCalls[address] = call.id }
+        entries.insert(Entry(call: call, origin: origin))
+        return call
+    }
+
+    /// Ends a call whose session half is gone.
+    func cancel(_ id: SlotID) { _ = remove(id) }
+
+    /// Reopens the window of a remote call, and returns whether that made the call writable.
+    func credit(_ call: Call, byteCount: Int) -> Bool {
+        let wasWritable = isWritable(call)
+        entries[call.id]?.uncreditedBytes -= byteCount
+        return !wasWritable && isWritable(call)
+    }
+
+    /// Makes the next completion fail the call with `NOSPACE` instead of reaching its handler.
+    func failAtNextCompletion(_ call: Call) { entries[call.id]?.isRaisingAlarm = true }
+
+    func isRaisingAlarm(_ call: Call) -> Bool { entries[call.id]?.isRaisingAlarm == true }
+
+    /// Whether the client is ready for more; if not, the handler's `resume` is called once it is.
+    func isWritable(_ call: Call) -> Bool {
+        guard let entry = entries[call.id] else { return false }
+        switch entry.origin {
+        case .local(let connection, let id): return connection.isWritable(id)
+        case .remote: return entry.uncreditedBytes < context.settings.remoteWindowBytes
+        }
+    }
+
+    /// Ends a unary call with its response, which is encoded straight into a local session's output.
+    func reply(_ call: Call, _ response: some WireMessage) {
+        switch remove(call.id) {
+        case .local(let connection, let id): connection.reply(id) { response.encode(into: &$0) }
+        case .remote(let address):
+            guard !post(.reply(response.encoded), to: address) else { return }
+            post(.end(ErrorMapping.clientTooSlow), to: address)
+        case nil: return
+        }
+    }
+
+    /// Sends the response headers, unless they have been sent.
+    func sendHeaders(_ call: Call) {
+        switch entries[call.id]?.origin {
+        case .local(let connection, let id): connection.sendHeaders(id)
+        case .remote(let address): post(.headers, to: address)
+        case nil: return
+        }
+    }
+
+    /// Sends one message of a stream, followed by the already encoded fields in `tail`.
+    ///
+    /// If the client has too much unread, the call ends: skipping the message would leave a gap.
+    func send(_ call: Call, _ response: some WireMessage, then tail: ByteSlice = .empty) {
+        switch entries[call.id]?.origin {
+        case .local(let connection, let id):
+            connection.sendMessage(id) {
+                response.encode(into: &$0)
+                $0.slice(tail)
+            }
+        case .remote(let address): stream(.message(response.encoded, tail: tail), call, to: address)
+        case nil: return
+        }
+    }
+
+    /// Sends framed response bytes, and returns whether the call is still active.
+    func sendBody(_ call: Call, _ bytes: ByteSlice, beginsMessage: Bool = false) -> Bool {
+        guard !bytes.isEmpty else { return isActive(call) }
+        switch entries[call.id]?.origin {
+        case .local(let connection, let id):
+            connection.sendBody(id, bytes, beginsMessage: beginsMessage)
+        case .remote(let address):
+            stream(.body(bytes, beginsMessage: beginsMessage), call, to: address)
+        case nil: break
+        }
+        return isActive(call)
+    }
+
+    /// Ends a call with exactly this status.
+    func end(_ call: Call, _ status: GRPCStatus) {
+        if let origin = remove(call.id) { end(origin, status) }
+    }
+
+    /// Ends the session half of a call that is not in the table, such as one that was not admitted.
+    func end(_ origin: CallOrigin, _ status: GRPCStatus) {
+        switch origin {
+        case .local(let connection, let id): connection.end(id, status)
+        case .remote(let address): post(.end(status), to: address)
+        }
+    }
+
+    /// Runs `work` on a worker, then `completion` unless the work failed or the call has ended.
+    ///
+    /// A call has at most one job. A failure, or a full queue of fresh jobs, fails the call.
+    func offload<Value: Sendable>(
+        _ call: Call,
+        as standing: WorkStanding = .fresh,
+        _ work: @escaping @Sendable () -> Result<Value, GRPCStatus>,
+        then completion: @escaping (Value) -> Void
+    ) {
+        guard isActive(call) else { return }
+        precondition(!jobs.contains(call.id), "\(call.method) already has a job")
+        let job = context.offload(as: standing, work) { [unowned self] result in
+            jobs.remove(call.id)
+            switch result {
+            case .success(let value): completion(value)
+            case .failure(let status): fail(call, status)
+            }
+        }
+        guard let job else { return fail(call, ErrorMapping.tooManyRequests) }
+        jobs.insert(job, for: call.id)
+    }
+
+    private func remove(_ id: SlotID) -> CallOrigin? {
+        guard let entry = entries.remove(id) else { return nil }
+        if case .remote(let address) = entry.origin { remoteCalls[address] = nil }
+        if let job = jobs.remove(id) { context.cancel(job) }
+        onRelease(entry.call)
+        return entry.origin
+    }
+
+    private func stream(_ output: CallOutput, _ call: Call, to address: CallAddress) {
+        entries[call.id]?.uncreditedBytes += output.cost
+        if !post(output, to: address) { end(call, ErrorMapping.clientTooSlow) }
+    }
+
+    /// Sends output to another shard; false if the node's response budget is exhausted.
+    @discardableResult
+    private func post(_ output: CallOutput, to address: CallAddress) -> Bool {
+        let cost = output.cost
+        guard cost == 0 || connections.reserveResponseInTransit(cost) else { return false }
+        context.router.send(to: address.shard) { $0.connections.receive(output, for: address) }
+        return true
+    }
+}
+
+// The steps that most handlers share.
+extension ActiveCalls {
+    /// Ends a call whose request was not executed.
+    func fail(_ call: Call, _ status: GRPCStatus) { end(call, call.method.failure(status)) }
+
+    func fail(_ call: Call, _ error: KeyspaceError) { fail(call, ErrorMapping.status(of: error)) }
+
+    /// Fails the call if the result is an error, and ignores any other result.
+    func fail(_ call: Call, ifFailed result: CompletionResult) {
+        switch result {
+        case .applied(.failure(let error)): fail(call, error)
+        case .refused(let refusal): fail(call, ErrorMapping.status(of: refusal))
+        case .metadataChanged(.refused(let refusal)): fail(call, ErrorMapping.status(of: refusal))
+        default: return
+        }
+    }
+
+    /// Decodes a request, or fails the call and returns nil.
+    func decode<Request: WireMessage>(_ call: Call, _ message: ByteSlice) -> Request? {
+        do throws(DecodeError) {
+            return try Request(decoding: message)
+        } catch {
+            fail(call, .undecodable(error))
+            return nil
+        }
+    }
+
+    /// Starts a linearizable read of `group`; the handler gets `.readable` when it may be served.
+    func requestRead(_ call: Call, of group: GroupID) {
+        context.shard.read(group, for: call.waiter)
+        context.requestTurn()
+    }
+
+    /// The call's keyspace, which this shard must own; nil if it was dropped.
+    func machine(_ call: Call) -> KeyspaceMachine? { context.shard.keyspace(call.group) }
+
+    /// The call's keyspace; if it was dropped, the call fails.
+    func requireMachine(_ call: Call) -> KeyspaceMachine? {
+        if let machine = machine(call) { return machine }
+        fail(call, ErrorMapping.keyspaceGone)
+        return nil
+    }
+
+    /// Fails the call and returns false unless its login has the root role in `group`.
+    func requireRoot(_ call: Call, in group: GroupID) -> Bool {
+        guard let machine = context.shard.keyspace(group) else {
+            fail(call, ErrorMapping.keyspaceGone)
+            return false
+        }
+        do throws(KeyspaceError) {
+            try machine.keyspace.authorizeAll(by: call.login)
+            return true
+        } catch {
+            fail(call, error)
+            return false
+        }
+    }
+
+    /// Whether the caller may still read the keys of these events.
+    func mayRead(_ events: [Event], _ call: Call) -> Bool {
+        guard !events.isEmpty, let machine = machine(call), machine.isGuarded else { return true }
+        return (try? machine.keyspace.authorize(events, by: call.login)) != nil
+    }
+
+    func header(_ call: Call, revision: Int64) -> ResponseHeader {
+        context.header(revision: revision, of: call.group)
+    }
+
+    /// The response header at the keyspace's current revision.
+    func header(_ call: Call) -> ResponseHeader {
+        header(call, revision: machine(call)?.keyspace.revision.number ?? 0)
+    }
+
+    /// Fills in a header from the state machine, which has only the revision.
+    func completeHeader(_ partial: inout ResponseHeader?, _ call: Call) {
+        partial = header(call, revision: partial?.revision ?? 0)
+    }
+}

@@ -1,0 +1,112 @@
+internal import Bytes
+internal import EtcdWire
+internal import Model
+
+// The messages between a call's session half and its executing half when they are on different shards.
+// They are plain values that refer to nothing on either side.
+
+/// Identifies the session half of a call within its node.
+struct CallAddress: Hashable, Sendable {
+    var shard: ShardID
+    var connection: ConnectionID
+    var call: SlotID
+}
+
+/// What a session knows about a call from its headers.
+struct CallHead: Sendable {
+    var method: EtcdMethod
+
+    /// The group of the keyspace that the call selects.
+    var group: GroupID
+    var arrivedAt: Instant
+    var timeoutNanoseconds: UInt64?
+}
+
+/// The request headers that only some calls need; a session looks them up on demand.
+protocol CallMetadata {
+    /// The authentication token, which may have the prefix `Bearer `.
+    var authorization: ByteSlice? { get }
+
+    /// The user name in the client's certificate.
+    var certificateName: String? { get }
+
+    /// Whether the client sent `hasleader: true`.
+    var requiresLeader: Bool { get }
+
+    /// The request's authority, unless a header selected the keyspace.
+    var keyspaceAuthority: String? { get }
+}
+
+extension CallMetadata {
+    var token: ByteSlice? {
+        guard let value = authorization else { return nil }
+        let scheme: ByteSlice = "Bearer "
+        let hasScheme = value.count > scheme.count && value[0..<scheme.count] == scheme
+        return hasScheme ? value[scheme.count..<value.count] : value
+    }
+}
+
+/// Metadata that no longer depends on its session.
+struct StoredCallMetadata: CallMetadata, Sendable {
+    var authorization: ByteSlice?
+    var certificateName: String?
+    var requiresLeader = false
+    var keyspaceAuthority: String?
+}
+
+extension StoredCallMetadata {
+    init(_ metadata: some CallMetadata, for method: EtcdMethod) {
+        self.init(
+            authorization: metadata.authorization,
+            certificateName: metadata.certificateName,
+            requiresLeader: metadata.requiresLeader,
+            keyspaceAuthority: method.family == .cluster ? metadata.keyspaceAuthority : nil
+        )
+    }
+}
+
+/// A message from the session half; those for a call that has ended are ignored.
+enum CallInput: Sendable {
+    case open(CallHead, StoredCallMetadata)
+    case message(ByteSlice)
+    case halfClose
+
+    /// The client has taken this many response bytes, which reopens the flow-control window.
+    case credit(Int)
+    case cancel
+
+    /// The bytes that the message takes from the request budget until it arrives.
+    var cost: Int {
+        switch self {
+        case .open(_, let metadata):
+            Limits.hopOverheadBytes + (metadata.authorization?.count ?? 0)
+                + (metadata.keyspaceAuthority?.utf8.count ?? 0)
+        case .message(let bytes): Limits.hopOverheadBytes + bytes.count
+        case .halfClose, .credit, .cancel: 0
+        }
+    }
+}
+
+/// A message from the executing half; `reply` and `end` are the last of their call.
+enum CallOutput: Sendable {
+    case headers
+
+    /// One message of a stream: its encoded fields, then further fields that other streams share.
+    case message(ByteSlice, tail: ByteSlice)
+
+    /// A part of the response body, which already has gRPC's framing.
+    case body(ByteSlice, beginsMessage: Bool)
+
+    /// The only message of a successful unary call.
+    case reply(ByteSlice)
+    case end(GRPCStatus)
+
+    /// The bytes that the message takes from the call's window and from the response budget.
+    var cost: Int {
+        switch self {
+        case .message(let bytes, let tail): Limits.hopOverheadBytes + bytes.count + tail.count
+        case .body(let bytes, _), .reply(let bytes): Limits.hopOverheadBytes + bytes.count
+        case .headers, .end: 0
+        }
+    }
+}

@@ -1,0 +1,99 @@
+internal import Bytes
+internal import EtcdWire
+internal import Groups
+internal import Keyspace
+internal import KeyspaceModel
+internal import Model
+
+/// Validates client requests as etcd does before Raft, and proposes them to the call's keyspace.
+///
+/// The outcome reaches the call's handler through `CallHandler.complete`.
+struct CommandProposer {
+    private let calls: ActiveCalls
+    private let context: ShardContext
+
+    init(_ calls: ActiveCalls) {
+        self.calls = calls
+        context = calls.context
+    }
+
+    /// Copies the message once, behind a command header, then decodes, validates and proposes it.
+    ///
+    /// `validate` returns the number of bytes by which the request may grow the keyspace.
+    func propose<Request: WireMessage>(
+        _ call: Call,
+        _ kind: CommandKind,
+        _ message: UnsafeRawBufferPointer,
+        validate: (Request) throws(KeyspaceError) -> Int
+    ) {
+        guard let payload = prepare(call, kind, message),
+            let request: Request = calls.decode(call, CommandHeader.body(of: payload))
+        else { return }
+        do throws(KeyspaceError) {
+            if admits(call, growth: try validate(request)) { submit(call, payload) }
+        } catch {
+            calls.fail(call, error)
+        }
+    }
+
+    /// Proposes a request that is already decoded or that the server has built for the client.
+    func propose(_ call: Call, _ kind: CommandKind, _ request: some WireMessage, growth: Int = 0) {
+        guard let payload = request.encoded.withUnsafeBytes({ prepare(call, kind, $0) }),
+            admits(call, growth: growth)
+        else { return }
+        submit(call, payload)
+    }
+
+    /// Returns the message behind a command header, or fails the call and returns nil.
+    func prepare(_ call: Call, _ kind: CommandKind, _ message: UnsafeRawBufferPointer) -> ByteSlice?
+    {
+        guard message.count <= context.settings.limits.requestBytes else {
+            calls.fail(call, KeyspaceError.requestTooLarge)
+            return nil
+        }
+        let payload = context.shard.prepare(kind, body: message, to: call.group, by: call.login)
+        guard payload.isEmpty else { return payload }
+        calls.fail(call, ErrorMapping.keyspaceGone)
+        return nil
+    }
+
+    /// Proposes the payload that was prepared last for the call's keyspace.
+    func submit(_ call: Call, _ payload: ByteSlice) {
+        context.shard.propose(payload, to: call.group, for: call.waiter)
+        context.requestTurn()
+    }
+
+    /// Whether `growth` more bytes fit the quota; if they do not, the call fails with `NOSPACE`.
+    ///
+    /// As in etcd, the call fails only once the alarm is raised, so the client's next request sees it.
+    func admits(_ call: Call, growth: Int) -> Bool {
+        switch checkQuota(of: call.group, growth: growth, alarmWaiter: call.waiter) {
+        case .fits: return true
+        case .exceeded: calls.fail(call, KeyspaceError.noSpace)
+        case .raisingAlarm: calls.failAtNextCompletion(call)
+        }
+        return false
+    }
+
+    enum QuotaCheck {
+        case fits
+
+        /// The quota is exceeded and the `NOSPACE` alarm is already active.
+        case exceeded
+
+        /// The quota is exceeded and the alarm has been proposed; the waiter gets its completion.
+        case raisingAlarm
+    }
+
+    func checkQuota(of group: GroupID, growth: Int, alarmWaiter: Waiter) -> QuotaCheck {
+        let shard = context.shard
+        guard growth > 0, let quota = shard.quotaBytes, let machine = shard.keyspace(group),
+            machine.keyspace.byteCount + growth > quota
+        else { return .fits }
+        if machine.keyspace.alarms.isShortOfSpace { return .exceeded }
+        let alarm = AlarmRequest(action: .activate, memberID: shard.node.number, alarm: .noSpace)
+        shard.propose(.alarm, body: alarm.encoded, to: group, for: alarmWaiter)
+        context.requestTurn()
+        return .raisingAlarm
+    }
+}

@@ -1,0 +1,53 @@
+internal import EtcdWire
+
+/// The groups of methods that share a handler.
+enum APIFamily {
+    case kv, watch, lease, auth, cluster, maintenance, keyspaces, kafkaUsers, concurrency
+    case health, reflection
+}
+
+extension EtcdMethod {
+    var family: APIFamily {
+        switch self {
+        case .range, .rangeStream, .put, .deleteRange, .txn, .compact: .kv
+        case .watch: .watch
+        case .leaseGrant, .leaseRevoke, .leaseKeepAlive, .leaseTimeToLive, .leaseLeases: .lease
+        case .authEnable, .authDisable, .authStatus, .authenticate, .userAdd, .userGet, .userList,
+            .userDelete, .userChangePassword, .userGrantRole, .userRevokeRole, .roleAdd, .roleGet,
+            .roleList, .roleDelete, .roleGrantPermission, .roleRevokePermission:
+            .auth
+        case .memberList, .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .listNodes,
+            .removeNode, .cancelRemoval:
+            .cluster
+        case .alarm, .status, .defragment, .hash, .hashKV, .snapshot, .moveLeader, .downgrade:
+            .maintenance
+        case .createKeyspace, .listKeyspaces, .dropKeyspace: .keyspaces
+        case .setUser, .listUsers, .deleteUser: .kafkaUsers
+        case .lock, .unlock, .campaign, .proclaim, .leader, .observe, .resign: .concurrency
+        case .healthCheck, .healthWatch: .health
+        case .serverReflectionInfo, .serverReflectionInfoAlpha: .reflection
+        }
+    }
+
+    /// Whether the call executes on the home shard instead of the shard that owns its keyspace.
+    var runsOnHomeShard: Bool { right == .rootOfCluster || self == .memberList }
+
+    /// Whether the call runs a `Recipe`, which counts against a limit per connection.
+    var runsRecipe: Bool {
+        self == .lock || self == .campaign || self == .proclaim || self == .observe
+    }
+
+    /// Whether the call can wait indefinitely even after its last request.
+    var waitsIndefinitely: Bool {
+        self == .watch || self == .healthWatch || self == .lock || self == .campaign
+            || self == .observe
+    }
+
+    /// Whether a learner serves the method; it serves a range only if that is serializable.
+    var isServedByLearner: Bool { self == .range || self == .status || self == .snapshot }
+
+    /// The status that the client sees when the call fails; etcd's Lock and Election change the code.
+    func failure(_ status: GRPCStatus) -> GRPCStatus {
+        family == .concurrency ? .ofRecipe(status) : status
+    }
+}

@@ -1,0 +1,122 @@
+internal import Controller
+internal import Groups
+internal import KeyspaceModel
+internal import Model
+
+/// Checks on the home shard that a membership change cannot cost the cluster its quorum.
+///
+/// These are the rules of etcd's `--strict-reconfig-check`, which is on by default.
+struct ReconfigurationCheck {
+    private let context: ShardContext
+
+    init(_ context: ShardContext) { self.context = context }
+
+    private var shard: Shard { context.shard }
+    private var node: NodeID { shard.node }
+    private var image: MetadataImage { shard.metadata ?? MetadataImage() }
+
+    /// This node counts as started even before it has registered, because it already serves.
+    private func startedCount(of members: [NodeID]) -> Int {
+        members.count { $0 == node || image.hasStarted($0) }
+    }
+
+    private func connectedCount(of members: [NodeID]) -> Int {
+        members.count { $0 == node || context.isConnected(to: $0) }
+    }
+
+    /// The control group compares whole URLs, but peers ignore the scheme when they connect.
+    private func isTakenUnderOtherScheme(_ url: String) -> Bool {
+        image.members.flatMap(\.peerURLs).contains { $0 != url && PeerURL($0) == PeerURL(url) }
+    }
+
+    /// Adding needs a quorum of started members in the new configuration, and all voters reachable.
+    ///
+    /// A learner that replaces a failed member is exempt. Under etcd's rule the failed member would have
+    /// to be removed first, which shrinks the cluster until the replacement has caught up.
+    func error(adding request: MemberAddRequest) -> GRPCStatus? {
+        if let url = request.peerURLs.first(where: isTakenUnderOtherScheme) {
+            return ErrorMapping.status(of: MetadataRefusal.peerURLTaken(url))
+        }
+        guard !request.isLearner || !request.isReplacement else { return nil }
+        let voting = image.votingMembers
+        if !request.isLearner {
+            let started = startedCount(of: voting)
+            // A single member may grow to two, which is how a restored cluster begins.
+            let isFirst = started == 1 && voting.count == 1
+            guard isFirst || started >= (voting.count + 1) / 2 + 1 else {
+                return ErrorMapping.notEnoughStarted
+            }
+        }
+        return connectedCount(of: voting) == voting.count ? nil : ErrorMapping.unhealthy
+    }
+
+    /// Removing needs a quorum of started members among the rest, and of reachable ones.
+    ///
+    /// The second condition does not apply when the member itself is unreachable.
+    func error(removing id: NodeID) -> GRPCStatus? {
+        guard let member = image.member(id), !member.isLearner else { return nil }
+        let voting = image.votingMembers
+        let staying = voting.filter { $0 != id }
+        guard startedCount(of: staying) >= staying.count / 2 + 1 else {
+            return ErrorMapping.notEnoughStarted
+        }
+        guard id == node || context.isConnected(to: id) else { return nil }
+        let active = connectedCount(of: voting)
+        return active - 1 >= 1 + (voting.count - 1) / 2 ? nil : ErrorMapping.unhealthy
+    }
+
+    /// The record that starts a member's removal.
+    ///
+    /// A cluster with older nodes cannot track a handover. It removes a member that holds replicas only
+    /// if the member is down and they all survive, or by force.
+    func record(removing id: NodeID, force: Bool) -> Result<ClusterRecord, GRPCStatus> {
+        let image = image
+        // A closed connection reveals a killed node seconds before its missing heartbeats do.
+        let down = image.members.map(\.id).filter {
+            $0 != node && (shard.isDown($0) || !context.isConnected(to: $0))
+        }
+        if shard.supportsHandover {
+            return .success(.withLiveness(down: down, .memberRemoval(id, force ? .force : .begin)))
+        }
+        guard !force, !image.placedGroups(on: id).isEmpty else {
+            return .success(.memberRemoved(id))
+        }
+        guard down.contains(id) else { return .failure(ErrorMapping.handoverNeedsUpgrade) }
+        let lost = image.groupsWithoutMajority(on: id, down: down)
+        return lost.isEmpty
+            ? .success(.memberRemoved(id)) : .failure(ErrorMapping.removalLoses(lost))
+    }
+
+    /// Promoting needs a quorum of started members including the new voter, and no halted keyspace.
+    ///
+    /// A halted keyspace cannot add a voter, so the promotion would never finish.
+    func error(promoting id: NodeID, halted: [GroupID]) -> GRPCStatus? {
+        guard let member = image.member(id), member.isLearner || isBeingPromoted(id) else {
+            return nil
+        }
+        if let keyspace = image.keyspaces.first(where: { halted.contains($0.group) }) {
+            return ErrorMapping.standsStill(keyspace)
+        }
+        guard member.isLearner else { return nil }
+        let voting = image.votingMembers
+        guard startedCount(of: voting) + 1 >= (voting.count + 1) / 2 + 1 else {
+            return ErrorMapping.notEnoughStarted
+        }
+        return nil
+    }
+
+    /// A number that no member has or had; below 2⁶³, as some clients take it for signed.
+    func chooseMemberID() -> NodeID {
+        let image = image
+        var number = UInt64(context.randomID())
+        while image.member(NodeID(number)) != nil || image.isRemoved(NodeID(number)) {
+            number = max(1, (number + 1) & (.max >> 1))
+        }
+        return NodeID(number)
+    }
+
+    /// Whether the member is already promoted but does not vote in every group yet.
+    func isBeingPromoted(_ member: NodeID) -> Bool {
+        image.member(member)?.isLearner == false && shard.groupsWithout(voteOf: member) > 0
+    }
+}

@@ -1,0 +1,241 @@
+internal import Access
+internal import Bytes
+internal import Credentials
+internal import Environment
+internal import EtcdWire
+internal import Groups
+internal import Keyspace
+internal import KeyspaceModel
+internal import Model
+
+/// The Auth service: a keyspace's users and roles, and password logins.
+final class AuthHandler: CallHandler {
+    /// A request that is served once its linearizable read completes.
+    private enum Query {
+        case status
+        case users
+        case user(String)
+        case roles
+        case role(String)
+        case authenticate(AuthenticateRequest)
+
+        /// Whether the caller needs no root role: users may read themselves and their own roles.
+        func isOpen(to caller: AccessUser?) -> Bool {
+            switch self {
+            case .status, .users, .roles: false
+            case .user(let name): caller?.name == name
+            case .role(let name): caller?.roles.contains(name) == true
+            case .authenticate: true
+            }
+        }
+    }
+
+    private let calls: ActiveCalls
+    private let context: ShardContext
+    private let responses: ResponseWriter
+    private var queries = SlotMap<Query>()
+
+    /// Verified logins whose token waits for the keyspace's first signing key.
+    private var pendingLogins = SlotMap<Login>()
+
+    init(_ calls: ActiveCalls, _ responses: ResponseWriter) {
+        self.calls = calls
+        self.responses = responses
+        context = calls.context
+    }
+
+    func receive(_ call: Call, _ message: ByteSlice) {
+        switch call.method {
+        case .authEnable:
+            let change = AccessChange(change: .enable(AuthEnableRequest()), tokenKey: newTokenKey())
+            propose(call, change, by: call.login)
+        case .authDisable: propose(call, message, AccessChange.Change.disable)
+        case .userAdd: addUser(call, message)
+        case .userDelete: propose(call, message, AccessChange.Change.deleteUser)
+        case .userChangePassword: changePassword(call, message)
+        case .userGrantRole: propose(call, message, AccessChange.Change.grantRole)
+        case .userRevokeRole: propose(call, message, AccessChange.Change.revokeRole)
+        case .roleAdd: propose(call, message, AccessChange.Change.addRole)
+        case .roleDelete: propose(call, message, AccessChange.Change.deleteRole)
+        case .roleGrantPermission: propose(call, message, AccessChange.Change.grantPermission)
+        case .roleRevokePermission: propose(call, message, AccessChange.Change.revokePermission)
+        case .authStatus: read(call, .status)
+        case .userList: read(call, .users)
+        case .roleList: read(call, .roles)
+        case .userGet:
+            guard let request: AuthUserGetRequest = calls.decode(call, message) else { return }
+            read(call, .user(request.name))
+        case .roleGet:
+            guard let request: AuthRoleGetRequest = calls.decode(call, message) else { return }
+            read(call, .role(request.role))
+        case .authenticate:
+            guard let request: AuthenticateRequest = calls.decode(call, message) else { return }
+            read(call, .authenticate(request))
+        default: preconditionFailure("\(call.method) is not an Auth method")
+        }
+    }
+
+    func complete(_ call: Call, _ result: CompletionResult) {
+        switch result {
+        case .readable:
+            if let query = queries.remove(call.id) { answer(call, query) }
+        case .applied(.success(.accessChanged(let header))):
+            if let login = pendingLogins.remove(call.id) { return issueToken(call, for: login) }
+            // The responses to all changes have the same encoding: a header and nothing else.
+            let header = calls.header(call, revision: header.revision)
+            calls.reply(call, AuthEnableResponse(header: header))
+        default: calls.fail(call, ifFailed: result)
+        }
+    }
+
+    func release(_ call: Call) {
+        queries.remove(call.id)
+        pendingLogins.remove(call.id)
+    }
+
+    private func newTokenKey() -> ByteSlice { context.random.bytes(Limits.tokenKeyBytes) }
+
+    private func propose<Request: WireMessage>(
+        _ call: Call,
+        _ message: ByteSlice,
+        _ change: (Request) -> AccessChange.Change
+    ) {
+        guard let request: Request = calls.decode(call, message) else { return }
+        propose(call, AccessChange(change: change(request)), by: call.login)
+    }
+
+    private func propose(_ call: Call, _ change: AccessChange, by login: Login) {
+        let body = change.encoded
+        context.shard.propose(
+            .changeAccess,
+            body: body,
+            to: call.group,
+            by: login,
+            for: call.waiter
+        )
+        context.requestTurn()
+    }
+
+    private func addUser(_ call: Call, _ message: ByteSlice) {
+        guard var request: AuthUserAddRequest = calls.decode(call, message) else { return }
+        let password = ByteSlice(request.password)
+        request.password = ""
+        request.hashedPassword = ""
+        if request.options?.noPassword == true {
+            return propose(call, AccessChange(change: .addUser(request)), by: call.login)
+        }
+        propose(call, .addUser(request), hashing: password)
+    }
+
+    private func changePassword(_ call: Call, _ message: ByteSlice) {
+        guard var request: AuthUserChangePasswordRequest = calls.decode(call, message) else {
+            return
+        }
+        let password = ByteSlice(request.password)
+        request.password = ""
+        request.hashedPassword = ""
+        propose(call, .changePassword(request), hashing: password)
+    }
+
+    /// Password hashing is deliberately slow, so it runs on a worker.
+    private func propose(_ call: Call, _ change: AccessChange.Change, hashing password: ByteSlice) {
+        let salt = context.random.bytes(SCRAMCredential.saltBytes)
+        let iterations = context.settings.passwordIterations
+        calls.offload(call) {
+            let credential = SCRAMCredential(
+                mechanism: .sha512,
+                iterations: iterations,
+                salt: salt,
+                password: password
+            )
+            return .success(AccessChange(change: change, credential: UserCredential(credential)))
+        } then: { [unowned self] in
+            propose(call, $0, by: call.login)
+        }
+    }
+
+    private func read(_ call: Call, _ query: Query) {
+        queries.insert(query, for: call.id)
+        calls.requestRead(call, of: call.group)
+    }
+
+    private func answer(_ call: Call, _ query: Query) {
+        guard let access = calls.requireMachine(call)?.keyspace.access,
+            query.isOpen(to: access.user(of: call.login)) || calls.requireRoot(call, in: call.group)
+        else { return }
+        let header = calls.header(call)
+        switch query {
+        case .status:
+            let response = AuthStatusResponse(
+                header: header,
+                enabled: access.isEnabled,
+                authRevision: access.revision
+            )
+            calls.reply(call, response)
+        case .users:
+            responses.reply(call, AuthUserListResponse(header: header, users: access.userNames))
+        case .roles:
+            responses.reply(call, AuthRoleListResponse(header: header, roles: access.roleNames))
+        case .user(let name):
+            guard let user = access.user(named: name) else {
+                return calls.fail(call, KeyspaceError.access(.userNotFound))
+            }
+            responses.reply(call, AuthUserGetResponse(header: header, roles: user.roles))
+        case .role(let name):
+            guard let permissions = access.permissions(of: name) else {
+                return calls.fail(call, KeyspaceError.access(.roleNotFound))
+            }
+            responses.reply(call, AuthRoleGetResponse(header: header, perm: permissions))
+        case .authenticate(let request): authenticate(call, request, access)
+        }
+    }
+
+    /// An unknown user's password is checked against a decoy, so timing does not reveal who exists.
+    private func authenticate(_ call: Call, _ request: AuthenticateRequest, _ access: AccessTable) {
+        guard access.isEnabled else { return calls.fail(call, ErrorMapping.authenticationOff) }
+        let user = access.user(named: request.name)
+        let stored = user?.credential.flatMap(SCRAMCredential.init)
+        let credential =
+            if let stored, isUsable(stored) {
+                stored
+            } else {
+                SCRAMCredential.decoy(for: request.name, .sha512, like: nil, seed: access.tokenKey)
+            }
+        let password = ByteSlice(request.password)
+        let login = Login(user?.login ?? 0)
+        calls.offload(call) {
+            credential.accepts(password: password)
+                ? .success(login) : .failure(ErrorMapping.authenticationFailed)
+        } then: { [unowned self] in
+            admit(call, as: $0)
+        }
+    }
+
+    /// Whether a credential is valid, allowing for a configured iteration count below SCRAM's minimum.
+    private func isUsable(_ credential: SCRAMCredential) -> Bool {
+        var adjusted = credential
+        if adjusted.iterations == context.settings.passwordIterations {
+            adjusted.iterations = SCRAMCredential.iterationsByDefault
+        }
+        return adjusted.isSound
+    }
+
+    /// A restored keyspace has no key for signing tokens yet, so its first login proposes one.
+    private func admit(_ call: Call, as login: Login) {
+        guard let access = calls.machine(call)?.keyspace.access, access.isEnabled,
+            access.tokenKey.isEmpty
+        else { return issueToken(call, for: login) }
+        pendingLogins.insert(login, for: call.id)
+        propose(call, AccessChange(tokenKey: newTokenKey()), by: .server)
+    }
+
+    /// Replies with a token, unless authentication was disabled while the password was checked.
+    private func issueToken(_ call: Call, for login: Login) {
+        guard let access = calls.machine(call)?.keyspace.access, access.isEnabled else {
+            return calls.fail(call, ErrorMapping.authenticationOff)
+        }
+        let token = LoginToken(login: login, issuedAt: context.shard.groupTime(call.group))
+        let text = token.text(signedBy: access.tokenKey)
+        calls.reply(call, AuthenticateResponse(header: calls.header(call), token: text))
+    }
+}

@@ -1,0 +1,209 @@
+internal import Bytes
+internal import Controller
+internal import EtcdWire
+internal import Groups
+internal import KeyspaceModel
+internal import Model
+internal import Sessions
+
+/// The Cluster service and Martlet's node calls.
+///
+/// All but `ListNodes` run on the home shard.
+///
+/// This node rejects a change that is unsafe now (`ReconfigurationCheck`). The control group rejects one
+/// that conflicts with the member list when it is applied.
+final class ClusterHandler: CallHandler {
+    /// A promotion or removal that is applied, and waits until every group has followed.
+    ///
+    /// Until then a group may still need every other node's vote, so an early response would invite the
+    /// operator to stop a node that the group depends on.
+    private struct VoteWait {
+        let member: NodeID
+        var until: Instant
+    }
+
+    private let calls: ActiveCalls
+    private let context: ShardContext
+    private let check: ReconfigurationCheck
+
+    /// The member that each proposed change is about.
+    private var changedMembers = SlotMap<NodeID>()
+    private var voteWaits = SlotMap<VoteWait>()
+
+    /// The host name by which a call selected its keyspace.
+    private var hosts = SlotMap<KeyspaceHost>()
+
+    init(_ calls: ActiveCalls) {
+        self.calls = calls
+        context = calls.context
+        check = ReconfigurationCheck(context)
+    }
+
+    /// Records the call's authority, so that the member URLs in its response select the same keyspace.
+    func setAuthority(_ authority: String?, of call: Call) {
+        if let host = authority.flatMap(KeyspaceHost.init) { hosts.insert(host, for: call.id) }
+    }
+
+    func receive(_ call: Call, _ message: ByteSlice) {
+        switch call.method {
+        case .memberList:
+            guard let request: MemberListRequest = calls.decode(call, message) else { return }
+            if request.linearizable { calls.requestRead(call, of: .control) } else { reply(call) }
+        case .listNodes:
+            // The call runs where its keyspace is, because it needs a login there.
+            context.ask(.home) { front, reply in
+                reply(NodeSummary.all(on: front.context.shard))
+            } completion: { [calls] in
+                calls.reply(call, ListNodesResponse(nodes: $0))
+            }
+        case .memberAdd:
+            if let request: MemberAddRequest = calls.decode(call, message) { add(call, request) }
+        case .memberRemove:
+            guard let request: MemberRemoveRequest = calls.decode(call, message) else { return }
+            remove(NodeID(request.id), force: false, call)
+        case .removeNode:
+            guard let request: RemoveNodeRequest = calls.decode(call, message) else { return }
+            remove(NodeID(request.id), force: request.force, call)
+        case .cancelRemoval:
+            guard let request: CancelRemovalRequest = calls.decode(call, message) else { return }
+            propose(call, .memberRemoval(NodeID(request.id), .cancel), about: NodeID(request.id))
+        case .memberUpdate:
+            guard let request: MemberUpdateRequest = calls.decode(call, message),
+                let urls = validate(request.peerURLs, call)
+            else { return }
+            let id = NodeID(request.id)
+            propose(call, .memberUpdated(id, peerURLs: urls), about: id)
+        case .memberPromote:
+            guard let request: MemberPromoteRequest = calls.decode(call, message) else { return }
+            let keyspaces = context.shard.metadata.map { Array($0.keyspaces) } ?? []
+            KeyspaceSurvey.run(keyspaces, context) { [unowned self] in
+                let halted = $0.filter(\.isHalted).map { GroupID($0.summary.group) }
+                if calls.isActive(call) { promote(NodeID(request.id), halted: halted, call) }
+            }
+        default: preconditionFailure("\(call.method) is not a Cluster method")
+        }
+    }
+
+    func complete(_ call: Call, _ result: CompletionResult) {
+        switch result {
+        case .readable: reply(call)
+        case .metadataChanged(.refused), .refused: calls.fail(call, ifFailed: result)
+        case .metadataChanged:
+            guard let member = changedMembers[call.id] else { return }
+            let shard = context.shard
+            let mustWait =
+                call.method == .memberPromote
+                || call.method == .memberRemove
+                    && (shard.metadata?.member(member) != nil
+                        || shard.groupsWith(voteOf: member) > 0)
+            if mustWait { awaitVotes(of: member, call) } else { reply(call) }
+        default: return
+        }
+    }
+
+    func release(_ call: Call) {
+        changedMembers.remove(call.id)
+        voteWaits.remove(call.id)
+        hosts.remove(call.id)
+    }
+
+    /// Answers the promotions and removals that are complete or overdue.
+    func tick() {
+        for id in voteWaits.ids {
+            guard let call = calls[id], let wait = voteWaits[id] else { continue }
+            if call.method == .memberPromote {
+                checkPromotion(call, wait)
+            } else {
+                checkRemoval(call, wait)
+            }
+        }
+    }
+
+    private func add(_ call: Call, _ request: MemberAddRequest) {
+        guard let urls = validate(request.peerURLs, call) else { return }
+        if let error = check.error(adding: request) { return calls.fail(call, error) }
+        let id = context.settings.chooseMemberID?(urls) ?? check.chooseMemberID()
+        let member = MemberRecord(id: id, peerURLs: urls, isLearner: request.isLearner)
+        propose(call, .memberAdded(member), about: id)
+    }
+
+    private func remove(_ id: NodeID, force: Bool, _ call: Call) {
+        if let error = check.error(removing: id) { return calls.fail(call, error) }
+        switch check.record(removing: id, force: force) {
+        case .success(let record): propose(call, record, about: id)
+        case .failure(let status): calls.fail(call, status)
+        }
+    }
+
+    private func promote(_ id: NodeID, halted: [GroupID], _ call: Call) {
+        if let error = check.error(promoting: id, halted: halted) { return calls.fail(call, error) }
+        // A client repeats the call to keep waiting.
+        if check.isBeingPromoted(id) { return awaitVotes(of: id, call) }
+        propose(call, .memberPromoted(id), about: id)
+    }
+
+    /// Returns the peer URLs in sorted order, or fails the call and returns nil.
+    private func validate(_ urls: [String], _ call: Call) -> [String]? {
+        guard !urls.isEmpty, urls.count <= Limits.peerURLsMax,
+            urls.allSatisfy({ PeerURL($0) != nil })
+        else {
+            calls.fail(call, ErrorMapping.badMemberURLs)
+            return nil
+        }
+        return urls.sorted()
+    }
+
+    private func propose(_ call: Call, _ record: ClusterRecord, about member: NodeID) {
+        changedMembers.insert(member, for: call.id)
+        context.shard.propose(record, for: call.waiter)
+        context.requestTurn()
+    }
+
+    private func awaitVotes(of member: NodeID, _ call: Call) {
+        let until = context.now + Limits.promotionNanosecondsMax
+        voteWaits.insert(VoteWait(member: member, until: until), for: call.id)
+    }
+
+    private func checkPromotion(_ call: Call, _ wait: VoteWait) {
+        let missing = context.shard.groupsWithout(voteOf: wait.member)
+        if missing == 0 {
+            reply(call)
+        } else if context.now >= wait.until {
+            calls.fail(call, ErrorMapping.votesMissing(in: missing))
+        }
+    }
+
+    /// A removal waits for the member's handover for as long as the client does.
+    private func checkRemoval(_ call: Call, _ wait: VoteWait) {
+        let (shard, member) = (context.shard, wait.member)
+        guard let image = shard.metadata else { return }
+        if image.isLeaving(member) { return awaitVotes(of: member, call) }
+        if image.member(member) != nil { return calls.fail(call, ErrorMapping.removalCancelled) }
+        // A keyspace keeps the vote until enough other members have caught up.
+        let mayWait = !shard.isDown(member) || context.now < wait.until
+        if !mayWait || shard.groupsWith(voteOf: member) == 0 { reply(call) }
+    }
+
+    private func reply(_ call: Call) {
+        // As in etcd, the member list has no revision.
+        let header = calls.header(call, revision: 0)
+        let all = context.members
+        let local = all.first { $0.id == context.shard.node }
+        let members = (hosts[call.id]?.rewriting(all, local: local) ?? all).map { Member($0) }
+        switch call.method {
+        case .memberList: calls.reply(call, MemberListResponse(header: header, members: members))
+        case .memberAdd:
+            let added = members.first { $0.id == changedMembers[call.id]?.number }
+            calls.reply(call, MemberAddResponse(header: header, member: added, members: members))
+        case .memberRemove:
+            calls.reply(call, MemberRemoveResponse(header: header, members: members))
+        case .memberUpdate:
+            calls.reply(call, MemberUpdateResponse(header: header, members: members))
+        case .memberPromote:
+            calls.reply(call, MemberPromoteResponse(header: header, members: members))
+        case .removeNode: calls.reply(call, RemoveNodeResponse())
+        case .cancelRemoval: calls.reply(call, CancelRemovalResponse())
+        default: preconditionFailure("\(call.method) does not return members")
+        }
+    }
+}

@@ -1,0 +1,193 @@
+internal import Bytes
+internal import EtcdWire
+internal import Groups
+internal import Keyspace
+internal import KeyspaceModel
+internal import Model
+
+/// The KV service: ranges, puts, deletions, transactions and compaction.
+final class KVHandler: CallHandler {
+    /// A request that is served once its linearizable read completes.
+    private enum PendingRead {
+        case range(RangeRequest)
+        case txn(TxnRequest)
+    }
+
+    private let calls: ActiveCalls
+    private let proposer: CommandProposer
+    private let responses: ResponseWriter
+    private var pendingReads = SlotMap<PendingRead>()
+
+    init(_ calls: ActiveCalls, _ responses: ResponseWriter) {
+        self.calls = calls
+        self.responses = responses
+        proposer = CommandProposer(calls)
+    }
+
+    func receive(_ call: Call, _ message: ByteSlice) {
+        guard call.method != .range else { return range(call, message) }
+        message.withUnsafeBytes { receive(call, inPlace: $0) }
+    }
+
+    /// Handles a request that still lies in the connection's input, so a write is copied only once.
+    func receive(_ call: Call, inPlace message: UnsafeRawBufferPointer) {
+        switch call.method {
+        case .put:
+            proposer.propose(call, .put, message) { (request: PutRequest) throws(KeyspaceError) in
+                try Keyspace.check(request)
+                return Keyspace.cost(of: request)
+            }
+        case .deleteRange:
+            proposer.propose(call, .deleteRange, message) {
+                (request: DeleteRangeRequest) throws(KeyspaceError) in
+                try Keyspace.check(request)
+                return 0
+            }
+        case .compact:
+            proposer.propose(call, .compact, message) {
+                (_: CompactionRequest) throws(KeyspaceError) in 0
+            }
+        case .txn: txn(call, message)
+        case .range, .rangeStream: range(call, ByteSlice(copying: message))
+        default: preconditionFailure("\(call.method) is not a KV method")
+        }
+    }
+
+    func complete(_ call: Call, _ result: CompletionResult) {
+        switch result {
+        case .applied(.success(.put(var response))):
+            calls.completeHeader(&response.header, call)
+            calls.reply(call, response)
+        case .applied(.success(.deleteRange(var response))):
+            calls.completeHeader(&response.header, call)
+            responses.reply(call, response)
+        case .applied(.success(.txn(var response))):
+            calls.completeHeader(&response.header, call)
+            responses.reply(call, response)
+        case .applied(.success(.compaction(var response))):
+            calls.completeHeader(&response.header, call)
+            calls.reply(call, response)
+        case .readable:
+            switch pendingReads.remove(call.id) {
+            case .range(let request): read(call, request)
+            case .txn(let request): read(call, request)
+            case nil: return
+            }
+        default: calls.fail(call, ifFailed: result)
+        }
+    }
+
+    func release(_ call: Call) { pendingReads.remove(call.id) }
+
+    private func range(_ call: Call, _ message: ByteSlice) {
+        guard let request: RangeRequest = calls.decode(call, message) else { return }
+        do throws(KeyspaceError) {
+            try Keyspace.check(request)
+        } catch {
+            return calls.fail(call, error)
+        }
+        if call.method == .rangeStream {
+            guard request.isOrderStreamed else { return calls.fail(call, ErrorMapping.customSort) }
+            guard !request.isFiltered else { return calls.fail(call, ErrorMapping.filters) }
+        }
+        if request.serializable { return read(call, request) }
+        if calls.context.isLearner { return calls.fail(call, ErrorMapping.learner) }
+        pendingReads.insert(.range(request), for: call.id)
+        calls.requestRead(call, of: call.group)
+    }
+
+    private func read(_ call: Call, _ request: RangeRequest) {
+        guard let machine = calls.requireMachine(call) else { return }
+        do throws(KeyspaceError) {
+            if call.method == .rangeStream { return try stream(call, request, machine.keyspace) }
+            machine.counters.ranges &+= 1
+            if machine.isGuarded { try machine.keyspace.authorize(request, by: call.login) }
+            let short = try machine.keyspace.range(request, stepsMax: Limits.keysReadOnLoopMax)
+            guard var response = short else {
+                return responses.reply(call, longRange: request, in: machine.keyspace)
+            }
+            calls.completeHeader(&response.header, call)
+            responses.reply(call, range: response)
+        } catch {
+            calls.fail(call, error)
+        }
+    }
+
+    private func stream(
+        _ call: Call,
+        _ request: RangeRequest,
+        _ keyspace: Keyspace
+    ) throws(KeyspaceError) {
+        try keyspace.authorize(request, by: call.login)
+        let header = calls.header(call, revision: keyspace.revision.number)
+        responses.stream(call, StreamedResponse(try RangeStream(request, of: keyspace, header)))
+    }
+
+    /// A read-only transaction needs no log entry, and no leader if its ranges are serializable.
+    private func txn(_ call: Call, _ message: UnsafeRawBufferPointer) {
+        guard let payload = proposer.prepare(call, .txn, message) else { return }
+        let limits = calls.context.settings.limits.txn
+        let request: TxnRequest
+        do throws(DecodeError) {
+            let body = CommandHeader.body(of: payload)
+            request = try TxnRequest(decoding: body, allowing: limits.total)
+        } catch {
+            return calls.fail(call, .undecodable(error))
+        }
+        do throws(KeyspaceError) {
+            try Keyspace.check(request, within: limits)
+        } catch {
+            return calls.fail(call, error)
+        }
+        if Keyspace.isReadOnly(request) {
+            if request.isSerializable { return read(call, request) }
+            pendingReads.insert(.txn(request), for: call.id)
+            return calls.requestRead(call, of: call.group)
+        }
+        guard proposer.admits(call, growth: Keyspace.cost(of: request)) else { return }
+        if limits == .standard || TxnLimits.standard.admits(request) {
+            proposer.submit(call, payload)
+        } else if let payload = proposer.prepare(call, .largeTxn, message) {
+            proposer.submit(call, payload)
+        }
+    }
+
+    private func read(_ call: Call, _ request: TxnRequest) {
+        guard let keyspace = calls.requireMachine(call)?.keyspace else { return }
+        let login = call.login
+        let header = calls.header(call, revision: 0)
+        let isSlow = keyspace.keysHeld > Limits.keysInTransactionOnLoopMax && request.readsRanges
+        responses.reply(call, isSlow: isSlow) { () -> Result<TxnResponse, GRPCStatus> in
+            do throws(KeyspaceError) {
+                var response = try keyspace.read(request, by: login)
+                let revision = response.header?.revision ?? 0
+                response.header = header
+                response.header?.revision = revision
+                return .success(response)
+            } catch {
+                return .failure(ErrorMapping.status(of: error))
+            }
+        }
+    }
+}
+
+extension TxnRequest {
+    fileprivate var isSerializable: Bool {
+        (success + failure).allSatisfy { operation in
+            guard case .requestRange(let range)? = operation.request else { return false }
+            return range.serializable
+        }
+    }
+
+    /// Whether the transaction reads or compares more than single keys.
+    fileprivate var readsRanges: Bool {
+        compare.contains { !$0.rangeEnd.isEmpty }
+            || (success + failure).contains { operation in
+                switch operation.request {
+                case .requestRange(let range): !range.rangeEnd.isEmpty
+                case .requestTxn(let nested): nested.readsRanges
+                case .requestPut, .requestDeleteRange, nil: false
+                }
+            }
+    }
+}

@@ -1,0 +1,141 @@
+internal import Bytes
+internal import EtcdWire
+internal import Groups
+internal import Keyspace
+internal import KeyspaceModel
+internal import Model
+
+/// The Maintenance service: status, alarms, hashes, snapshots and leadership transfer.
+final class MaintenanceHandler: CallHandler {
+    private let calls: ActiveCalls
+    private let context: ShardContext
+    private let responses: ResponseWriter
+
+    /// The type of alarms that each call lists once its linearizable read completes.
+    private var pendingAlarmLists = SlotMap<AlarmType>()
+
+    init(_ calls: ActiveCalls, _ responses: ResponseWriter) {
+        self.calls = calls
+        self.responses = responses
+        context = calls.context
+    }
+
+    func receive(_ call: Call, _ message: ByteSlice) {
+        // No command authorizes these, and authentication may have been enabled since the headers.
+        if call.method.right == .root, !calls.requireRoot(call, in: call.group) { return }
+        switch call.method {
+        case .status: status(call)
+        case .alarm: alarm(call, message)
+        // The keyspace is in memory and has no fragmentation to remove.
+        case .defragment: calls.reply(call, DefragmentResponse(header: calls.header(call)))
+        case .hash: hash(call)
+        case .hashKV: hashKV(call, message)
+        case .snapshot:
+            // As in etcd, a follower's snapshot may lack the latest writes.
+            guard let machine = calls.requireMachine(call) else { return }
+            responses.stream(call, StreamedResponse(snapshotOf: machine.keyspace))
+        case .moveLeader:
+            guard let request: MoveLeaderRequest = calls.decode(call, message) else { return }
+            let target = NodeID(request.targetID)
+            context.shard.transferLeadership(of: call.group, to: target, for: call.waiter)
+            context.requestTurn()
+        case .downgrade: downgrade(call, message)
+        default: preconditionFailure("\(call.method) is not a Maintenance method")
+        }
+    }
+
+    func complete(_ call: Call, _ result: CompletionResult) {
+        switch result {
+        case .leadershipTransferred:
+            calls.reply(call, MoveLeaderResponse(header: calls.header(call)))
+        case .applied(.success(.alarm(var response))):
+            calls.completeHeader(&response.header, call)
+            calls.reply(call, response)
+        case .readable:
+            guard let type = pendingAlarmLists.remove(call.id) else { return }
+            let alarms = calls.machine(call)?.keyspace.alarms.members(of: type) ?? []
+            calls.reply(call, AlarmResponse(header: calls.header(call), alarms: alarms))
+        default: calls.fail(call, ifFailed: result)
+        }
+    }
+
+    func release(_ call: Call) { pendingAlarmLists.remove(call.id) }
+
+    private func status(_ call: Call) {
+        guard let machine = calls.machine(call), let status = context.shard.status(call.group)
+        else { return calls.fail(call, ErrorMapping.keyspaceGone) }
+        let size = Int64(machine.keyspace.byteCount)
+        var errors = status.leader == nil ? [ErrorMapping.noLeader.message] : []
+        errors += machine.keyspace.alarms.members.map(\.text)
+        let response = StatusResponse(
+            header: calls.header(call),
+            version: ServerVersion.etcd,
+            dbSize: size,
+            leader: status.leader?.number ?? 0,
+            raftIndex: status.commitIndex.number,
+            raftTerm: status.term.number,
+            raftAppliedIndex: status.appliedIndex.number,
+            errors: errors,
+            dbSizeInUse: size,
+            isLearner: context.isLearner,
+            storageVersion: ServerVersion.storage,
+            dbSizeQuota: context.shard.quotaBytes.map { Int64($0) } ?? -1,
+            downgradeInfo: DowngradeInfo()
+        )
+        calls.reply(call, response)
+    }
+
+    private func alarm(_ call: Call, _ message: ByteSlice) {
+        guard let request: AlarmRequest = calls.decode(call, message) else { return }
+        if request.action == .get {
+            pendingAlarmLists.insert(request.alarm, for: call.id)
+            return calls.requestRead(call, of: call.group)
+        }
+        // The state machine does not authorize alarms, because the server raises some itself.
+        guard calls.requireRoot(call, in: call.group) else { return }
+        CommandProposer(calls).propose(call, .alarm, request)
+    }
+
+    private func hash(_ call: Call) {
+        guard let keyspace = calls.requireMachine(call)?.keyspace else { return }
+        let header = calls.header(call)
+        responses.reply(call, isSlow: keyspace.byteCount > Limits.bytesHashedOnLoopMax) {
+            .success(HashResponse(header: header, hash: keyspace.contentHash))
+        }
+    }
+
+    private func hashKV(_ call: Call, _ message: ByteSlice) {
+        guard let request: HashKVRequest = calls.decode(call, message),
+            let keyspace = calls.requireMachine(call)?.keyspace
+        else { return }
+        let header = calls.header(call)
+        let isSlow = keyspace.byteCount > Limits.bytesHashedOnLoopMax
+        responses.reply(call, isSlow: isSlow) { () -> Result<HashKVResponse, GRPCStatus> in
+            do throws(KeyspaceError) {
+                let hash = try keyspace.hash(at: Revision(request.revision))
+                let response = HashKVResponse(
+                    header: header,
+                    hash: hash.hash,
+                    compactRevision: hash.compactRevision.number,
+                    hashRevision: hash.revision.number
+                )
+                return .success(response)
+            } catch {
+                return .failure(ErrorMapping.status(of: error))
+            }
+        }
+    }
+
+    /// There is no older etcd version to downgrade to, so every target is invalid.
+    private func downgrade(_ call: Call, _ message: ByteSlice) {
+        guard let request: DowngradeRequest = calls.decode(call, message) else { return }
+        switch request.action {
+        case .validate, .enable:
+            let parts = request.version.split(separator: ".", omittingEmptySubsequences: false)
+            let isVersion = (2...3).contains(parts.count) && parts.allSatisfy { UInt32($0) != nil }
+            calls.fail(call, ErrorMapping.downgrade(isVersion: isVersion))
+        case .cancel: calls.fail(call, ErrorMapping.noDowngrade)
+        case .unrecognized: calls.fail(call, ErrorMapping.unknownAction)
+        }
+    }
+}

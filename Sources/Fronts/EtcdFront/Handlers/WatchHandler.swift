@@ -1,0 +1,216 @@
+internal import Bytes
+internal import Environment
+internal import EtcdWire
+internal import Groups
+internal import Keyspace
+internal import KeyspaceModel
+internal import Model
+
+/// The Watch service.
+///
+/// A stream carries any number of watches, which the keyspace's hub tracks.
+final class WatchHandler: CallHandler {
+    private struct Stream {
+        /// The watches whose responses may be split.
+        var fragmenting: Set<Int64> = []
+
+        /// When the next progress notification is due; nil while no watch has asked for them.
+        var progressAt: Instant?
+
+        /// The writability that was last reported to the hub.
+        var isWritable = true
+    }
+
+    private let calls: ActiveCalls
+    private let context: ShardContext
+    private var streams = SlotMap<Stream>()
+    private(set) var sharedEvents = SharedEvents()
+
+    /// No stream's progress notification is due before this time.
+    private var nextProgressAt: Instant?
+
+    init(_ calls: ActiveCalls) {
+        self.calls = calls
+        context = calls.context
+    }
+
+    func beginStream(_ call: Call, token: ByteSlice?) { streams.insert(Stream(), for: call.id) }
+
+    func receive(_ call: Call, _ message: ByteSlice) {
+        guard let request: WatchRequest = calls.decode(call, message),
+            let machine = calls.requireMachine(call)
+        else { return }
+        let stream = call.watchStream
+        switch request.requestUnion {
+        case .createRequest(let request): create(call, request, machine)
+        case .cancelRequest(let cancel):
+            let delivery = machine.watches.cancel(cancel.watchID, on: stream, in: machine.keyspace)
+            if let delivery { deliver([delivery]) }
+        case .progressRequest:
+            let delivery = machine.watches.requestProgress(on: stream, in: machine.keyspace)
+            if let delivery { deliver([delivery]) }
+        case nil: return
+        }
+        context.wakeWatches(machine, of: call.group)
+    }
+
+    func resume(_ call: Call) { setWritable(call, true) }
+
+    func shutDown(_ call: Call) { calls.end(call, ErrorMapping.stopped) }
+
+    func release(_ call: Call) {
+        streams.remove(call.id)
+        calls.machine(call)?.watches.close(call.watchStream)
+    }
+
+    /// Sends the hub's responses to their streams, skipping those of recipes and of ended calls.
+    func deliver(_ deliveries: [WatchDelivery]) {
+        for (index, delivery) in deliveries.enumerated() {
+            context.counters.events &+= UInt64(delivery.response.events.count)
+            let next = index + 1 < deliveries.count ? deliveries[index + 1].response.events : nil
+            sharedEvents.expect(delivery.response.events, before: next)
+            guard delivery.stream.client == WaiterClient.calls,
+                let call = calls[SlotID(number: delivery.stream.request)]
+            else { continue }
+            deliver(delivery.response, to: call)
+        }
+        sharedEvents.forget()
+    }
+
+    /// Sends the progress notifications that are due.
+    func tick() {
+        guard let next = nextProgressAt, context.now >= next else { return }
+        nextProgressAt = nil
+        for id in streams.ids {
+            guard let due = streams[id]?.progressAt, let call = calls[id] else { continue }
+            guard context.now >= due else {
+                scheduleProgress(of: call, at: due)
+                continue
+            }
+            scheduleProgress(of: call, at: nextProgressTime())
+            var deliveries: [WatchDelivery] = []
+            calls.machine(call)?.watches.notifyProgress(on: call.watchStream, into: &deliveries)
+            deliver(deliveries)
+        }
+    }
+
+    private func create(_ call: Call, _ request: WatchCreateRequest, _ machine: KeyspaceMachine) {
+        if let status = authorizationError(call, request, machine) {
+            // Only this watch is rejected; clients log in again based on the reason.
+            let response = WatchResponse(
+                header: calls.header(call),
+                watchID: -1,
+                created: true,
+                canceled: true,
+                cancelReason: status.code.text(status.message)
+            )
+            return calls.send(call, response)
+        }
+        let deliveries = machine.watches.create(request, on: call.watchStream, in: machine.keyspace)
+        if let response = deliveries.first?.response, !response.canceled {
+            if request.fragment { streams[call.id]?.fragmenting.insert(response.watchID) }
+            if request.progressNotify, streams[call.id]?.progressAt == nil {
+                scheduleProgress(of: call, at: nextProgressTime())
+            }
+        }
+        deliver(deliveries)
+    }
+
+    private func authorizationError(
+        _ call: Call,
+        _ watch: WatchCreateRequest,
+        _ machine: KeyspaceMachine
+    ) -> GRPCStatus? {
+        guard machine.isGuarded else { return nil }
+        let key = watch.key.isEmpty ? "\0" : watch.key
+        do throws(KeyspaceError) {
+            let range = RangeRequest(key: key, rangeEnd: watch.rangeEnd)
+            try machine.keyspace.authorize(range, by: call.login)
+            return nil
+        } catch {
+            return ErrorMapping.status(of: error)
+        }
+    }
+
+    /// The interval plus up to 10% of jitter from now.
+    private func nextProgressTime() -> Instant {
+        let interval = context.settings.progressNanoseconds
+        return context.now + (interval + context.random.next() % max(1, interval / 10))
+    }
+
+    private func scheduleProgress(of call: Call, at time: Instant) {
+        streams[call.id]?.progressAt = time
+        nextProgressAt = min(nextProgressAt ?? time, time)
+    }
+
+    private func deliver(_ response: WatchResponse, to call: Call) {
+        guard let isFragmenting = streams[call.id]?.fragmenting.contains(response.watchID) else {
+            return
+        }
+        guard calls.mayRead(response.events, call) else {
+            return calls.end(call, ErrorMapping.rightsChanged)
+        }
+        var response = response
+        // As in etcd, the response to a watch of a compacted revision has revision zero.
+        calls.completeHeader(&response.header, call)
+        if isFragmenting {
+            sendFragments(call, response)
+            if response.canceled { streams[call.id]?.fragmenting.remove(response.watchID) }
+        } else {
+            send(call, response)
+        }
+        if !calls.isWritable(call) { setWritable(call, false) }
+    }
+
+    /// Sends one message; events that several watches receive are encoded only once.
+    private func send(_ call: Call, _ response: WatchResponse) {
+        guard let events = sharedEvents.bytes(of: response.events) else {
+            return calls.send(call, response)
+        }
+        var head = response
+        head.events = []
+        calls.send(call, head, then: events)
+    }
+
+    /// Splits a response between events so that each part stays below the limit, as etcd does.
+    private func sendFragments(_ call: Call, _ response: WatchResponse) {
+        let limit = context.settings.limits.messageBytes
+        guard response.events.count > 1, response.encodedLength >= limit else {
+            return send(call, response)
+        }
+        var part = response
+        part.events = []
+        part.fragment = true
+        let overhead = part.encodedLength
+        var length = overhead
+        for event in response.events {
+            // One byte of tag, and at most five of length.
+            let size = event.encodedLength + 6
+            if !part.events.isEmpty, length + size >= limit {
+                calls.send(call, part)
+                part.events = []
+                length = overhead
+            }
+            part.events.append(event)
+            length += size
+        }
+        part.fragment = false
+        calls.send(call, part)
+    }
+
+    /// Applies backpressure: the hub produces no events for a stream that is not writable.
+    private func setWritable(_ call: Call, _ isWritable: Bool) {
+        guard streams[call.id]?.isWritable == !isWritable, let machine = calls.machine(call) else {
+            return
+        }
+        streams[call.id]?.isWritable = isWritable
+        machine.watches.setWritable(call.watchStream, isWritable)
+        if isWritable { context.wakeWatches(machine, of: call.group) }
+    }
+}
+
+extension Call {
+    fileprivate var watchStream: WatchStreamID {
+        WatchStreamID(client: WaiterClient.calls, request: id.number)
+    }
+}

@@ -1,0 +1,110 @@
+internal import Groups
+internal import Keyspace
+internal import Model
+internal import Telemetry
+
+/// Serves the monitoring endpoints.
+///
+/// A health check runs on the shard that owns its keyspace.
+final class ProbeHandler {
+    /// A health check that waits for a linearizable read.
+    private struct PendingCheck {
+        let route: ProbeRoute
+        let group: GroupID
+        let reply: (ProbeResponse) -> Void
+    }
+
+    /// The results for the default keyspace only, because etcd's metrics have no keyspace label.
+    private(set) var counters = ProbeCounters()
+
+    private let context: ShardContext
+    private let keyspaces: KeyspaceResolver
+    private var pending = SlotTable<PendingCheck>()
+
+    init(_ context: ShardContext, _ keyspaces: KeyspaceResolver) {
+        self.context = context
+        self.keyspaces = keyspaces
+    }
+
+    /// Calls `reply` exactly once on this shard, possibly before returning.
+    func respond(to request: ProbeRequest, reply: @escaping (ProbeResponse) -> Void) {
+        let route = ProbeRoute(method: request.method, target: RequestTarget(request.target))
+        let metadata: RequestMetadata
+        do throws(HTTP1RequestError) {
+            metadata = try RequestMetadata(request.headers)
+        } catch {
+            return reply(error.response)
+        }
+        guard route != .metrics else {
+            return context.collectMetrics { page in
+                let body = String(decoding: page.bytes, as: UTF8.self)
+                reply(ProbeResponse(status: 200, contentType: .metrics, body: body))
+            }
+        }
+        keyspaces.resolve(route.isPerKeyspace ? metadata.selectedKeyspace : nil) { [context] in
+            switch $0 {
+            case .success(let group):
+                context.ask(
+                    context.owner(of: group),
+                    { front, reply in front.probes.check(route, in: group, reply: reply) },
+                    completion: reply
+                )
+            case .failure(let error): reply(ProbeResponse(error))
+            }
+        }
+    }
+
+    /// Answers the check whose linearizable read has completed.
+    func complete(_ id: SlotID, _ result: CompletionResult) {
+        guard let check = pending.remove(id) else { return }
+        var failure: String?
+        if case .refused(let refusal) = result {
+            failure = ErrorMapping.status(of: refusal).message
+        }
+        check.reply(response(to: check.route, in: check.group, readFailure: failure))
+    }
+
+    private func check(
+        _ route: ProbeRoute,
+        in group: GroupID,
+        reply: @escaping (ProbeResponse) -> Void
+    ) {
+        context.refreshLeadership()
+        let health = health(of: group)
+        guard route.needsRead(health), health.hasLeader else {
+            let failure = route.needsRead(health) ? ErrorMapping.noLeader.message : nil
+            return reply(response(to: route, in: group, readFailure: failure))
+        }
+        let id = pending.insert(PendingCheck(route: route, group: group, reply: reply))
+        context.shard.read(group, for: Waiter(client: WaiterClient.probes, request: id.number))
+        context.requestTurn()
+    }
+
+    private func health(of group: GroupID) -> NodeHealth {
+        NodeHealth(
+            hasLeader: context.hasLeader(group),
+            isLearner: context.isLearner,
+            alarms: context.shard.keyspace(group)?.keyspace.alarms ?? AlarmTable()
+        )
+    }
+
+    private func response(
+        to route: ProbeRoute,
+        in group: GroupID,
+        readFailure: String?
+    )
+        -> ProbeResponse
+    {
+        let health = health(of: group)
+        let response = route.response(health, readFailure: readFailure)
+        guard group == .defaultKeyspace else { return response }
+        if case .health = route { counters.recordHealth(isHealthy: response.status == 200) }
+        if case .probe(let probe) = route {
+            for check in probe.checks {
+                let failure = probe.failure(of: check, health, readFailure: readFailure)
+                counters.record(check, of: probe.name, isPassing: failure == nil)
+            }
+        }
+        return response
+    }
+}

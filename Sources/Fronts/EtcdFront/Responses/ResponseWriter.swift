@@ -1,0 +1,184 @@
+internal import Bytes
+internal import Environment
+internal import EtcdWire
+internal import Keyspace
+internal import KeyspaceModel
+internal import Model
+
+/// Sends responses that may be large, producing their bytes only as fast as the client reads.
+///
+/// Work that would block the shard runs on a worker, on a copy-on-write copy of the keyspace.
+final class ResponseWriter {
+    /// A response that waits for its call to become writable.
+    private enum Paused {
+        case large(LargeResponse)
+        case longRange(LongRange)
+        case stream(StreamedResponse)
+    }
+
+    private enum RangeResult {
+        /// A page of usual size, already encoded.
+        case page(ByteSlice)
+        case long(LongRange)
+    }
+
+    private let calls: ActiveCalls
+    private var paused = SlotMap<Paused>()
+
+    init(_ calls: ActiveCalls) { self.calls = calls }
+
+    /// Replies with a range: at once if it is small, otherwise piece by piece.
+    func reply(_ call: Call, range response: RangeResponse) {
+        let length = response.encodedLength
+        guard length > Limits.streamBacklogBytes else { return calls.reply(call, response) }
+        if let status = Self.sizeError(length) { return calls.fail(call, status) }
+        begin(call, LargeResponse(response))
+    }
+
+    /// Replies with a message that is rarely large; if it is, a worker encodes it whole.
+    ///
+    /// The request has been executed, so a full worker queue does not fail the call.
+    func reply(_ call: Call, _ response: some WireMessage) {
+        let length = response.encodedLength
+        guard length > Limits.streamBacklogBytes else { return calls.reply(call, response) }
+        if let status = Self.sizeError(length) { return calls.fail(call, status) }
+        calls.offload(call, as: .continuation) {
+            .success(response.encoded)
+        } then: { [unowned self] in
+            begin(call, LargeResponse($0))
+        }
+    }
+
+    /// Replies with the result of `make`, which runs on a worker if it `isSlow`.
+    func reply<Response: WireMessage>(
+        _ call: Call,
+        isSlow: Bool,
+        _ make: @escaping @Sendable () -> Result<Response, GRPCStatus>
+    ) {
+        guard isSlow else {
+            switch make() {
+            case .success(let response): return reply(call, response)
+            case .failure(let status): return calls.fail(call, status)
+            }
+        }
+        calls.offload(call) {
+            make().flatMap { response -> Result<ByteSlice, GRPCStatus> in
+                if let status = Self.sizeError(response.encodedLength) { return .failure(status) }
+                return .success(response.encoded)
+            }
+        } then: { [unowned self] in
+            begin(call, LargeResponse($0))
+        }
+    }
+
+    /// Replies with a range that has too many keys to read on the shard.
+    func reply(_ call: Call, longRange request: RangeRequest, in keyspace: Keyspace) {
+        let header = calls.header(call, revision: keyspace.revision.number)
+        calls.offload(call) {
+            Self.read(request, in: keyspace, header)
+        } then: { [unowned self] result in
+            switch result {
+            case .page(let encoded): begin(call, LargeResponse(encoded))
+            case .long(let range):
+                calls.sendHeaders(call)
+                if calls.sendBody(call, range.opening(), beginsMessage: true) { pump(call, range) }
+            }
+        }
+    }
+
+    /// Sends a stream of messages that workers produce one batch at a time.
+    func stream(_ call: Call, _ response: StreamedResponse) {
+        calls.sendHeaders(call)
+        refill(call, response, as: .fresh)
+    }
+
+    /// Continues the call's response, if one was waiting for the client.
+    func resume(_ call: Call) {
+        switch paused.remove(call.id) {
+        case .large(let response): pump(call, response)
+        case .longRange(let range): pump(call, range)
+        case .stream(let response): pump(call, response)
+        case nil: return
+        }
+    }
+
+    func release(_ call: Call) { paused.remove(call.id) }
+
+    private static func sizeError(_ length: Int) -> GRPCStatus? {
+        length > Limits.responseBytesMax ? .tooLarge(length, limit: Limits.responseBytesMax) : nil
+    }
+
+    private func pause(_ call: Call, _ response: Paused) {
+        if calls.isActive(call) { paused.insert(response, for: call.id) }
+    }
+
+    private func begin(_ call: Call, _ response: LargeResponse) {
+        calls.sendHeaders(call)
+        if calls.sendBody(call, response.opening(), beginsMessage: true) { pump(call, response) }
+    }
+
+    private func pump(_ call: Call, _ response: LargeResponse) {
+        var response = response
+        while calls.isWritable(call) {
+            guard let piece = response.piece() else {
+                if calls.sendBody(call, response.closing()) { calls.end(call, .ok) }
+                return
+            }
+            guard calls.sendBody(call, piece) else { return }
+        }
+        pause(call, .large(response))
+    }
+
+    private static func read(
+        _ request: RangeRequest,
+        in keyspace: Keyspace,
+        _ header: ResponseHeader
+    ) -> Result<RangeResult, GRPCStatus> {
+        do throws(KeyspaceError) {
+            if var page = try keyspace.range(request, stepsMax: Limits.keysOfPageMax) {
+                page.header = header
+                if page.encodedLength <= Limits.pageBytesMax {
+                    return .success(.page(page.encoded))
+                }
+            }
+            let range = try LongRange(request, in: keyspace, header)
+            if let status = sizeError(range.encodedLength) { return .failure(status) }
+            return .success(.long(range))
+        } catch {
+            return .failure(ErrorMapping.status(of: error))
+        }
+    }
+
+    private func pump(_ call: Call, _ range: LongRange) {
+        guard calls.isWritable(call) else { return pause(call, .longRange(range)) }
+        calls.offload(call, as: .continuation) {
+            var rest = range
+            let piece = rest.piece(bytes: Limits.workerPieceBytes)
+            return .success((rest: rest, piece: piece))
+        } then: { [unowned self] result in
+            guard calls.sendBody(call, result.piece.bytes) else { return }
+            guard result.piece.isLast else { return pump(call, result.rest) }
+            if calls.sendBody(call, result.rest.closing()) { calls.end(call, .ok) }
+        }
+    }
+
+    private func refill(_ call: Call, _ response: StreamedResponse, as standing: WorkStanding) {
+        calls.offload(call, as: standing) {
+            var response = response
+            return .success(response.refill() ? response : nil)
+        } then: { [unowned self] (response: StreamedResponse?) in
+            if let response { pump(call, response) } else { calls.end(call, .ok) }
+        }
+    }
+
+    private func pump(_ call: Call, _ response: StreamedResponse) {
+        var response = response
+        while calls.isWritable(call) {
+            guard let message = response.takeReady() else {
+                return refill(call, response, as: .continuation)
+            }
+            guard calls.sendBody(call, message, beginsMessage: true) else { return }
+        }
+        pause(call, .stream(response))
+    }
+}

@@ -1,0 +1,417 @@
+internal import Bytes
+internal import EtcdWire
+internal import HTTP2Wire
+internal import Model
+internal import Sessions
+
+/// The session half of one connection's calls: it routes each to its shard and relays the responses.
+///
+/// Every method does nothing for a call that has ended.
+final class ClientConnection: FlushableSession {
+    private enum Route {
+        /// The call's keyspace is being resolved, so it has no executing half yet.
+        case resolving
+        case local(SlotID)
+        case remote(ShardID)
+    }
+
+    private struct Entry {
+        let stream: StreamID
+        let method: EtcdMethod
+        let begun: Instant
+        var route = Route.resolving
+
+        /// Whether a unary call has its request, or a stream its last one.
+        var isRequestComplete = false
+
+        /// Response bytes from another shard for which it has not been given credit.
+        var uncreditedBytes = 0
+    }
+
+    /// Nil before `open` and after `close`.
+    private(set) var id: ConnectionID?
+    var isFlushScheduled = false
+
+    private let front: EtcdFront
+    private let context: ShardContext
+    private let dispatcher: CallDispatcher
+    private let registry: ConnectionRegistry
+    private var transport: (any CallTransport)?
+    private var entries = SlotTable<Entry>()
+    private var recipeCount = 0
+
+    /// The readers of calls whose messages arrive in parts.
+    private var readers = SlotMap<GRPCMessageReader>()
+
+    /// The complete requests of calls that are not routed yet.
+    private var heldRequests = SlotMap<[ByteSlice]>()
+
+    /// The bytes in `readers` and `heldRequests`.
+    private var bufferedBytes = 0 {
+        didSet { registry.addRequestBytes(bufferedBytes - oldValue) }
+    }
+
+    init(_ front: EtcdFront) {
+        self.front = front
+        context = front.context
+        dispatcher = front.dispatcher
+        registry = front.connections
+    }
+
+    /// Registers the connection; false if the node is shutting down or has too many.
+    func open(_ transport: any CallTransport) -> Bool {
+        precondition(id == nil, "the connection is already open")
+        id = context.admission.isShuttingDown ? nil : registry.insert(self)
+        if id != nil { self.transport = transport }
+        return id != nil
+    }
+
+    /// Cancels all calls and releases the transport.
+    func close() {
+        guard let id else { return }
+        cancelAll()
+        transport = nil
+        self.id = nil
+        registry.remove(id)
+    }
+
+    func scheduleFlush() { if !isFlushScheduled { registry.scheduleFlush(self) } }
+
+    func flush() { transport?.flush() }
+
+    func tick() { transport?.tick() }
+
+    func beginShutdown() { transport?.beginShutdown() }
+
+    func finishShutdown() {
+        for call in entries.ids { abort(call, ErrorMapping.stopped) }
+        transport?.finishShutdown()
+    }
+}
+
+// The direction from the client to the call.
+extension ClientConnection {
+    /// Starts a call on the shard that must execute it, and returns nil if it was rejected at once.
+    func begin(
+        _ method: EtcdMethod,
+        on stream: StreamID,
+        keyspace: String?,
+        timeoutNanoseconds: UInt64?,
+        _ metadata: some CallMetadata
+    ) -> SlotID? {
+        let group: GroupID?
+        do throws(GRPCStatus) {
+            try checkAvailability(of: method)
+            group = try front.keyspaces.lookUp(keyspace)
+        } catch {
+            reject(method, on: stream, error)
+            return nil
+        }
+        context.counters.noteStart(method)
+        if method.runsRecipe { recipeCount += 1 }
+        let call = entries.insert(Entry(stream: stream, method: method, begun: context.moment))
+        if let group {
+            route(call, to: group, timeoutNanoseconds: timeoutNanoseconds, metadata)
+        } else {
+            let stored = StoredCallMetadata(metadata, for: method)
+            front.keyspaces.resolve(keyspace) { [self] result in
+                switch result {
+                case .success(let group):
+                    route(call, to: group, timeoutNanoseconds: timeoutNanoseconds, stored)
+                    forwardHeldRequests(of: call)
+                case .failure(let status): end(call, status)
+                }
+            }
+        }
+        return entries.contains(call) ? call : nil
+    }
+
+    /// Counts and ends a call that never starts.
+    func reject(_ method: EtcdMethod, on stream: StreamID, _ status: GRPCStatus) {
+        context.counters.noteStart(method)
+        context.counters.noteEnd(method, status.code)
+        transport?.end(stream, status)
+        scheduleFlush()
+    }
+
+    /// Searches for the call on a stream that the transport has already forgotten.
+    func call(on stream: StreamID) -> SlotID? { entries.firstID { $0.stream == stream } }
+
+    /// Takes a part of a request body, and delivers the gRPC messages that it completes.
+    func receive(body bytes: UnsafeRawBufferPointer, isLast: Bool, for call: SlotID) {
+        guard let method = entries[call]?.method else { return }
+        guard isLast, !method.streamsRequests, !readers.contains(call) else {
+            assemble(bytes, for: call)
+            if isLast { halfClose(call) }
+            return
+        }
+        // The usual case: a unary request in one frame, which is handled where it lies.
+        switch GRPCMessageReader.whole(bytes, limit: context.settings.limits.messageBytes) {
+        case .message(let message): receive(message: message, for: call)
+        case .severalParts: fail(call, .notOneMessage)
+        case .malformed(let error): fail(call, GRPCStatus(error.status, error.message))
+        }
+    }
+
+    /// Delivers one request; further requests of a unary call are ignored.
+    func receive(message: UnsafeRawBufferPointer, for call: SlotID) {
+        guard let entry = entries[call] else { return }
+        context.counters.noteReceived(entry.method)
+        guard !entry.isRequestComplete else { return }
+        if !entry.method.streamsRequests { entries[call]?.isRequestComplete = true }
+        forward(message, of: call, entry.route)
+    }
+
+    /// The client sends no more on this call.
+    ///
+    /// As in etcd, a watch continues.
+    func halfClose(_ call: SlotID) {
+        guard let entry = entries[call], !entry.isRequestComplete else { return }
+        guard entry.method.streamsRequests else { return fail(call, .notOneMessage) }
+        entries[call]?.isRequestComplete = true
+        forwardHalfClose(of: call, entry.route)
+    }
+
+    /// Ends the calls that cannot finish now that the connection's input has ended.
+    ///
+    /// A half-close looks the same as a client that has exited, so calls that wait indefinitely are
+    /// cancelled: a lock must not pass to a dead client.
+    func inputClosed() {
+        for call in entries.ids {
+            if entries[call]?.method.waitsIndefinitely == true {
+                abort(call, GRPCStatus(.cancelled, "context canceled"))
+            } else {
+                halfClose(call)
+            }
+        }
+    }
+
+    /// The call's stream takes output again.
+    func becameWritable(_ call: SlotID) {
+        switch entries[call]?.route {
+        case .local(let local): dispatcher.resume(local)
+        case .remote: sendCredit(call)
+        case .resolving, nil: return
+        }
+    }
+
+    /// Ends a call whose stream is gone.
+    func cancel(_ call: SlotID) {
+        if let entry = remove(call, .cancelled) { cancelExecution(of: call, entry.route) }
+    }
+
+    func cancelAll() { for call in entries.ids { cancel(call) } }
+
+    /// Ends both halves of a call because its request is invalid or too large.
+    func fail(_ call: SlotID, _ status: GRPCStatus) {
+        if let method = entries[call]?.method { abort(call, method.failure(status)) }
+    }
+
+    private func checkAvailability(of method: EtcdMethod) throws(GRPCStatus) {
+        if context.admission.isShuttingDown { throw ErrorMapping.stopped }
+        if context.isLearner, !method.isServedByLearner { throw ErrorMapping.learner }
+        if method.runsRecipe, recipeCount >= Limits.recipesPerConnectionMax {
+            throw .tooManyInQueue
+        }
+    }
+
+    /// Opens the executing half of a call: directly on this shard, or by a message to another.
+    private func route(
+        _ call: SlotID,
+        to group: GroupID,
+        timeoutNanoseconds: UInt64?,
+        _ metadata: some CallMetadata
+    ) {
+        guard let entry = entries[call] else { return }
+        if entry.method.family == .kafkaUsers, group != .defaultKeyspace {
+            return end(call, ErrorMapping.kafkaUsersInKeyspace)
+        }
+        let head = CallHead(
+            method: entry.method,
+            group: group,
+            arrivedAt: entry.begun,
+            timeoutNanoseconds: timeoutNanoseconds
+        )
+        let target = entry.method.runsOnHomeShard ? .home : context.owner(of: group)
+        guard target == context.router.shard else {
+            entries[call]?.route = .remote(target)
+            return post(
+                .open(head, StoredCallMetadata(metadata, for: head.method)),
+                call,
+                to: target
+            )
+        }
+        if let local = dispatcher.open(head, metadata, from: .local(self, call)) {
+            entries[call]?.route = .local(local)
+        }
+    }
+
+    private func forward(_ message: UnsafeRawBufferPointer, of call: SlotID, _ route: Route) {
+        switch route {
+        case .local(let local): dispatcher.receive(local, inPlace: message)
+        case .remote(let shard): post(.message(ByteSlice(copying: message)), call, to: shard)
+        case .resolving:
+            var held = heldRequests.remove(call) ?? []
+            held.append(ByteSlice(copying: message))
+            heldRequests.insert(held, for: call)
+            bufferedBytes += message.count + Limits.hopOverheadBytes
+            enforceBufferLimits(call)
+        }
+    }
+
+    private func forwardHalfClose(of call: SlotID, _ route: Route) {
+        switch route {
+        case .local(let local): dispatcher.halfClose(local)
+        case .remote(let shard): post(.halfClose, call, to: shard)
+        case .resolving: return
+        }
+    }
+
+    /// Delivers what the client sent while the call's keyspace was being resolved.
+    private func forwardHeldRequests(of call: SlotID) {
+        for message in takeHeldRequests(of: call) {
+            guard let route = entries[call]?.route else { return }
+            message.withUnsafeBytes { forward($0, of: call, route) }
+        }
+        if let entry = entries[call], entry.method.streamsRequests, entry.isRequestComplete {
+            forwardHalfClose(of: call, entry.route)
+        }
+    }
+
+    private func takeHeldRequests(of call: SlotID) -> [ByteSlice] {
+        let held = heldRequests.remove(call) ?? []
+        for message in held { bufferedBytes -= message.count + Limits.hopOverheadBytes }
+        return held
+    }
+
+    private func enforceBufferLimits(_ call: SlotID) {
+        if bufferedBytes > context.settings.limits.gatheredBytes || registry.isRequestBudgetExceeded
+        {
+            fail(call, ErrorMapping.tooManyRequests)
+        }
+    }
+
+    /// The reader leaves the table while it runs, because what it delivers can end the call.
+    private func assemble(_ bytes: UnsafeRawBufferPointer, for call: SlotID) {
+        let limits = context.settings.limits
+        var reader = readers.remove(call) ?? GRPCMessageReader(limit: limits.messageBytes)
+        bufferedBytes -= reader.bufferedBytes
+        do throws(GRPCFramingError) {
+            try reader.receive(bytes) { receive(message: $0, for: call) }
+        } catch {
+            return fail(call, GRPCStatus(error.status, error.message))
+        }
+        guard entries.contains(call) else { return }
+        bufferedBytes += reader.bufferedBytes
+        readers.insert(reader, for: call)
+        enforceBufferLimits(call)
+    }
+
+    private func abort(_ call: SlotID, _ status: GRPCStatus) {
+        guard let route = entries[call]?.route else { return }
+        end(call, status)
+        cancelExecution(of: call, route)
+    }
+
+    private func cancelExecution(of call: SlotID, _ route: Route) {
+        switch route {
+        case .local(let local): dispatcher.calls.cancel(local)
+        case .remote(let shard): post(.cancel, call, to: shard)
+        case .resolving: return
+        }
+    }
+
+    /// Sends input to another shard, or fails the call if the node's request budget is exhausted.
+    private func post(_ input: CallInput, _ call: SlotID, to shard: ShardID) {
+        guard let id else { return }
+        guard input.cost == 0 || registry.reserveRequestInTransit(input.cost) else {
+            return fail(call, ErrorMapping.tooManyRequests)
+        }
+        let address = CallAddress(shard: context.router.shard, connection: id, call: call)
+        context.router.send(to: shard) { $0.dispatcher.receive(input, from: address) }
+    }
+
+    /// Credit goes back in halves of the window, and only while the client keeps up.
+    private func sendCredit(_ call: SlotID) {
+        guard let entry = entries[call], case .remote(let shard) = entry.route,
+            entry.uncreditedBytes >= context.settings.remoteWindowBytes / 2, isWritable(call)
+        else { return }
+        entries[call]?.uncreditedBytes = 0
+        post(.credit(entry.uncreditedBytes), call, to: shard)
+    }
+}
+
+// The direction from the call to the client; see `ActiveCalls` for the contracts.
+extension ClientConnection {
+    func receive(_ output: CallOutput, for call: SlotID) {
+        switch output {
+        case .headers: return sendHeaders(call)
+        case .reply(let message):
+            context.readClock()
+            return reply(call) { $0.slice(message) }
+        case .end(let status):
+            context.readClock()
+            return end(call, status)
+        case .message(let message, let tail):
+            sendMessage(call) {
+                $0.slice(message)
+                $0.slice(tail)
+            }
+        case .body(let bytes, let beginsMessage):
+            sendBody(call, bytes, beginsMessage: beginsMessage)
+        }
+        entries[call]?.uncreditedBytes += output.cost
+        sendCredit(call)
+    }
+
+    func isWritable(_ call: SlotID) -> Bool {
+        guard let stream = entries[call]?.stream else { return false }
+        return transport?.isWritable(stream) == true
+    }
+
+    func sendHeaders(_ call: SlotID) {
+        guard let stream = entries[call]?.stream else { return }
+        transport?.sendHeaders(on: stream)
+        scheduleFlush()
+    }
+
+    func reply(_ call: SlotID, _ encode: (inout ByteWriter) -> Void) {
+        guard let entry = remove(call, .ok) else { return }
+        context.counters.noteSent(entry.method)
+        transport?.sendReply(on: entry.stream, encode)
+        scheduleFlush()
+    }
+
+    func sendMessage(_ call: SlotID, _ encode: (inout ByteWriter) -> Void) {
+        guard let entry = entries[call], let transport else { return }
+        context.counters.noteSent(entry.method)
+        scheduleFlush()
+        if !transport.sendMessage(on: entry.stream, encode) {
+            abort(call, ErrorMapping.clientTooSlow)
+        }
+    }
+
+    /// A stream can be writable while its connection's queues are full, which ends the call.
+    func sendBody(_ call: SlotID, _ bytes: ByteSlice, beginsMessage: Bool) {
+        guard let entry = entries[call], let transport else { return }
+        if beginsMessage { context.counters.noteSent(entry.method) }
+        scheduleFlush()
+        if !transport.sendBody(on: entry.stream, bytes) { abort(call, ErrorMapping.clientTooSlow) }
+    }
+
+    func end(_ call: SlotID, _ status: GRPCStatus) {
+        guard let entry = remove(call, status.code) else { return }
+        transport?.end(entry.stream, status)
+        scheduleFlush()
+    }
+
+    private func remove(_ call: SlotID, _ code: GRPCStatusCode) -> Entry? {
+        guard let entry = entries.remove(call) else { return nil }
+        let nanoseconds = context.moment.number - entry.begun.number
+        context.counters.noteEnd(entry.method, code, after: nanoseconds)
+        if let reader = readers.remove(call) { bufferedBytes -= reader.bufferedBytes }
+        if !heldRequests.isEmpty { _ = takeHeldRequests(of: call) }
+        if entry.method.runsRecipe { recipeCount -= 1 }
+        return entry
+    }
+}

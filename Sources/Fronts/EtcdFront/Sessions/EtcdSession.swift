@@ -1,0 +1,266 @@
+internal import Bytes
+internal import EtcdWire
+public import HTTP2Wire
+internal import Model
+public import Sessions
+
+/// One gRPC connection: it turns HTTP/2 into calls and their responses back into HTTP/2.
+///
+/// The session reads and writes only while its channel is writable, so a client that does not read
+/// stops being served instead of filling memory.
+public final class EtcdSession: ProtocolSession {
+    private enum Phase {
+        case serving
+
+        /// Input is discarded while the remaining output is written.
+        case draining
+
+        /// All output is written; the channel closes when the client does or its time is up.
+        case closing
+    }
+
+    private static let paths = PathTable(EtcdMethod.allCases.map(\.path))
+
+    /// The length of the client's connection preface (RFC 9113, section 3.4).
+    private static let prefaceBytes = 24
+
+    private let context: ShardContext
+    private let registry: ConnectionRegistry
+    private let connection: ClientConnection
+    private let http: HTTP2Connection
+    private var channel: (any SessionChannel)?
+    private var phase = Phase.serving
+    private var missingPrefaceBytes = EtcdSession.prefaceBytes
+
+    /// The client has shut down its sending side; the connection closes after the last response.
+    private var isInputClosed = false
+
+    /// When the connection is closed if the client has not started it or is not finishing it.
+    private var closeAt: Instant?
+
+    /// The name in the client's certificate, read once the handshake is known to be complete.
+    private lazy var certificateName = channel?.certificateName
+
+    public init(_ front: EtcdFront) {
+        context = front.context
+        registry = front.connections
+        connection = ClientConnection(front)
+        http = HTTP2Connection(
+            role: .server,
+            settings: context.settings.http2,
+            paths: Self.paths,
+            allowance: registry.queueAllowance
+        )
+    }
+
+    public var allowsHalfClosure: Bool { true }
+
+    public var acceptsInput: Bool { phase != .serving || channel?.isWritable == true }
+
+    public func channelOpened(_ channel: any SessionChannel) {
+        guard connection.open(self) else { return channel.close() }
+        self.channel = channel
+        restartCloseTimeout()
+    }
+
+    public func receive(_ bytes: UnsafeRawBufferPointer) {
+        guard channel != nil, phase == .serving else { return }
+        context.readClock()
+        context.counters.receivedBytes &+= UInt64(bytes.count)
+        if missingPrefaceBytes > 0 {
+            missingPrefaceBytes -= bytes.count
+            if missingPrefaceBytes <= 0 { closeAt = nil }
+        }
+        http.receive(bytes, atMilliseconds: context.now.number / 1_000_000, into: self)
+    }
+
+    public func readCompleted() { flushNow() }
+
+    public func channelBecameWritable() {
+        context.readClock()
+        if isInputClosed { restartCloseTimeout() }
+        flushNow()
+    }
+
+    public func inputClosed() {
+        isInputClosed = true
+        guard phase != .closing else {
+            channel?.closeWhenFlushed()
+            return
+        }
+        context.readClock()
+        // The client can no longer extend a window, so a response may stall for good.
+        restartCloseTimeout()
+        connection.inputClosed()
+        // A client that has exited answers with a reset, which frees its responses at once.
+        if http.streamCount > 0 { http.ping(0) }
+        flushNow()
+    }
+
+    public func channelClosed() {
+        guard channel != nil else { return }
+        channel = nil
+        // This releases the queued responses from the budget.
+        http.goAway(.noError, "connection closed")
+        connection.close()
+    }
+
+    private func flushNow() {
+        connection.scheduleFlush()
+        registry.flush()
+    }
+
+    private func restartCloseTimeout() { closeAt = context.now + Limits.silenceNanosecondsMax }
+
+    /// Closes once the socket has taken all output; closing at once would drop the rest.
+    private func closeAfterOutput(_ channel: any SessionChannel) {
+        if phase == .serving {
+            phase = .draining
+            restartCloseTimeout()
+        }
+        guard phase == .draining, !http.hasOutput else { return }
+        phase = .closing
+        if isInputClosed { channel.closeWhenFlushed() } else { channel.closeOutput() }
+    }
+}
+
+extension EtcdSession: CallTransport {
+    func sendHeaders(on stream: StreamID) { http.respondHeaders(stream) }
+
+    func sendReply(on stream: StreamID, _ encode: (inout ByteWriter) -> Void) {
+        http.respondUnary(stream, encode)
+    }
+
+    func sendMessage(on stream: StreamID, _ encode: (inout ByteWriter) -> Void) -> Bool {
+        http.sendMessage(stream, encode)
+    }
+
+    func sendBody(on stream: StreamID, _ bytes: ByteSlice) -> Bool {
+        http.sendBody(stream, bytes, endStream: false)
+    }
+
+    func end(_ stream: StreamID, _ status: GRPCStatus) {
+        http.sendTrailers(stream, status.code, status.message)
+    }
+
+    func isWritable(_ stream: StreamID) -> Bool { http.isWritable(stream) }
+
+    func flush() {
+        guard let channel else { return }
+        var hasWritten = false
+        while http.hasOutput, channel.isWritable {
+            http.drainOutput { bytes in
+                context.counters.sentBytes &+= UInt64(bytes.count)
+                channel.write(bytes)
+            }
+            hasWritten = true
+            http.resumeSending(into: self)
+        }
+        if hasWritten { channel.flush() }
+        if http.isClosed || http.isDrained || isInputClosed && http.streamCount == 0 {
+            closeAfterOutput(channel)
+        }
+        channel.resumeReading()
+    }
+
+    func tick() {
+        if let closeAt, context.now >= closeAt { channel?.close() }
+    }
+
+    func beginShutdown() {
+        guard missingPrefaceBytes <= 0 else {
+            channel?.close()
+            return
+        }
+        http.beginShutdown()
+        connection.scheduleFlush()
+    }
+
+    func finishShutdown() {
+        http.finishShutdown()
+        connection.scheduleFlush()
+    }
+}
+
+extension EtcdSession: HTTP2EventSink {
+    public func requestStarted(_ stream: StreamID, _ head: RequestHead) {
+        guard let method = method(of: stream, head) else { return connection.scheduleFlush() }
+        if let error = headerError(head) { return connection.reject(method, on: stream, error) }
+        let metadata = Metadata(session: self, hasKeyspaceHeader: head.keyspaceHeaderCount > 0)
+        var timeout: UInt64?
+        if case .after(let nanoseconds) = head.timeout { timeout = nanoseconds }
+        let call = connection.begin(
+            method,
+            on: stream,
+            keyspace: head.namesKeyspace ? metadata.keyspace : nil,
+            timeoutNanoseconds: timeout,
+            metadata
+        )
+        guard let call else { return }
+        http.setTag(call.number, of: stream)
+        if head.endStream { connection.halfClose(call) }
+    }
+
+    public func bodyReceived(_ stream: StreamID, _ bytes: UnsafeRawBufferPointer, endStream: Bool) {
+        connection.receive(body: bytes, isLast: endStream, for: taggedCall(stream))
+    }
+
+    public func streamReset(_ stream: StreamID, _ code: HTTP2ErrorCode) {
+        if let call = connection.call(on: stream) { connection.cancel(call) }
+    }
+
+    public func streamWritable(_ stream: StreamID) { connection.becameWritable(taggedCall(stream)) }
+
+    public func connectionFailed(_ failure: HTTP2Failure) {
+        connection.cancelAll()
+        connection.scheduleFlush()
+    }
+
+    private func taggedCall(_ stream: StreamID) -> SlotID { SlotID(number: http.tag(of: stream)) }
+
+    /// The request's method; if it has none, the request is answered as grpc-go does.
+    private func method(of stream: StreamID, _ head: RequestHead) -> EtcdMethod? {
+        guard head.contentType == .grpc, head.method == .post else {
+            http.respond(stream, status: 415, [], .empty)
+            return nil
+        }
+        if let method = head.path.flatMap({ UInt8(exactly: $0) }).flatMap(EtcdMethod.init) {
+            return method
+        }
+        let path = http.currentHeader(":path")?.text ?? ""
+        end(stream, .unknownMethod(path, services: EtcdMethod.services))
+        return nil
+    }
+
+    private func headerError(_ head: RequestHead) -> GRPCStatus? {
+        if head.isCompressed { return .compressed }
+        if head.timeout == .malformed { return .malformedTimeout }
+        guard head.keyspaceHeaderCount > 1 else { return nil }
+        let names = http.currentHeaders.filter { $0.name == "martlet-keyspace" }.map(\.value)
+        return names.allSatisfy { $0 == names.first } ? nil : ErrorMapping.conflictingKeyspaces
+    }
+
+    /// The headers of the request that is starting; valid only during `requestStarted`.
+    private struct Metadata: CallMetadata {
+        let session: EtcdSession
+        let hasKeyspaceHeader: Bool
+
+        /// The header `martlet-keyspace` takes precedence over a host of the form `NAME.keyspace.…`.
+        var keyspace: String? {
+            header("martlet-keyspace")?.text
+                ?? keyspaceAuthority.flatMap(KeyspaceHost.init)?.keyspace
+        }
+
+        var authorization: ByteSlice? { header("token") ?? header("authorization") }
+
+        var certificateName: String? { session.certificateName }
+
+        var requiresLeader: Bool { header("hasleader") == "true" }
+
+        var keyspaceAuthority: String? {
+            hasKeyspaceHeader ? nil : (header(":authority") ?? header("host"))?.text
+        }
+
+        private func header(_ name: String) -> ByteSlice? { session.http.currentHeader(name) }
+    }
+}

@@ -1,0 +1,225 @@
+internal import Environment
+internal import Groups
+internal import HTTP2Wire
+internal import Keyspace
+internal import KeyspaceModel
+internal import Model
+internal import Sessions
+internal import Telemetry
+
+/// The values of `Waiter.client` and `WatchStreamID.client` that belong to this front.
+enum WaiterClient {
+    static let calls: UInt32 = 0
+    static let recipes: UInt32 = 1
+    static let probes: UInt32 = 2
+}
+
+/// What the parts of one shard's front share: the shard, time, counters and the other shards.
+final class ShardContext {
+    let shard: Shard
+    let settings: EtcdFrontSettings
+    let budgets: EtcdBudgets
+    let random: any RandomSource
+    let router: Router<EtcdFront>
+    var counters = FrontCounters()
+
+    /// The time of the last tick, for timers.
+    private(set) var now: Instant
+
+    /// The time of the last clock reading, for deadlines and call durations.
+    ///
+    /// One reading serves a whole socket read or turn, so a call that is answered at once takes no time.
+    private(set) var moment: Instant
+
+    /// Whether this node is a learner, which serves few methods.
+    private(set) var isLearner = false
+
+    private(set) var admission = Admission()
+
+    private let clusterID: ClusterID
+    private let host: any FrontHost
+    private let clock: any Clock
+    private let workers: any Workers
+
+    /// The default keyspace's leadership, cached on the home shard once per batch of responses.
+    private var defaultLeadership = (hasLeader: false, term: Term.zero)
+    private var seenMetadataVersion: UInt64 = 0
+
+    /// The closures that wait for a worker or for another shard.
+    private var continuations = SlotTable<(any Sendable) -> Void>()
+
+    /// The closures that wait for this shard's copy of the metadata to reach a version.
+    private var metadataWaiters: [(version: UInt64, resume: () -> Void)] = []
+
+    init(_ context: FrontContext, settings: EtcdFrontSettings, budgets: EtcdBudgets) {
+        shard = context.shard
+        self.settings = settings
+        self.budgets = budgets
+        random = context.random
+        router = Router(context.routes)
+        clusterID = context.cluster
+        host = context.host
+        clock = context.clock
+        workers = context.workers
+        now = context.clock.now
+        moment = now
+    }
+
+    var isHome: Bool { router.shard == .home }
+
+    var members: [ClusterMember] { host.members }
+
+    func owner(of group: GroupID) -> ShardID { .home }
+
+    func owns(_ group: GroupID) -> Bool { owner(of: group) == router.shard }
+
+    func isConnected(to node: NodeID) -> Bool { host.isConnected(to: node) }
+
+    func requestTurn() { host.requestTurn() }
+
+    func collectMetrics(_ completion: @escaping (Exposition) -> Void) {
+        host.collectMetrics(completion)
+    }
+
+    func beginShutdown() { admission.beginShutdown() }
+
+    func readClock() {
+        moment = max(moment, clock.now)
+        shard.noteTime(moment)
+    }
+
+    func advance(to time: Instant) {
+        now = max(now, time)
+        readClock()
+        refreshLeadership()
+        refreshRole()
+    }
+
+    /// Reacts to new metadata; it is called after every turn.
+    func turnEnded() {
+        let version = shard.metadataVersion
+        if version != seenMetadataVersion {
+            seenMetadataVersion = version
+            refreshRole()
+        }
+        guard !metadataWaiters.isEmpty else { return }
+        let ready = metadataWaiters.filter { $0.version <= version }
+        metadataWaiters.removeAll { $0.version <= version }
+        for waiter in ready { waiter.resume() }
+    }
+
+    /// Calls `body` after the first turn at which this shard has at least that metadata version.
+    func awaitMetadata(version: UInt64, then body: @escaping () -> Void) {
+        metadataWaiters.append((version, body))
+        requestTurn()
+    }
+
+    func refreshLeadership() {
+        guard isHome else { return }
+        let status = shard.status(.defaultKeyspace)
+        defaultLeadership = (status?.leader != nil, status?.term ?? .zero)
+    }
+
+    /// Whether this node knows a leader of a keyspace; valid on its owner and on the home shard.
+    func hasLeader(_ group: GroupID) -> Bool {
+        guard group == .defaultKeyspace else {
+            return owns(group) ? shard.status(group)?.leader != nil : shard.leader(of: group) != nil
+        }
+        if !defaultLeadership.hasLeader { refreshLeadership() }
+        return defaultLeadership.hasLeader
+    }
+
+    /// The header of a response about a keyspace; valid on its owner and on the home shard.
+    func header(revision: Int64, of group: GroupID) -> ResponseHeader {
+        let term =
+            if group == .defaultKeyspace {
+                defaultLeadership.term
+            } else if owns(group) {
+                shard.status(group)?.term ?? .zero
+            } else {
+                shard.lastTerm(of: group)
+            }
+        return ResponseHeader(
+            clusterID: clusterID.number,
+            memberID: shard.node.number,
+            revision: revision,
+            raftTerm: term.number
+        )
+    }
+
+    /// A random positive number, for a lease or a member.
+    func randomID() -> Int64 { Int64(truncatingIfNeeded: random.next() >> 1) | 1 }
+
+    /// Schedules a turn if the keyspace's watches have history or progress to send.
+    func wakeWatches(_ machine: KeyspaceMachine, of group: GroupID) {
+        guard machine.watches.hasBacklog else { return }
+        shard.wakeWatches(of: group)
+        requestTurn()
+    }
+
+    private func refreshRole() {
+        isLearner = host.members.contains { $0.id == shard.node && $0.isLearner }
+    }
+}
+
+// Asynchronous work whose continuation stays on this shard, and so need not be `Sendable`.
+extension ShardContext {
+    /// A job on a worker thread.
+    struct Job {
+        fileprivate let ticket: WorkTicket
+        fileprivate let continuation: SlotID
+    }
+
+    /// Runs `work` on a worker and `completion` on this shard; nil if the workers reject the job.
+    func offload<Value: Sendable>(
+        as standing: WorkStanding,
+        _ work: @escaping @Sendable () -> Value,
+        completion: @escaping (Value) -> Void
+    ) -> Job? {
+        let id = suspend(completion)
+        let ticket = router.offload(to: workers, as: standing, work) { front, value in
+            front.context.resume(id, with: value)
+        }
+        if ticket == nil { continuations.remove(id) }
+        return ticket.map { Job(ticket: $0, continuation: id) }
+    }
+
+    /// Drops a job if it has not started; its completion is never called.
+    func cancel(_ job: Job) {
+        workers.cancel(job.ticket)
+        continuations.remove(job.continuation)
+    }
+
+    /// Runs `question` on the front of `target`, and `completion` on this shard with its reply.
+    ///
+    /// `question` must reply exactly once. Both run before this returns if `target` is this shard and
+    /// the reply is immediate.
+    func ask<Value: Sendable>(
+        _ target: ShardID,
+        _ question: @escaping @Sendable (EtcdFront, _ reply: @escaping (Value) -> Void) -> Void,
+        completion: @escaping (Value) -> Void
+    ) {
+        let id = suspend(completion)
+        let origin = router.shard
+        router.send(to: target) { front in
+            question(front) { [unowned context = front.context] value in
+                context.router.send(to: origin) { $0.context.resume(id, with: value) }
+            }
+        }
+    }
+
+    private func suspend<Value: Sendable>(_ completion: @escaping (Value) -> Void) -> SlotID {
+        continuations.insert { erased in
+            guard let value = erased as? Value else {
+                preconditionFailure("a continuation for \(Value.self) got another type")
+            }
+            completion(value)
+        }
+    }
+
+    private func resume(_ id: SlotID, with value: some Sendable) {
+        guard let continuation = continuations.remove(id) else { return }
+        readClock()
+        continuation(value)
+    }
+}

@@ -1,0 +1,77 @@
+public import EtcdFront
+internal import HTTP2Wire
+public import NIOCore
+internal import NIOHTTP1
+internal import SessionsNIO
+internal import Transport
+
+/// Detects from a connection's first bytes whether it speaks HTTP/2 or HTTP/1.
+///
+/// It then replaces itself with the handlers for that protocol, so it must be last in the pipeline.
+public final class EtcdPortHandler: ChannelInboundHandler, RemovableChannelHandler {
+    public typealias InboundIn = ByteBuffer
+    public typealias InboundOut = ByteBuffer
+
+    private let front: EtcdFront
+    private let certificateName: () -> String?
+    private let isProbesOnly: Bool
+    private var received: ByteBuffer?
+    private var timeout: Scheduled<Void>?
+
+    /// `certificateName` returns the user name in the client's certificate, if the listener uses it.
+    public init(
+        _ front: EtcdFront,
+        isProbesOnly: Bool = false,
+        certificateName: @escaping () -> String? = { nil }
+    ) {
+        self.front = front
+        self.isProbesOnly = isProbesOnly
+        self.certificateName = certificateName
+    }
+
+    public func handlerAdded(context: ChannelHandlerContext) {
+        let channel = context.channel
+        RemoteHalfClosure.allow(on: channel)
+        let limit = TimeAmount.nanoseconds(Int64(Limits.silenceNanosecondsMax))
+        timeout = context.eventLoop.scheduleTask(in: limit) { channel.close(promise: nil) }
+    }
+
+    public func handlerRemoved(context: ChannelHandlerContext) { timeout.take()?.cancel() }
+
+    public func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        let bytes = received.setOrWriteImmutableBuffer(unwrapInboundIn(data))
+        guard bytes > 0, let buffer = received else { return }
+        let handlers: [any ChannelHandler]
+        switch isProbesOnly ? .http1 : buffer.withUnsafeReadableBytes(HTTP2Connection.sniff) {
+        case .undecided: return
+        case .http2:
+            handlers = [SessionHandler(EtcdSession(front), certificateName: certificateName)]
+        case .http1:
+            handlers = HTTP1Handler.pipeline(
+                front,
+                servesGateway: !isProbesOnly,
+                certificateName: certificateName
+            )
+        }
+        received = nil
+        let pipeline = context.pipeline.syncOperations
+        do {
+            try pipeline.addHandlers(handlers)
+        } catch {
+            return context.close(promise: nil)
+        }
+        context.fireChannelRead(wrapInboundOut(buffer))
+        pipeline.removeHandler(context: context, promise: nil)
+    }
+
+    public func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case ChannelEvent.inputClosed = event {
+            RemoteHalfClosure.closeWhenFlushed(context.channel)
+        }
+        context.fireUserInboundEventTriggered(event)
+    }
+
+    public func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        if !RemoteHalfClosure.isEndOfInput(error) { context.close(promise: nil) }
+    }
+}
