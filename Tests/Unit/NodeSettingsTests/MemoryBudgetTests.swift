@@ -20,7 +20,7 @@ import Testing
         let node = try configured("")
         #expect(node.memory.limit == container && node.warnings.isEmpty)
         #expect(mebibytes(node.memory) == [128, 64, 128, 128])
-        #expect(node.memory.replicaCapacity == 32_768)
+        #expect(node.memory.replicaCapacity == 32_768 && node.memory.logBytes == 128 << 20)
     }
 
     @Test func theSettingReplacesIt() throws {

@@ -26,8 +26,8 @@ public struct MemoryLimit: Sendable, Equatable {
 
 /// Divides a node's memory among everything that grows with load (docs/operations/memory.md).
 ///
-/// Every budget is for the whole node, whatever its number of shards. The shares add up to eleven
-/// sixteenths; the rest is for keys and values, records in transit and the allocator's free memory.
+/// Every budget but `logBytes` is for the whole node, whatever its number of shards. They are ceilings,
+/// which a node seldom reaches together. Keys and values are limited by the keyspace quota instead.
 public struct MemoryBudget: Sendable, Equatable {
     /// The memory that one replica of a partition, a coordinator or an empty keyspace is counted for.
     public static let replicaBytes = 8 << 10
@@ -39,6 +39,9 @@ public struct MemoryBudget: Sendable, Equatable {
 
     /// Recent records of all partitions.
     public let recordBytes: Int
+
+    /// The log that a keyspace keeps before it takes a snapshot, and so replays after a crash.
+    public let logBytes: Int
 
     /// etcd requests that have arrived in part.
     public let etcdRequestBytes: Int
@@ -68,6 +71,7 @@ public struct MemoryBudget: Sendable, Equatable {
         self.limit = limit
         // The journal grows to several times the record memory, so more is not the default.
         self.recordBytes = recordBytes ?? min(total / 8, Limits.recordMemoryBytes)
+        logBytes = min(total / 8, ShardSettings().snapshotBytes)
         etcdRequestBytes = max(min(total / 16, Self.bufferBytesMax), 2 * requestBytesMax)
         etcdResponseBytes = min(total / 8, Self.bufferBytesMax)
         kafkaBufferBytes = min(total / 8, Self.bufferBytesMax)

@@ -6,6 +6,7 @@ extension Metric {
             journalEntriesCarried, storageFull, diskPressure, groups, groupsAwake, groupsDamaged,
             groupsHalted,
             scrubbedBytes, scrubDamages, groupsRepaired,
+            memoryLimit, memoryBudget, replicas, replicaCapacity,
             shardCPU, shardTurns, shardGroups, shardConnections, shardRoutedBatches,
         ]
     }
@@ -90,6 +91,27 @@ extension Metric {
         "martlet_disk_pressure",
         .gauge,
         "0 while the disk has space for records, 1 while producers are rejected to protect the reserve, 2 when the reserve is exhausted."
+    )
+    public static let memoryLimit = Metric(
+        "martlet_memory_limit_bytes",
+        .gauge,
+        "The memory from which budgets are derived: --memory, the cgroup limit or physical memory."
+    )
+    public static let memoryBudget = Metric(
+        "martlet_memory_budget_bytes",
+        .gauge,
+        labels: ["use"],
+        "The memory budgeted for each use."
+    )
+    public static let replicas = Metric(
+        "martlet_replicas",
+        .gauge,
+        "Replicas of partitions, coordinators and keyspaces that are assigned to this node."
+    )
+    public static let replicaCapacity = Metric(
+        "martlet_replica_capacity",
+        .gauge,
+        "Replicas that fit in the memory budget; creations beyond it are rejected."
     )
     public static let groups = Metric(
         "martlet_groups",

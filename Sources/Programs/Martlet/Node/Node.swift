@@ -93,6 +93,7 @@ final class Node: Sendable {
         damages: [StorageError]
     ) {
         log.tell(configuration.started)
+        log.tell(configuration.memory.logRecord)
         for damage in damages {
             log.tell(LogRecord(.error, "found corrupt data on disk", [.text("what", "\(damage)")]))
         }

@@ -40,6 +40,7 @@ extension NodeConfiguration {
         )
         // `kafkaAddress` alone describes a single default listener, in a form that every version reads.
         if record.advertisedKafkaEndpoints != endpoints { record.kafkaEndpoints = endpoints }
+        record.replicaCapacity = memory.replicaCapacity
         return record
     }
 }

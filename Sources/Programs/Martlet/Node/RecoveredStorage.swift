@@ -27,6 +27,7 @@ struct RecoveredStorage: Sendable {
         settings.quotaBytes = configuration.quotaBytes
         settings.historyRetention = configuration.historyRetention
         settings.recordMemoryBytes = configuration.recordMemoryBytes
+        settings.snapshotBytes = configuration.memory.logBytes
         settings.diskReserveBytes = layout.reserveBytes
         settings.apply(configuration.raftTiming)
         Self.reportRounding(of: configuration)

@@ -14,6 +14,7 @@ final class ServerObserver: ShardObserver {
         let peers: PeerDirectory
         let transport: PeerTransport?
         var trimmer: HeapTrimmer
+        var memory: MemoryMonitor
     }
 
     private let shardLabel: String
@@ -48,6 +49,11 @@ final class ServerObserver: ShardObserver {
             residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
             trim: Heap.trim
         )
+        let warnings = housekeeping?.memory.tick(
+            replicas: { shard.assignedReplicaCount },
+            residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) }
+        )
+        for warning in warnings ?? [] { log.tell(warning) }
     }
 
     func report(_ event: RuntimeEvent) {
@@ -79,6 +85,7 @@ final class ServerObserver: ShardObserver {
         page.writeDroppedFrames(to: shard.peers) {
             housekeeping.transport?.droppedFrameCount(for: $0) ?? 0
         }
+        housekeeping.memory.writeMetrics(of: shard, into: &page)
         page.writeProcess()
     }
 

@@ -109,7 +109,8 @@ final class ShardHost: Sendable {
         return ServerObserver.Housekeeping(
             peers: peers,
             transport: transport,
-            trimmer: HeapTrimmer(recordMemoryBytes: configuration.recordMemoryBytes)
+            trimmer: HeapTrimmer(recordMemoryBytes: configuration.recordMemoryBytes),
+            memory: MemoryMonitor(configuration.memory)
         )
     }
 }
