@@ -108,15 +108,47 @@ let modules: [Module] = [
         testUses: ["SystemEnvironment"]
     ),
     Module(
+        name: "Replication",
+        layer: .host,
+        uses: ["Bytes", "Environment", "Journal", "Model", "PeerWire", "RaftCore"]
+    ),
+    Module(
+        name: "ControlPlane",
+        layer: .host,
+        uses: [
+            "Bytes", "Controller", "Credentials", "Model", "PeerWire", "RaftCore", "Replication",
+        ]
+    ),
+    Module(
+        name: "KeyspaceService",
+        layer: .host,
+        uses: [
+            "Access", "Bytes", "EtcdWire", "Keyspace", "KeyspaceModel", "Model", "RaftCore",
+            "Replication",
+        ],
+        hasTests: false
+    ),
+    Module(
+        name: "PartitionService",
+        layer: .host,
+        uses: [
+            "Bytes", "ControlPlane", "Environment", "Model", "RaftCore", "Replication", "Segments",
+            "Streams",
+        ],
+        hasTests: false
+    ),
+    Module(
         name: "Groups",
         layer: .host,
         uses: [
-            "Access", "Bytes", "Controller", "Coordinators", "Credentials", "Digests",
-            "Environment",
+            "Access", "Bytes", "ControlPlane", "Controller", "Coordinators", "Credentials",
+            "Digests", "Environment",
             "EtcdWire",
-            "Journal", "Keyspace", "KeyspaceModel", "Model", "PeerWire", "RaftCore", "Segments",
+            "Journal", "Keyspace", "KeyspaceModel", "KeyspaceService", "Model", "PartitionService",
+            "PeerWire", "RaftCore", "Replication", "Segments",
             "Streams",
         ],
+        packages: [deque],
         testUses: ["SystemEnvironment"]
     ),
     Module(name: "CPosix", layer: .host, isC: true, hasTests: false),

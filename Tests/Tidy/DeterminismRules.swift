@@ -8,7 +8,10 @@ extension LineRule {
     private static let pure: Set<String> = ["Base", "Core", "Wire"]
 
     /// What the simulator runs of the layer that carries effects out.
-    static let simulated: Set<String> = ["Groups", "Journal", "Segments"]
+    static let simulated: Set<String> = [
+        "ControlPlane", "Groups", "KeyspaceService", "PartitionService", "Replication", "Journal",
+        "Segments",
+    ]
 
     static let determinism: [LineRule] = [
         LineRule(

@@ -130,6 +130,9 @@ public struct NodeRecord: Sendable, Equatable {
     /// Its disk when it started, as far as it was written then.
     public var life: NodeLife
 
+    /// The last batches that peers saw of its other journals, from shard 1 on, when it fell silent.
+    public var shardBatches: [UInt64] = []
+
     /// The advertised `host:port` of the node's first Kafka listener; empty if it has none.
     public var kafkaAddress: String
 

@@ -1,19 +1,45 @@
 internal import Bytes
-internal import Coordinators
+public import Coordinators
 internal import Model
+public import Replication
 
-/// A coordinator's replicated state on this node.
-final class CoordinatorMachine {
+extension CommandKind {
+    /// A `CoordinatorCommand`.
+    public static let coordinate = CommandKind(72)
+}
+
+/// The replicated state of a group and transaction coordinator.
+final class CoordinatorMachine: ReplicatedStateMachine {
     private(set) var state: CoordinatorState
+    private let output: EffectBuffer
 
-    init(_ state: CoordinatorState) { self.state = state }
-
-    /// Applies a committed command; false if it does not decode, on every node alike.
-    func apply(_ body: ByteSlice, at time: GroupTime) -> Bool {
-        guard let command = try? CoordinatorCommand(decoding: body) else { return false }
-        state.apply(command, at: time)
-        return true
+    init(_ state: CoordinatorState, output: EffectBuffer) {
+        self.state = state
+        self.output = output
     }
 
-    func replace(_ state: CoordinatorState) { self.state = state }
+    /// A coordinator decides by which members are alive, which its successor must decide anew.
+    var traits: MachineTraits { MachineTraits(isReadOnFollowers: false, isBoundToTerm: true) }
+
+    var time: GroupTime? { state.time }
+
+    func apply(_ command: CommittedCommand, in replica: Replica) {
+        // A command that does not decode is skipped, on every replica alike.
+        guard let decoded = try? CoordinatorCommand(decoding: command.body) else {
+            if let waiter = command.waiter { output.complete(waiter, .refused(.malformedCommand)) }
+            return
+        }
+        state.apply(decoded, at: command.header.time)
+        if let waiter = command.waiter { output.complete(waiter, .streams(.coordinated)) }
+    }
+
+    func snapshot() -> any MachineSnapshot { state }
+
+    func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
+        guard let restored = snapshot as? CoordinatorState else { return false }
+        state = restored
+        return true
+    }
 }
+
+extension CoordinatorState: MachineSnapshot {}

@@ -1,4 +1,5 @@
 internal import RaftCore
+internal import Replication
 
 /// `--heartbeat-interval` and `--election-timeout` in ticks.
 ///
@@ -32,11 +33,18 @@ public struct RaftTiming: Sendable, Equatable {
 
 extension ShardSettings {
     /// Sets Raft's timing, and lengthens the timeouts that assume a faster network or disk than it does.
-    public mutating func apply(_ timing: RaftTiming) {
+    public mutating func apply(_ timing: RaftTiming) { replication.apply(timing) }
+}
+
+extension ReplicationSettings {
+    /// What a request may take besides two election timeouts: 5 seconds, as in etcd.
+    private static let requestWorkTicks = 100
+
+    fileprivate mutating func apply(_ timing: RaftTiming) {
         let election = timing.electionTicks
         raft.heartbeatTicks = timing.heartbeatTicks
         raft.electionTicks = election
-        requestTimeoutTicks = max(requestTimeoutTicks, Limits.requestWorkTicks + 2 * election)
+        requestTimeoutTicks = max(requestTimeoutTicks, Self.requestWorkTicks + 2 * election)
         readRetryTicks = max(readRetryTicks, election / 2)
         snapshotStallTicks = max(snapshotStallTicks, 2 * election)
         appendStallTicks = max(appendStallTicks, 2 * election)

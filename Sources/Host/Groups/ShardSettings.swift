@@ -1,36 +1,23 @@
 public import Controller
-public import RaftCore
+public import KeyspaceService
+public import PartitionService
+public import Replication
 #if MARTLET_MUTANTS
 public import Streams
 #endif
 
 /// What an operator or the simulator may tune.
+///
+/// The members of `ReplicationSettings` can be used directly.
+@dynamicMemberLookup
 public struct ShardSettings: Sendable {
+    public var replication = ReplicationSettings()
+
     /// What this node's version understands; less only where an older one is to be tested.
     public var level = FeatureLevel.newest
 
-    /// How often a shard ticks its groups.
-    public var tickNanoseconds: UInt64 = 50_000_000
-
-    public var raft = RaftSettings()
-
-    /// How long a request may wait; etcd's own sum of 5 s and two election timeouts.
-    public var requestTimeoutTicks = 140
-
-    /// How long a follower waits for the answer to a read round before it asks again.
-    public var readRetryTicks = 10
-
-    /// How long a snapshot transfer may stand still before it is given up.
-    public var snapshotStallTicks = 100
-
     /// Bytes of snapshots that leave this node in a second, for all followers together.
     public var snapshotBytesPerSecond = Limits.snapshotBytesPerSecond
-
-    /// A snapshot is taken once this many entries were applied since the last one.
-    public var snapshotEntries = 200_000
-
-    /// A snapshot is taken also once this many bytes of them were.
-    public var snapshotBytes = 256 << 20
 
     /// What all partitions together may have of their records in memory.
     public var recordMemoryBytes = Limits.recordMemoryBytes
@@ -51,14 +38,6 @@ public struct ShardSettings: Sendable {
     /// How often the leader of a keyspace that has leases writes down the time.
     public var advanceTimeTicks = 100
 
-    /// How long an append may be under way before this node hands over what it leads: a disk that
-    /// hangs would hold up everybody's reads and memory.
-    public var appendStallTicks = 40
-
-    /// For how long appends may be under way here, one after the other, that the others did in a quarter
-    /// of the time: then their disks are faster.
-    public var appendLagTicks = 10
-
     /// The bytes that each keyspace may have before the alarm `NOSPACE` is raised; nil: no limit.
     public var quotaBytes: Int?
 
@@ -68,16 +47,53 @@ public struct ShardSettings: Sendable {
     /// Free disk space that records may not use, in bytes; zero reserves nothing.
     public var diskReserveBytes = 0
 
-    /// How long a full disk is left alone before the append is tried again.
-    public var storageRetryTicks = 20
-
     #if MARTLET_MUTANTS
-    public var mutant: GroupsMutant?
-
     /// Planted in every partition.
     public var partitionMutant: PartitionMutant?
     public var compactionMutant: CompactionMutant?
     #endif
 
-    public init() {}
+    public init() { replication.knownChecksum = { CommandHeader.knownChecksum(of: $0) } }
+
+    public subscript<Value>(dynamicMember path: WritableKeyPath<ReplicationSettings, Value>)
+        -> Value
+    {
+        get { replication[keyPath: path] }
+        set { replication[keyPath: path] = newValue }
+    }
+
+    /// The free bytes below which the disk must reject writes to segment files.
+    public static func segmentFloorBytes(reserveBytes: Int) -> Int {
+        PartitionSettings.segmentFloorBytes(reserveBytes: reserveBytes)
+    }
+
+    var keyspaces: KeyspaceSettings {
+        KeyspaceSettings(
+            quotaBytes: quotaBytes,
+            historyRetention: historyRetention,
+            advanceTimeTicks: advanceTimeTicks
+        )
+    }
+
+    var partitions: PartitionSettings {
+        #if MARTLET_MUTANTS
+        var settings = PartitionSettings(
+            recordMemoryBytes: recordMemoryBytes,
+            snapshotAgeInRecordMemories: snapshotAgeInRecordMemories
+        )
+        (settings.partitionMutant, settings.compactionMutant) = (partitionMutant, compactionMutant)
+        return settings
+        #else
+        PartitionSettings(
+            recordMemoryBytes: recordMemoryBytes,
+            snapshotAgeInRecordMemories: snapshotAgeInRecordMemories
+        )
+        #endif
+    }
+}
+
+extension NodeResources {
+    public convenience init(_ settings: ShardSettings, shardCount: Int) {
+        self.init(shardCount: shardCount, diskReserveBytes: settings.diskReserveBytes)
+    }
 }

@@ -7,6 +7,7 @@ import KeyspaceModel
 import Model
 import RaftCore
 
+@testable import ControlPlane
 @testable import Groups
 @testable import Journal
 

@@ -9,6 +9,7 @@ import SystemEnvironment
 import Testing
 
 @testable import Groups
+@testable import PartitionService
 
 /// Partitions that are to be compacted, one after the other.
 @Suite final class CompactionQueueTests {
@@ -103,7 +104,7 @@ import Testing
             return
         }
         member.shard.completed(.snapshotNotSaved(group, mark, "no space"))
-        cluster.tick(Limits.ticksUntilCompactionRetry - 1)
+        cluster.tick(PartitionLimits.ticksUntilCompactionRetry - 1)
         #expect(member.snapshotJobs.isEmpty)
         cluster.tick(2)
         #expect(compacting == [Self.partitions[1]])

@@ -5,6 +5,7 @@ import PeerWire
 import RaftCore
 import Testing
 
+@testable import ControlPlane
 @testable import Groups
 
 /// A node whose disk has forgotten promises is told so by the others before it can make new ones.
@@ -76,10 +77,10 @@ import Testing
     /// As a node does that starts, and whose greetings are lost for a while.
     @Test func newBatchesDoNotHideThatOldOnesAreMissing() {
         let incarnation = Incarnation(11)
-        var voice = NodeVoice(life: NodeLife(incarnation: incarnation, batch: 4), start: 7)
-        voice.advance(to: 6)
-        let heard = HeardLife(start: 7, life: NodeLife(incarnation: incarnation, batch: 5))
-        let isAccepted = voice.accept(heard, from: NodeID(2))
+        var rollbackGuard = DiskRollbackGuard(life: NodeLife(incarnation: incarnation, batch: 4))
+        rollbackGuard.advance(to: 6)
+        let witnessed = NodeLife(incarnation: incarnation, batch: 5)
+        let isAccepted = rollbackGuard.check(witnessed, by: NodeID(2), isForCurrentStart: true)
         #expect(!isAccepted)
     }
 

@@ -3,6 +3,7 @@ import Model
 import Testing
 
 @testable import Groups
+@testable import PartitionService
 
 @Suite struct DiskReserveTests {
     @Test func recordsCountTwiceUntilAMeasurementReflectsThem() {

@@ -5,6 +5,7 @@ import Streams
 import Testing
 
 @testable import Groups
+@testable import PartitionService
 
 /// Producers that do not wait for the disks.
 @Suite struct DurabilityTests {
@@ -103,7 +104,7 @@ import Testing
 
     @Test func tooMuchThatWaitsForTheDisksIsWaitedFor() {
         hangDisks()
-        let share = Limits.unsyncedBytesMax / 2
+        let share = PartitionLimits.unsyncedBytesMax / 2
         for request in 1...3 as ClosedRange<UInt64> {
             produce(request, once: .replicated, byteCount: share)
         }

@@ -5,6 +5,7 @@ import KeyspaceModel
 import Model
 import Testing
 
+@testable import ControlPlane
 @testable import Groups
 
 /// Nodes of two versions in one cluster.
@@ -106,11 +107,11 @@ import Testing
         register(3, .first, in: cluster)
         for node in 1...2 as ClosedRange<UInt64> { register(node, .newest, in: cluster) }
         let origin: UInt64 = cluster[1].shard.status(.control)?.isLeader == true ? 2 : 1
-        cluster[origin].shard.commonLevel = .newest
+        cluster[origin].shard.controlPlane.cluster.local.commonLevel = .newest
         cluster[origin].shard.propose(orders, for: Waiter(client: 1, request: 1))
         cluster.tick(5)
         #expect(cluster.members.allSatisfy { !$0.shard.isStopped })
-        cluster[origin].shard.noteLevels()
+        cluster[origin].shard.controlPlane.cluster.local.commonLevel = .first
         cluster.tick(5)
         #expect(cluster.answer(at: origin, to: 1) == "olderNodes")
     }

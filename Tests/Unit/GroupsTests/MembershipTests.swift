@@ -156,20 +156,6 @@ import Testing
         #expect(cluster.change(moved, at: leader) == "members")
         #expect(cluster[leader].shard.metadata?.member(NodeID(4))?.peerURLs == ["http://z:1"])
     }
-
-    @Test func theThrottleLetsSoMuchGoInATick() {
-        var throttle = SnapshotThrottle(bytesPerSecond: 1_000, tickNanoseconds: 100_000_000)
-        #expect(throttle.isOpen)
-        throttle.spend(250)
-        #expect(!throttle.isOpen)
-        throttle.passTick(bytesPerSecond: 1_000)
-        #expect(!throttle.isOpen, "what was overspent is made up for")
-        throttle.passTick(bytesPerSecond: 1_000)
-        #expect(throttle.isOpen)
-        for _ in 0..<9 { throttle.passTick(bytesPerSecond: 1_000) }
-        throttle.spend(100)
-        #expect(!throttle.isOpen, "nothing is saved up")
-    }
 }
 
 /// A cluster whose control group knows its members.
@@ -214,7 +200,7 @@ extension TestCluster {
 
     /// Each group's members as the node knows them, the control group's first; nobody twice.
     fileprivate func configurations(at node: UInt64) -> [Roster] {
-        self[node].shard.groups.map { group in
+        self[node].shard.engine.replicas.map { group in
             let configuration = group.raft.configuration
             #expect(!configuration.isJoint)
             return Roster(

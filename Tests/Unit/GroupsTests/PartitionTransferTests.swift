@@ -10,6 +10,8 @@ import Streams
 import Testing
 
 @testable import Groups
+@testable import PartitionService
+@testable import Replication
 
 /// A partition that is sent to a follower that lacks it, while producers go on.
 @Suite struct PartitionTransferTests {
@@ -71,9 +73,9 @@ import Testing
         produce(20)
         _ = try finishSaves(upTo: 20)
         cluster.tick(300)
-        let place = try #require(cluster[1].shard.place(of: partition))
+        let replica = try #require(cluster[1].shard.engine.replicas[partition])
         #expect(cluster[1].shard.status(partition)?.isLeader == true)
-        #expect(cluster[1].shard.groups[place].raft.isQuiescent)
+        #expect(replica.raft.isQuiescent)
         try failToRead(as: 100)
         // Once it is repaired it may lead again.
         let others: [UInt64] = [2, 3]
@@ -89,24 +91,24 @@ import Testing
         produce(20)
         let mark = try finishSaves(upTo: 20)
         let shard = cluster[1].shard
-        let place = try #require(shard.place(of: partition))
-        shard.groups[place].snapshots.incoming = IncomingSnapshot(
+        let replica = try #require(shard.engine.replicas[partition])
+        replica.snapshots.incoming = IncomingSnapshot(
             mark: mark,
             leader: ReplicaID(2),
             term: mark.term,
             received: 0,
-            lastProgress: shard.tick,
+            lastProgress: shard.engine.context.tick,
             isWriting: true
         )
         try failToRead(as: 100)
         #expect(shard.status(partition)?.isDamaged == false)
         // With none there is no excuse.
-        shard.groups[place].snapshots.incoming = nil
+        replica.snapshots.incoming = nil
         try failToRead(as: 101)
         #expect(shard.status(partition)?.isDamaged == true)
         // What the cluster wants of the group holds for the new replica, too.
-        let replaced = try #require(shard.place(of: partition))
-        #expect(shard.groups[replaced].placement.plannedLeader == NodeID(1))
+        let replaced = try #require(shard.engine.replicas[partition])
+        #expect(replaced.placement.plannedLeader == NodeID(1))
     }
 
     /// Its leader goes on with the other one, and would fill its memory without end.
@@ -141,7 +143,7 @@ import Testing
         cluster.tick(2)
         #expect(takeSaves(at: 3) == [])
         let shard = cluster[3].shard
-        let group = shard.groups[try #require(shard.place(of: partition))]
+        let group = try #require(shard.engine.replicas[partition])
         var mark = group.raft.snapshot
         mark.index = group.raft.lastIndex + 100
         let chunk = SnapshotChunk(
@@ -152,7 +154,7 @@ import Testing
             totalBytes: 1_000,
             bytes: "first"
         )
-        shard.accept(chunk, from: NodeID(1), in: group)
+        shard.engine.snapshotInstaller.receive(chunk, from: NodeID(1), in: group)
         cluster.settle()
         let jobs = cluster[3].snapshotJobs
         guard jobs.count == 2, case .save(partition, let own, _) = jobs[0], case .receive = jobs[1]

@@ -7,6 +7,8 @@ import Streams
 import Testing
 
 @testable import Groups
+@testable import PartitionService
+@testable import Replication
 
 /// Flushes without snapshots, and what makes a partition take the one that it owes.
 @Suite struct PutOffSnapshotTests {
@@ -30,9 +32,8 @@ import Testing
         }
     }
 
-    private func group(at node: UInt64) throws -> Group {
-        let shard = cluster[node].shard
-        return shard.groups[try #require(shard.place(of: partition))]
+    private func group(at node: UInt64) throws -> Replica {
+        try #require(cluster[node].shard.engine.replicas[partition])
     }
 
     private func fillMemory() {
@@ -89,9 +90,9 @@ import Testing
 
     @Test func itIsTakenOnceTheLoadHasEnded() throws {
         try flushEverywhere()
-        cluster.tick(Limits.ticksUntilOwedSnapshots / 2)
+        cluster.tick(PartitionLimits.ticksUntilOwedSnapshots / 2)
         #expect(try finish() == [])
-        cluster.tick(Limits.ticksUntilOwedSnapshots)
+        cluster.tick(PartitionLimits.ticksUntilOwedSnapshots)
         #expect(try finish() == [.snapshot])
         #expect(cluster[1].released == [partition])
     }
@@ -118,8 +119,9 @@ import Testing
 
     @Test func aSegmentGoesOnlyWithASnapshot() throws {
         try flushEverywhere()
-        guard case .partition(let machine) = try group(at: 1).machine else { throw Unexpected() }
-        _ = machine.partition.deleteRecords(before: Offset(Int64(Self.flushRecords)), at: .zero)
+        let command = PartitionCommand.deleteRecords(before: Offset(Int64(Self.flushRecords)))
+        cluster[1].shard.propose(.changePartition, body: command.encoded, to: partition, for: .none)
+        cluster.settle()
         fillMemory()
         #expect(try finish() == [.snapshot])
     }
@@ -157,7 +159,7 @@ import Testing
             totalBytes: 1_000,
             bytes: "first"
         )
-        cluster[3].shard.accept(chunk, from: NodeID(1), in: group)
+        cluster[3].shard.engine.snapshotInstaller.receive(chunk, from: NodeID(1), in: group)
         cluster.settle()
         #expect((group.snapshots.incoming == nil) == isStillFlushing)
         if isStillFlushing { #expect(try finish(at: 3) == [.flush]) }

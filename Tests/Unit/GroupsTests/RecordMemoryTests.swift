@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Groups
+@testable import PartitionService
 
 /// From when on partitions are flushed for the memory's sake.
 @Suite struct RecordMemoryTests {
@@ -30,6 +31,6 @@ import Testing
     }
 
     @Test func manyTakeMoreSoThatTheirFlushesAreLonger() throws {
-        #expect(try eighthsAtFlush(partitions: Limits.recordHoldersMany) == 5)
+        #expect(try eighthsAtFlush(partitions: PartitionLimits.recordHoldersMany) == 5)
     }
 }

@@ -5,6 +5,7 @@ import RaftCore
 import Testing
 
 @testable import Groups
+@testable import Replication
 
 /// A node that comes back and lacks the snapshots of many partitions.
 @Suite struct SnapshotQueueTests {
@@ -13,7 +14,7 @@ import Testing
     /// Those that node 1 leads, whose snapshots node 3 lacks.
     private let partitions: [GroupID]
 
-    private static let places = Limits.partitionsSentTogetherMax
+    private static let places = ReplicationLimits.bulkTransfersPerNodeMax
 
     private static func away(bytesPerSecond: Int) -> TestCluster {
         var settings = ShardSettings()
@@ -32,8 +33,10 @@ import Testing
 
     private init(bytesPerSecond: Int) {
         cluster = Self.away(bytesPerSecond: bytesPerSecond)
-        partitions = cluster[1].shard.groups.filter { $0.id > .lastReserved && $0.isLeader }
-            .map(\.id)
+        partitions = cluster[1].shard.engine.replicas.filter {
+            $0.id > .lastReserved && $0.isLeader
+        }
+        .map(\.id)
         for partition in partitions { cluster.produce(10, to: partition, at: 1) }
         cluster.finishSaves(at: 1)
         cluster[3].isCutOff = false
@@ -61,8 +64,8 @@ import Testing
     private func end(_ sent: [(group: GroupID, mark: SnapshotMark)]) {
         for (group, mark) in sent {
             let progress = SnapshotProgress(index: mark.index, received: 0, verdict: .done)
-            guard let place = cluster[1].shard.place(of: group) else { continue }
-            cluster[1].shard.accept(progress, from: NodeID(3), in: cluster[1].shard.groups[place])
+            let engine = cluster[1].shard.engine
+            engine.receive(.snapshotProgress(group, progress), for: group, from: NodeID(3))
         }
     }
 
@@ -115,14 +118,14 @@ import Testing
             received: UInt64(chunkBytes),
             verdict: .more
         )
-        shard.accept(
-            progress,
-            from: NodeID(3),
-            in: shard.groups[try #require(shard.place(of: partition))]
+        shard.engine.receive(
+            .snapshotProgress(partition, progress),
+            for: partition,
+            from: NodeID(3)
         )
-        let keyspace = try #require(shard.place(of: .defaultKeyspace))
-        shard.beginSnapshot(mark, to: ReplicaID(3), in: shard.groups[keyspace])
-        shard.touch(keyspace)
+        let keyspace = try #require(shard.engine.replicas[.defaultKeyspace])
+        shard.engine.snapshotSender.begin(mark, to: ReplicaID(3), in: keyspace)
+        shard.engine.replicas.touch(keyspace)
 
         slow.cluster.tick(45)
         let reads = node.snapshotJobs.compactMap { job -> GroupID? in
@@ -137,7 +140,8 @@ import Testing
         let sent = slow.begun()
         let (group, mark) = try #require(sent.first)
         #expect(sent.count == 1)
-        #expect(!slow.cluster[1].shard.throttle.isOpen)
+        slow.cluster.tick()
+        #expect(slow.cluster[1].snapshotJobs.isEmpty, "the allowance is spent")
         slow.cluster[1].shard.completed(
             .snapshotRead(
                 group,
@@ -148,6 +152,7 @@ import Testing
                 target: ReplicaID(3)
             )
         )
-        #expect(slow.cluster[1].shard.throttle.isOpen)
+        slow.cluster.tick()
+        #expect(slow.cluster[1].snapshotJobs.count == 1, "the refund starts the next transfer")
     }
 }

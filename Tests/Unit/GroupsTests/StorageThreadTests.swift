@@ -13,6 +13,7 @@ import SystemEnvironment
 import Testing
 
 @testable import Groups
+@testable import PartitionService
 
 /// The storage threads on a real disk.
 @Suite final class StorageThreadTests {

@@ -1,11 +1,10 @@
 import Bytes
 import Controller
+import Groups
 import KafkaFront
 import KafkaWire
 import Model
 import Testing
-
-@testable import Groups
 
 @Suite struct EndpointRecoveryTests {
     @Test func listenersDroppedByAnOlderNodesSnapshotAreRegisteredAgain() throws {
@@ -17,10 +16,11 @@ import Testing
 
         // What a level 5 node writes: the same bytes without the fields of level 6.
         let stripped = complete.withNodes { $0.kafkaEndpoints = [] }
-        let bytes = ControlRecordCodec.encode(stripped)
-        let level5 = bytes[0..<bytes.count - 3 - 3 * complete.nodes.count]
-        let image = try ControlRecordCodec.decodeImage(level5)
-        restored.shard.controlMachine?.replace(Controller(image: image))
+        let bytes = stripped.encoded
+        let level5 = bytes[0..<bytes.count - 3 - 5 * complete.nodes.count]
+        let image = try MetadataImage(decoding: level5)
+        let control = try #require(restored.shard.engine.replicas[.control])
+        #expect(control.machine.restore(from: image, in: control))
         #expect(restored.shard.metadata?.node(owner.shard.node)?.kafkaEndpoints == [])
 
         cluster.pass(milliseconds: 3_000)

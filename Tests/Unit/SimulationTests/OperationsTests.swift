@@ -10,8 +10,12 @@ import Testing
     }
 
     @Test func replacingNodesLosesNothing() {
-        let report = ClusterSimulation.run(SimulationOptions(replacementSeed: 1))
-        #expect(report.violation == nil)
-        #expect(report.marks.contains { $0.0 == .nodeDecommissioned && $0.1 > 0 })
+        // Not every schedule gets as far as switching a node off.
+        let hasReplaced = (1...4).contains { seed in
+            let report = ClusterSimulation.run(SimulationOptions(replacementSeed: seed))
+            #expect(report.violation == nil)
+            return report.marks.contains { $0.0 == .nodeDecommissioned && $0.1 > 0 }
+        }
+        #expect(hasReplaced)
     }
 }

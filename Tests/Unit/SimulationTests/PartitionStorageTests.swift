@@ -100,19 +100,42 @@ import Testing
         var story = try PartitionStory(seed: 1)
         try story.append(60)
         try story.expectSaved()
-        let machine = PartitionMachine(story.replica)
-        func isCached(_ machine: PartitionMachine, asLeader isLeader: Bool = false) -> Bool {
-            machine.prepareSnapshot(asLeader: isLeader, keepingRest: true)
-            return machine.replica.isWorthCaching
+        let shard = Shard(
+            node: NodeID(1),
+            peers: [],
+            boots: 1,
+            settings: .init(),
+            recovered: [],
+            seed: 1
+        )
+        func open(_ group: UInt64, voters: [UInt64]) -> Replica {
+            let configuration = GroupConfiguration(voters: voters.map { ReplicaID($0) })
+            let stored = StoredReplica(RestoredReplica(bootstrap: configuration))
+            let machine = shard.partitions.makeMachine(story.replica)
+            return shard.engine.open(GroupID(group), machine: machine, from: stored)
         }
-        #expect(isCached(machine, asLeader: true))
-        #expect(!isCached(machine))
-        machine.wasRead = true
-        #expect(isCached(machine))
-        #expect(!isCached(machine))
+        func isCached(_ replica: Replica) -> Bool? {
+            let machine = replica.machine as? any BulkStateMachine
+            _ = machine?.prepareSave(
+                at: replica.raft.snapshot,
+                isSnapshotRequired: true,
+                in: replica
+            )
+            return (machine?.snapshot() as? PartitionReplica)?.isWorthCaching
+        }
+        let (leader, follower) = (open(2000, voters: [1]), open(2001, voters: [1, 2]))
+        var effects = ShardEffects()
+        shard.advance(to: Instant(1))
+        shard.turn(into: &effects)
+        shard.completed(.appended(upTo: 1))
+        #expect(isCached(leader) == true)
+        #expect(isCached(follower) == false)
+        shard.read(.latest(from: .zero), of: follower.id, for: .none)
+        #expect(isCached(follower) == true)
+        #expect(isCached(follower) == false)
         try story.compact(before: 45)
         try story.expectSaved()
-        #expect(isCached(PartitionMachine(story.replica)))
+        #expect(isCached(open(2002, voters: [1, 2])) == true)
     }
 
     @Test(arguments: steps)

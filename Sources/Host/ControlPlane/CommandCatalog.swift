@@ -1,0 +1,75 @@
+public import Controller
+public import Replication
+
+/// The feature level that introduced each command kind of a node's state machines.
+public struct CommandCatalog: Sendable {
+    private var levels = [FeatureLevel?](repeating: nil, count: CommandKind.count)
+
+    /// A catalog of the control group's commands.
+    public init() {
+        add(
+            [
+                .registerNode, .createKeyspace, .dropKeyspace, .foundMembers, .addMember,
+                .promoteMember, .removeMember, .updateMember,
+            ],
+            since: .first
+        )
+        add(
+            [
+                .createTopic, .dropTopic, .addPartitions, .configureTopic, .foundCoordinators,
+                .movePartition, .concludeMove, .wantLeaders, .changeUser, .dropUser,
+            ],
+            since: .streams
+        )
+        add([.createPlacedTopic, .addPlacedPartitions, .throttleCopies], since: .placement)
+        add(
+            [.advanceRemoval, .withLiveness, .withCapacities, .configureGroup, .configureCluster],
+            since: .lifecycle
+        )
+    }
+
+    public mutating func add(_ kinds: [CommandKind], since level: FeatureLevel) {
+        for kind in kinds {
+            precondition(self[kind] == nil, "\(kind) is already registered")
+            levels[Int(kind.rawValue)] = level
+        }
+    }
+
+    /// Nil for a kind that this version does not know.
+    public subscript(kind: CommandKind) -> FeatureLevel? { levels[Int(kind.rawValue)] }
+}
+
+// The control group's commands; `ControlRecordCodec` maps them to `ClusterRecord`.
+extension CommandKind {
+    public static let registerNode = CommandKind(32)
+    public static let createKeyspace = CommandKind(33)
+    public static let dropKeyspace = CommandKind(34)
+    public static let foundMembers = CommandKind(40)
+    public static let addMember = CommandKind(41)
+    public static let promoteMember = CommandKind(42)
+    public static let removeMember = CommandKind(43)
+    public static let updateMember = CommandKind(44)
+    public static let advanceRemoval = CommandKind(45)
+
+    /// Another control command, with the members that are down.
+    public static let withLiveness = CommandKind(46)
+
+    /// Another control command, with the replica capacities that it must respect.
+    public static let withCapacities = CommandKind(47)
+
+    public static let createTopic = CommandKind(48)
+    public static let dropTopic = CommandKind(49)
+    public static let addPartitions = CommandKind(50)
+    public static let configureTopic = CommandKind(51)
+    public static let foundCoordinators = CommandKind(52)
+    public static let movePartition = CommandKind(53)
+    public static let concludeMove = CommandKind(54)
+    public static let wantLeaders = CommandKind(55)
+    public static let changeUser = CommandKind(56)
+    public static let dropUser = CommandKind(57)
+    public static let createPlacedTopic = CommandKind(58)
+    public static let addPlacedPartitions = CommandKind(59)
+    public static let throttleCopies = CommandKind(60)
+    public static let configureGroup = CommandKind(61)
+    public static let configureCluster = CommandKind(62)
+}

@@ -1,0 +1,80 @@
+internal import Bytes
+internal import Controller
+internal import Model
+internal import Replication
+
+/// Keeps commands out of the logs until every node can apply them (docs/design/upgrades.md).
+final class FeatureGate {
+    private let engine: ReplicationEngine
+    private let cluster: ClusterState
+    private let requests: ControlRequests
+    private let catalog: CommandCatalog
+
+    /// The level of this node's version.
+    private let ownLevel: FeatureLevel
+
+    init(
+        _ engine: ReplicationEngine,
+        cluster: ClusterState,
+        requests: ControlRequests,
+        catalog: CommandCatalog,
+        level: FeatureLevel
+    ) {
+        self.engine = engine
+        self.cluster = cluster
+        self.requests = requests
+        self.catalog = catalog
+        ownLevel = level
+    }
+
+    func support(for payload: ByteSlice) -> CommandSupport {
+        let level = level(of: payload)
+        guard cluster.knowsAllNodes else { return level > .first ? .undetermined : .supported }
+        #if MARTLET_MUTANTS
+        if engine.context.settings.mutant == .olderNodesAreForgotten { return .supported }
+        #endif
+        return level > cluster.commonLevel ? .unsupported : .supported
+    }
+
+    func canApply(_ payload: ByteSlice) -> Bool { level(of: payload) <= ownLevel }
+
+    /// On the home shard, recomputes the common level after the metadata or the peers have changed.
+    func update() {
+        let image = cluster.image
+        var level = image.level(amongPeers: cluster.peers)
+        #if MARTLET_MUTANTS
+        if engine.context.settings.mutant == .formerNodesAreForgotten { level = image.level }
+        #endif
+        cluster.local.commonLevel = min(level ?? ownLevel, ownLevel)
+        if !cluster.knowsAllNodes, image.haveAllStarted { learnAllNodes() }
+    }
+
+    /// On the home shard, makes sure once after the start that no older node is missing from the metadata.
+    ///
+    /// A node that joins later is never older than all the others.
+    func tick() {
+        let interval = UInt64(engine.context.settings.requestTimeoutTicks)
+        guard !cluster.knowsAllNodes, engine.context.tick.number % interval == 1 else { return }
+        requests.readControl { [unowned self] in if $0 == .readable { learnAllNodes() } }
+    }
+
+    /// Resubmits the commands that waited for `knowsAllNodes`.
+    func releaseHeldBackCommands() {
+        for replica in engine.replicas where replica.openProposalCount > 0 {
+            engine.replicas.touch(replica)
+        }
+    }
+
+    private func learnAllNodes() {
+        guard !cluster.knowsAllNodes else { return }
+        cluster.local.knowsAllNodes = true
+        releaseHeldBackCommands()
+    }
+
+    /// An unknown kind belongs to a level above the newest.
+    private func level(of payload: ByteSlice) -> FeatureLevel {
+        guard !payload.isEmpty else { return .first }
+        let level = catalog[CommandHeader.kind(payload[0])] ?? FeatureLevel.newest.next
+        return CommandHeader.hasLogin(payload[0]) ? max(level, .access) : level
+    }
+}

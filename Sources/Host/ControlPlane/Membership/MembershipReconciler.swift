@@ -1,0 +1,165 @@
+internal import Controller
+internal import Model
+internal import RaftCore
+public import Replication
+
+/// Has each group's leader bring its group, step by step, to the members that the metadata wants.
+///
+/// All progress is in the logs, so the next leader continues an interrupted change. A future voter joins as a
+/// learner and votes once it has caught up, so a member that never starts costs no quorum. A leaving voter
+/// stays until enough of the wanted ones vote.
+public final class MembershipReconciler {
+    /// A leader's progress within one term.
+    private final class Progress {
+        /// The version of the members that the group agrees with.
+        var agreedVersion: UInt64?
+
+        /// Whether a control read in this term has completed, and when the last one began.
+        var hasCurrentMetadata = false
+        var askedAt: Tick?
+
+        /// Whether this leader, which is to leave, has tried to transfer leadership.
+        var hasTriedTransfer = false
+
+        /// When it last began to conclude a move.
+        var concludedAt: Tick?
+    }
+
+    private let engine: ReplicationEngine
+    private let cluster: ClusterState
+    private let requests: ControlRequests
+    private let monitor: PeerMonitor
+    private let census: MemberCensus
+    private var progress = ReplicaStates<Progress>()
+
+    init(
+        _ engine: ReplicationEngine,
+        cluster: ClusterState,
+        requests: ControlRequests,
+        monitor: PeerMonitor,
+        census: MemberCensus
+    ) {
+        self.engine = engine
+        self.cluster = cluster
+        self.requests = requests
+        self.monitor = monitor
+        self.census = census
+    }
+
+    /// Gives an open replica its latest placement.
+    public func update(_ placement: GroupPlacement, of replica: Replica) {
+        let former = replica.placement.replicas
+        replica.placement = placement
+        guard former != placement.replicas else { return }
+        progress[replica]?.concludedAt = nil
+        if replica.isLeader { replica.raft.wake() }
+        recheck(replica)
+    }
+
+    /// Has the leader compare the group with the wanted members again.
+    func recheck(_ replica: Replica) {
+        progress[replica]?.agreedVersion = nil
+        engine.replicas.touch(replica)
+    }
+
+    func reset(_ replica: Replica) { progress[replica] = nil }
+
+    func hasDesiredMembers(_ replica: Replica) -> Bool {
+        progress[replica]?.agreedVersion == cluster.membersVersion && replica.raft.isSettled
+            || !cluster.image.isFounded
+    }
+
+    func tick(_ replica: Replica) {
+        guard replica.isLeader, engine.context.tick.number % Limits.ticksBetweenMemberChecks == 0,
+            !hasDesiredMembers(replica)
+        else { return }
+        let progress = progress[replica] ?? Progress()
+        self.progress[replica] = progress
+        guard hasCurrentMetadata(progress), replica.raft.isSettled else { return }
+        let wanted = WantedMembers(
+            cluster.image,
+            replicas: replica.placement.replicas,
+            replica.raft,
+            departing: replica.id == .control ? census.departingMembers(of: replica) : []
+        )
+        guard controlGroupHas(wanted, for: replica) else { return }
+        guard wanted.differ(from: replica.raft.configuration) else {
+            guard wanted.areComplete else { return }
+            if let move = replica.placement.move { return conclude(move, of: replica, progress) }
+            progress.agreedVersion = cluster.membersVersion
+            return
+        }
+        guard !isTransferring(replica, among: wanted.voters, progress) else { return }
+        _ = replica.raft.changeMembers(voters: wanted.voters, learners: wanted.learners)
+    }
+
+    /// Reads the control group once per term.
+    ///
+    /// A new leader may have older metadata than its predecessor had, and must not undo its changes.
+    private func hasCurrentMetadata(_ progress: Progress) -> Bool {
+        #if MARTLET_MUTANTS
+        if engine.context.settings.mutant == .staleMembersAreWanted { return true }
+        #endif
+        if progress.hasCurrentMetadata { return true }
+        guard hasTimedOut(progress.askedAt) else { return false }
+        progress.askedAt = engine.context.tick
+        requests.readControl { if $0 == .readable { progress.hasCurrentMetadata = true } }
+        return false
+    }
+
+    /// Nodes join the control group first; otherwise one could lead a group without receiving its placement.
+    private func controlGroupHas(_ wanted: WantedMembers, for replica: Replica) -> Bool {
+        guard replica.id != .control else { return true }
+        let present = replica.raft.configuration.replicas
+        let known = cluster.committedControlConfiguration.replicas
+        return (wanted.voters + wanted.learners).allSatisfy {
+            present.contains($0) || known.contains($0)
+        }
+    }
+
+    /// Proposes the end of a move, after which the former holders delete their replicas.
+    ///
+    /// A read first proves that this node still leads: after a pause, a later leader may have moved the group
+    /// elsewhere. The move also waits for a voter that has never had a replica, which afterwards could not tell
+    /// that from a lost one. A member's removal does not wait for a voter that is down.
+    private func conclude(_ move: UInt64, of replica: Replica, _ progress: Progress) {
+        let isRemoval = !replica.placement.leaving.allSatisfy(cluster.image.stayingVoters.contains)
+        let voters = replica.raft.configuration.voters.filter {
+            !isRemoval || !monitor.isDown(NodeID($0.number))
+        }
+        guard voters.allSatisfy({ replica.raft.heldIndex(of: $0) ?? .zero > .zero }),
+            hasTimedOut(progress.concludedAt)
+        else { return }
+        progress.concludedAt = engine.context.tick
+        requests.read(replica) { [unowned self] outcome in
+            let wanted = replica.placement.replicas?.map { ReplicaID($0.number) }.sorted()
+            guard outcome == .readable, self.progress[replica] === progress,
+                replica.placement.move == move, replica.isLeader, replica.raft.isSettled,
+                replica.raft.configuration.replicas == wanted
+            else { return }
+            requests.propose(.moveConcluded(replica.id, change: move))
+        }
+    }
+
+    /// A leader that is to leave first tries, once, to transfer leadership.
+    ///
+    /// Returns true while it does.
+    private func isTransferring(
+        _ replica: Replica,
+        among voters: [ReplicaID],
+        _ progress: Progress
+    ) -> Bool {
+        if replica.raft.successor != nil { return true }
+        guard !voters.contains(engine.context.replicaID), !progress.hasTriedTransfer,
+            let successor = replica.raft.likelySuccessor(among: voters)
+        else { return false }
+        progress.hasTriedTransfer = true
+        engine.transfers.transfer(replica, to: NodeID(successor.number))
+        return true
+    }
+
+    private func hasTimedOut(_ start: Tick?) -> Bool {
+        start.map { engine.context.tick >= $0 + engine.context.settings.requestTimeoutTicks }
+            ?? true
+    }
+}

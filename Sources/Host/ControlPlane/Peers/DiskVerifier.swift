@@ -1,0 +1,228 @@
+internal import Bytes
+internal import Controller
+public import Model
+internal import PeerWire
+internal import RaftCore
+internal import Replication
+
+/// Detects rolled-back journals: this shard's through its peers, and on the home shard, the peers' own.
+public final class DiskVerifier {
+    private let engine: ReplicationEngine
+    private let cluster: ClusterState
+    private let requests: ControlRequests
+    private let output: any ControlPlaneOutput
+    private var rollbackGuard: DiskRollbackGuard
+
+    /// A random number that identifies this start of the node in heartbeats.
+    private let start: UInt64
+
+    /// On the home shard: what was seen of other nodes, and what this node's other shards last reported.
+    private var peers = PeerWatermarks()
+    private var ownShards: ShardWatermarks
+
+    /// On other shards: the batch that was last reported to the home shard.
+    private var reportedBatch: UInt64 = 0
+
+    init(
+        _ engine: ReplicationEngine,
+        cluster: ClusterState,
+        requests: ControlRequests,
+        output: any ControlPlaneOutput,
+        life: NodeLife,
+        start: UInt64
+    ) {
+        self.engine = engine
+        self.cluster = cluster
+        self.requests = requests
+        self.output = output
+        self.start = start
+        rollbackGuard = DiskRollbackGuard(life: life)
+        ownShards = ShardWatermarks(incarnation: life.incarnation)
+        updateMessenger()
+    }
+
+    /// The watermark of this shard's journal.
+    public var life: NodeLife { rollbackGuard.life }
+
+    /// Whether peers have confirmed the journal; until then the shard neither votes nor acknowledges.
+    public var isConfirmed: Bool { rollbackGuard.isConfirmed }
+
+    /// The highest watermark that the home shard has seen of another node's journal.
+    public func witnessedLife(of node: NodeID, shard: ShardID) -> NodeLife? {
+        guard var life = peers.heard(of: node)?.life else { return nil }
+        if shard != .home { life.batch = peers.shards(of: node)?[shard] ?? 0 }
+        return life
+    }
+
+    /// The journal is durable up to `batch`.
+    public func advance(to batch: UInt64) {
+        rollbackGuard.advance(to: batch)
+        updateMessenger()
+    }
+
+    func tick() {
+        confirmIfPossible()
+        guard !cluster.isHome, life.batch > reportedBatch else { return }
+        reportedBatch = life.batch
+        output.send(.durable(batch: life.batch), to: .home)
+    }
+
+    func check(_ heartbeat: PeerHeartbeat, from node: NodeID) {
+        #if MARTLET_MUTANTS
+        guard var witnessed = heartbeat.witnessed else { return }
+        let mutant = engine.context.settings.mutant
+        if mutant == .diskNotRecognised
+            || mutant == .olderCopyNotRecognised && witnessed.incarnation == life.incarnation
+        {
+            witnessed = .unknown
+        }
+        #else
+        guard let witnessed = heartbeat.witnessed else { return }
+        #endif
+        if rollbackGuard.check(witnessed, by: node, isForCurrentStart: heartbeat.isForCurrentStart)
+        {
+            return confirmIfPossible()
+        }
+        updateMessenger()
+        let journal =
+            cluster.map.count == 1 ? "its journal" : "the journal of shard \(cluster.shard)"
+        reject(
+            witnessed.incarnation == life.incarnation
+                ? "was rolled back or truncated: \(journal) ends at batch \(life.batch), but "
+                    + "node \(node) has seen batch \(witnessed.batch)"
+                : "was wiped or replaced: node \(node) knows this node with a different one"
+        )
+    }
+
+    private func reject(_ finding: String) {
+        engine.context.stop(
+            .diskRefused(
+                "the data directory \(finding). The node has lost votes and acknowledged writes, so it "
+                    + "cannot rejoin. Replace it with a new member: martlet cluster replace "
+                    + "NAME HOST:PORT, then martlet start --join with an empty --data-dir"
+            )
+        )
+    }
+
+    private func confirmIfPossible() {
+        let context = engine.context
+        guard !isConfirmed, !context.isStopped, cluster.isReady else { return }
+        rollbackGuard.confirmIfPossible(
+            at: context.tick,
+            voters: votersToAsk,
+            own: context.node,
+            patience: context.settings.raft.electionTicks
+        )
+        guard isConfirmed else { return }
+        updateMessenger()
+        for replica in engine.replicas { engine.replicas.touch(replica) }
+    }
+
+    /// The nodes that may have relied on this one.
+    private var votersToAsk: [NodeID] {
+        #if MARTLET_MUTANTS
+        if engine.context.settings.mutant == .speaksBeforeItIsKnown { return [engine.context.node] }
+        #endif
+        let voters = cluster.controlConfiguration.voters
+        return voters.isEmpty ? cluster.peers : voters.map { NodeID($0.number) }
+    }
+
+    private func updateMessenger() {
+        engine.peers.isEnabled = isConfirmed
+        guard life.isKnown else { return }
+        var item = PeerItem.promise(life)
+        if !cluster.isHome {
+            ownShards.raise(cluster.shard, to: life.batch)
+            item = .note(ownShards.encoded(as: .ownWatermarks))
+        }
+        engine.peers.watermark = PeerMessenger.Watermark(batch: life.batch, item: item)
+    }
+}
+
+// The home shard's part: it exchanges heartbeats for the whole node.
+extension DiskVerifier {
+    func sendHeartbeat(to node: NodeID) {
+        var items: [PeerItem] = []
+        if !ownShards.batches.isEmpty { items.append(.note(ownShards.encoded(as: .ownWatermarks))) }
+        if let shards = peers.shards(of: node), !shards.batches.isEmpty {
+            items.append(.note(shards.encoded(as: .witnessedWatermarks)))
+        }
+        let boots = engine.context.boots
+        let greeting = PeerGreeting(
+            boots: boots,
+            start: start,
+            life: life,
+            heard: peers.heard(of: node)
+        )
+        engine.peers.sendHeartbeat(items + [.greeting(greeting)], to: node)
+    }
+
+    /// Records a peer's greeting, and returns the heartbeat for each shard of this node.
+    func receive(
+        _ greeting: PeerGreeting,
+        witnessed shards: ShardWatermarks?,
+        from node: NodeID
+    ) -> [PeerHeartbeat] {
+        // A node that has just started waits for the answer.
+        if peers.learn(greeting.life, of: node, start: greeting.start) { sendHeartbeat(to: node) }
+        if let shards, shards.incarnation == life.incarnation,
+            shards.batches.count >= cluster.map.count
+        {
+            let count = shards.batches.count + 1
+            reject("was rolled back: node \(node) has seen it with \(count) shards")
+        }
+        return cluster.map.shards.map { shard in
+            var witnessed = greeting.heard?.life
+            if shard != .home { witnessed?.batch = shards?[shard] ?? 0 }
+            return PeerHeartbeat(
+                boots: greeting.boots,
+                witnessed: witnessed,
+                isForCurrentStart: greeting.heard?.start == start
+            )
+        }
+    }
+
+    func learn(_ life: NodeLife, of node: NodeID) { peers.learn(life, of: node) }
+
+    func learn(_ shards: ShardWatermarks, of node: NodeID) { peers.learn(shards, of: node) }
+
+    func noteDurable(_ batch: UInt64, on shard: ShardID) { ownShards.raise(shard, to: batch) }
+
+    func learn(from record: NodeRecord) {
+        guard record.id != engine.context.node else { return }
+        peers.register(record.life, shardBatches: record.shardBatches, of: record.id)
+    }
+
+    /// Learns from registrations in the control group's log, whether or not they are committed.
+    ///
+    /// After a restart of all nodes nothing is committed until they have confirmed each other's disks.
+    func learn(from log: [Entry]) {
+        for entry in log where entry.kind == .command {
+            guard let kind = try? CommandHeader(decoding: entry.payload).kind,
+                kind == .registerNode,
+                case .nodeRegistered(let record)? = try? ControlRecordCodec.decode(
+                    kind,
+                    CommandHeader.body(of: entry.payload)
+                )
+            else { continue }
+            learn(from: record)
+        }
+    }
+
+    /// On the control leader, replicates the watermarks of a silent node.
+    ///
+    /// It may return with an older copy after all nodes that saw those watermarks have restarted.
+    func replicateWatermarks(of node: NodeID) {
+        let image = cluster.image
+        guard !image.isFounded || image.member(node) != nil, var record = image.node(node),
+            let life = peers.heard(of: node)?.life, life.incarnation == record.life.incarnation
+        else { return }
+        // An older node drops these from the records that it applies.
+        let keepsShards = cluster.commonLevel >= .lifecycle
+        let batches = keepsShards ? peers.shards(of: node)?.batches ?? [] : record.shardBatches
+        guard life.batch > record.life.batch || batches != record.shardBatches else { return }
+        record.life = life
+        record.shardBatches = batches
+        requests.propose(.nodeRegistered(record))
+    }
+}

@@ -1,0 +1,121 @@
+public import Bytes
+public import Model
+internal import PeerWire
+internal import Replication
+
+/// Decodes peers' frames on the home shard, and passes each item to the shard and component it is for.
+public final class PeerInbox {
+    private unowned let plane: ControlPlane
+    private let engine: ReplicationEngine
+    private let cluster: ClusterState
+    private let output: any ControlPlaneOutput
+
+    /// The current frame's input for each other shard, indexed by shard.
+    private var forwarded: [[PeerInput]]
+
+    /// The note that precedes the current frame's next greeting.
+    private var witnessed: ShardWatermarks?
+
+    init(
+        _ plane: ControlPlane,
+        engine: ReplicationEngine,
+        cluster: ClusterState,
+        output: any ControlPlaneOutput
+    ) {
+        self.plane = plane
+        self.engine = engine
+        self.cluster = cluster
+        self.output = output
+        forwarded = Array(repeating: [], count: cluster.map.count)
+    }
+
+    /// Handles a frame up to its first malformed item, which is reported.
+    ///
+    /// Removed nodes are ignored.
+    public func receive(_ frame: ByteSlice, from node: NodeID, isVerified: Bool) {
+        precondition(cluster.isHome, "peer frames go to the home shard")
+        guard !cluster.removedNodes.contains(node) else { return }
+        do throws(DecodeError) {
+            var reader = try PeerFrameReader(frame, isSound: isVerified)
+            guard reader.source == node else { throw .malformed("frame has the wrong source node") }
+            while let item = try reader.next() { try route(item, from: node) }
+        } catch {
+            engine.context.report(.malformedFrame(from: node, "\(error)"))
+        }
+        witnessed = nil
+        for shard in forwarded.indices where !forwarded[shard].isEmpty {
+            output.send(.peerInput(forwarded[shard], from: node), to: ShardID(shard))
+            forwarded[shard] = []
+        }
+    }
+
+    /// Handles input that the home shard has routed to this shard.
+    func handle(_ input: PeerInput, from node: NodeID) {
+        switch input {
+        case .heartbeat(let heartbeat):
+            if plane.monitor.receiveHeartbeat(from: node, boots: heartbeat.boots) {
+                plane.leaders.announceAll(to: node)
+            }
+            plane.disks.check(heartbeat, from: node)
+        case .item(.leads(let group, let term)): plane.leaders.note(node, leads: group, in: term)
+        case .item(.note(let note)):
+            if ShardNoteKind(of: note) == .diskPressure {
+                plane.monitor.receive(diskPressure: note, from: node)
+            } else {
+                plane.inSync.receive(note, from: node)
+            }
+        case .item(let item):
+            if let group = item.group { engine.receive(item, for: group, from: node) }
+        }
+    }
+
+    private func route(_ item: PeerItem, from node: NodeID) throws(DecodeError) {
+        if let group = item.group {
+            let owner = cluster.owner(of: group)
+            if case .leads = item, owner != .home { handle(.item(item), from: node) }
+            return send(.item(item), from: node, to: owner)
+        }
+        switch item {
+        case .greeting(let greeting):
+            let heartbeats = plane.disks.receive(greeting, witnessed: witnessed.take(), from: node)
+            for (shard, heartbeat) in heartbeats.enumerated() {
+                send(.heartbeat(heartbeat), from: node, to: ShardID(shard))
+            }
+        case .promise(let life): plane.disks.learn(life, of: node)
+        case .note(let note): try route(note: note, from: node)
+        case _: preconditionFailure("every other item names a group")
+        }
+    }
+
+    private func route(note: ByteSlice, from node: NodeID) throws(DecodeError) {
+        switch ShardNoteKind(of: note) {
+        case .ownWatermarks: plane.disks.learn(try ShardWatermarks(decoding: note), of: node)
+        case .witnessedWatermarks: witnessed = try ShardWatermarks(decoding: note)
+        case .diskPressure, .inSyncReplicas:
+            for shard in cluster.map.shards { send(.item(.note(note)), from: node, to: shard) }
+        case nil: if plane.disks.isConfirmed { output.deliver(note, from: node) }
+        }
+    }
+
+    private func send(_ input: PeerInput, from node: NodeID, to shard: ShardID) {
+        if shard == .home {
+            handle(input, from: node)
+        } else {
+            forwarded[shard.number].append(input)
+        }
+    }
+}
+
+extension PeerItem {
+    /// The group that the item is for; nil if it is for the node.
+    fileprivate var group: GroupID? {
+        switch self {
+        case .greeting, .promise, .note: nil
+        case .leads(let group, _), .raft(let group, _), .proposal(let group, _),
+            .proposalRefused(let group, _, _), .proposalReturned(let group, _, _),
+            .read(let group, _), .readReply(let group, _, _), .snapshotChunk(let group, _),
+            .snapshotProgress(let group, _):
+            group
+        }
+    }
+}

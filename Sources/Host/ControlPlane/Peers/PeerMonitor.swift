@@ -1,0 +1,130 @@
+internal import Bytes
+internal import Controller
+public import Model
+internal import PeerWire
+internal import RaftCore
+internal import Replication
+
+/// Tracks which peers are alive and how full their disks are, and wakes the groups that a change affects.
+///
+/// The home shard sends the node's heartbeats. Every shard receives those of the peers, which stand in for
+/// the Raft heartbeats of quiescent groups.
+public final class PeerMonitor {
+    private let engine: ReplicationEngine
+    private let cluster: ClusterState
+    private let disks: DiskVerifier
+    private var liveness: PeerLiveness
+    private var diskPressure = PeerDiskPressure()
+
+    /// The last tick at which the node was seen to have an awake group.
+    private var busyAt = Tick.zero
+
+    init(_ engine: ReplicationEngine, cluster: ClusterState, disks: DiskVerifier) {
+        self.engine = engine
+        self.cluster = cluster
+        self.disks = disks
+        liveness = PeerLiveness(cluster.peers)
+    }
+
+    /// Whether a node has sent no heartbeat for an election timeout, or is not a peer.
+    public func isSilent(_ node: NodeID) -> Bool { liveness.isSilent(node) }
+
+    /// Whether another node has sent no heartbeat for several election timeouts, or is not a peer.
+    public func isDown(_ node: NodeID) -> Bool {
+        let election = engine.context.settings.raft.electionTicks
+        let ticks = min(
+            election * Limits.electionTimeoutsUntilDown,
+            election + Limits.ticksFromSilentToDownMax
+        )
+        return node != engine.context.node
+            && liveness.isSilent(node, at: engine.context.tick, for: ticks)
+    }
+
+    /// The members that are down, sorted by ID.
+    public var downMembers: [NodeID] { cluster.image.members.map(\.id).filter(isDown) }
+
+    /// Whether a majority of the voters is up; if not, this node may be the one that is cut off.
+    public var reachesMajority: Bool {
+        let voters = cluster.image.votingMembers
+        return voters.count { !isDown($0) } > voters.count / 2
+    }
+
+    /// Whether this shard's ticks are late while another node's heartbeats are on time.
+    ///
+    /// When all nodes share the same busy cores, another leader would be no better.
+    public var isStarved: Bool {
+        engine.lateTicks >= Limits.lateTicksMax && liveness.isOutpaced(greetings: engine.lateTicks)
+    }
+
+    public var hasPeerUnderDiskPressure: Bool { !diskPressure.isEmpty }
+
+    public func diskPressure(of node: NodeID) -> DiskPressure { diskPressure[node] }
+
+    /// Tells the peers of this node's disk pressure, if it has changed or a reminder is due.
+    public func announce(_ pressure: DiskPressure) {
+        guard let note = diskPressure.report(pressure, at: engine.context.tick) else { return }
+        for peer in cluster.peers { engine.peers.send(.note(note), to: peer) }
+    }
+
+    /// Whether the node has been up without a break for long enough to lead.
+    func isSteady(_ node: NodeID) -> Bool {
+        liveness.isSteady(node, at: engine.context.tick, for: Limits.ticksUntilSteady)
+    }
+
+    func peersChanged() { liveness.follow(cluster.peers, at: engine.context.tick) }
+
+    func noteBusy() { busyAt = engine.context.tick }
+
+    func receive(diskPressure note: ByteSlice, from node: NodeID) {
+        diskPressure.receive(note, from: node, at: engine.context.tick)
+    }
+
+    /// Returns true if the node has restarted or is back after a silence.
+    func receiveHeartbeat(from node: NodeID, boots: UInt64) -> Bool {
+        switch liveness.heard(node, boots: boots, at: engine.context.tick) {
+        case .none: return false
+        case .hasRestarted: lose(node)
+        case .isBack:
+            // Groups were not kept awake for it, so it has missed their latest entries.
+            engine.wakeLeaders { $0.raft.configuration.replicas.contains(ReplicaID(node.number)) }
+        }
+        return true
+    }
+
+    func tick() {
+        let tick = engine.context.tick
+        if engine.lateTicks == 0 { liveness.countAnew() }
+        if engine.replicas.hasAwake { noteBusy() }
+        if cluster.isHome, tick.number % UInt64(heartbeatTicks) == 0 {
+            for peer in cluster.peers { disks.sendHeartbeat(to: peer) }
+        }
+        let timeout = engine.context.settings.raft.electionTicks
+        for node in liveness.fallenSilent(at: tick, after: timeout) { lose(node) }
+        diskPressure.expire(at: tick)
+        guard tick.number % Limits.ticksBetweenMemberChecks == 0,
+            cluster.controlReplica?.isLeader == true
+        else { return }
+        for peer in cluster.peers where isSilent(peer) { disks.replicateWatermarks(of: peer) }
+    }
+
+    /// One tick, or more once all groups have been quiescent for an election timeout.
+    ///
+    /// A starved leader recognizes itself by the rate of other nodes' heartbeats. That is why a light load
+    /// keeps the full rate, and why the configured heartbeat interval, which may differ by node, has no part.
+    private var heartbeatTicks: Int {
+        let election = engine.context.settings.raft.electionTicks
+        guard engine.context.tick > busyAt + election else { return 1 }
+        return max(1, min(election / Limits.idleHeartbeatsPerTimeout, Limits.idleHeartbeatTicksMax))
+    }
+
+    private func lose(_ node: NodeID) {
+        #if MARTLET_MUTANTS
+        if engine.context.settings.mutant == .sleepsThroughLossOfLeader { return }
+        #endif
+        let lost = ReplicaID(node.number)
+        for replica in engine.replicas where replica.raft.configuration.replicas.contains(lost) {
+            replica.raft.lost(lost)
+            engine.replicas.touch(replica)
+        }
+    }
+}

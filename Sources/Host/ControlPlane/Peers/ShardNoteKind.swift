@@ -1,0 +1,21 @@
+internal import Bytes
+
+/// The first byte of a peer note that the control plane handles; every other note goes to the fronts.
+///
+/// Nodes ignore notes that they do not know, so notes extend the peer protocol without a new version.
+enum ShardNoteKind: UInt8 {
+    case diskPressure = 0xd5
+
+    /// The watermarks of the sender's journals other than the home shard's.
+    case ownWatermarks = 0xd6
+
+    /// The watermarks of the receiver's other journals that the sender has seen; precedes a greeting.
+    case witnessedWatermarks = 0xd7
+
+    case inSyncReplicas = 0xff
+
+    init?(of note: ByteSlice) {
+        guard !note.isEmpty else { return nil }
+        self.init(rawValue: note[0])
+    }
+}

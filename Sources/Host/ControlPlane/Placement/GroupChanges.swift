@@ -1,0 +1,136 @@
+public import Controller
+public import Model
+public import Replication
+
+/// A group that the metadata says exists.
+public struct WantedGroup: Sendable {
+    public enum Kind: Sendable {
+        case keyspace
+        case partition
+        case coordinator
+    }
+
+    public let id: GroupID
+    public let kind: Kind
+
+    /// The group's first voters, beginning with its first leader.
+    public let founders: [NodeID]
+
+    public let placement: GroupPlacement
+
+    /// The number of times that its replicas have been reassigned.
+    public let changes: UInt64
+
+    /// The holders before the current move.
+    private let origin: [NodeID]
+
+    /// A description for error messages.
+    public let name: String
+
+    public init(_ keyspace: KeyspaceRecord, ledBy leader: NodeID?) {
+        id = keyspace.group
+        kind = .keyspace
+        founders = keyspace.founders
+        placement = GroupPlacement(plannedLeader: leader)
+        changes = 0
+        origin = []
+        name = "keyspace \(keyspace.name)"
+    }
+
+    init(_ topic: TopicRecord, partition: Int) {
+        self.init(topic.partitions[partition], .partition, "partition \(topic.name)/\(partition)")
+    }
+
+    init(coordinator: ReplicatedGroup) {
+        self.init(coordinator, .coordinator, "coordinator \(coordinator.group)")
+    }
+
+    private init(_ group: ReplicatedGroup, _ kind: Kind, _ name: String) {
+        id = group.group
+        self.kind = kind
+        founders = group.founders
+        placement = GroupPlacement(
+            replicas: group.replicas,
+            move: group.moves.current,
+            leaving: group.moves.leaving,
+            plannedLeader: group.replicas.first
+        )
+        changes = group.moves.changes
+        origin = group.moves.origin
+        self.name = name
+    }
+
+    public func isHeld(by node: NodeID) -> Bool {
+        placement.replicas.map { $0.contains(node) || placement.leaving.contains(node) } ?? true
+    }
+
+    public func isArriving(at node: NodeID) -> Bool {
+        placement.move != nil && !origin.contains(node)
+    }
+
+    public static func all(_ image: MetadataImage) -> [WantedGroup] {
+        image.keyspaces.map { WantedGroup($0, ledBy: image.plannedLeader(of: $0)) }
+            + image.topics.flatMap { topic in
+                topic.partitions.indices.map { WantedGroup(topic, partition: $0) }
+            }
+            + image.coordinators.map { WantedGroup(coordinator: $0) }
+    }
+}
+
+/// Changes to the set of groups that a shard has yet to follow.
+public struct GroupChanges: Sendable {
+    public enum Change: Sendable {
+        /// The group was created or reassigned by the control entry at the index.
+        case wanted(WantedGroup, at: LogIndex)
+
+        case dropped(GroupID)
+
+        var group: GroupID {
+            switch self {
+            case .wanted(let group, _): group.id
+            case .dropped(let group): group
+            }
+        }
+    }
+
+    /// In log order.
+    public private(set) var changes: [Change] = []
+
+    /// If set, the entries from this index on were not all followed one by one, and the shard must then
+    /// compare its groups with the whole image.
+    public private(set) var imageStart: LogIndex?
+
+    public var isEmpty: Bool { imageStart == nil && changes.isEmpty }
+
+    mutating func add(_ change: Change) { changes.append(change) }
+
+    mutating func add(_ other: GroupChanges) {
+        changes += other.changes
+        if let index = other.imageStart { compareImage(from: index) }
+    }
+
+    mutating func compareImage(from index: LogIndex) {
+        imageStart = min(imageStart ?? index, index)
+    }
+
+    /// The changes that a control entry has made to individual groups.
+    static func changes(in delta: MetadataDelta, at index: LogIndex) -> [Change] {
+        switch delta {
+        case .keyspace(let keyspace):
+            [.wanted(WantedGroup(keyspace, ledBy: keyspace.founders.first), at: index)]
+        case .keyspaceDropped(let keyspace): [.dropped(keyspace.group)]
+        case .topic(let topic, let first):
+            topic.partitions.indices[first...].map {
+                .wanted(WantedGroup(topic, partition: $0), at: index)
+            }
+        case .topicDropped(let topic): topic.partitions.map { .dropped($0.group) }
+        case .replicas(let topic, let partition):
+            [.wanted(WantedGroup(topic, partition: partition), at: index)]
+        case .coordinators(let groups):
+            groups.map { .wanted(WantedGroup(coordinator: $0), at: index) }
+        case .members, .unchanged, .node, .topicConfigured, .user, .userDropped, .copiesThrottled,
+            .groupConfigured, .clusterConfigured, .leadersWanted, .refused:
+            []
+        }
+    }
+}

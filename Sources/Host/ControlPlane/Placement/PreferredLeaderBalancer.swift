@@ -1,0 +1,69 @@
+internal import Controller
+internal import Model
+internal import RaftCore
+internal import Replication
+
+/// Returns leadership to each group's preferred leader, for example after a restart of all nodes.
+///
+/// `LeadershipReturns` limits the rate and backs off.
+final class PreferredLeaderBalancer {
+    private let engine: ReplicationEngine
+    private let monitor: PeerMonitor
+    private var returns = LeadershipReturns()
+
+    /// For groups that another node should lead, the index that it must have synced at the next round.
+    private var requiredIndexes: [GroupID: LogIndex] = [:]
+
+    init(_ engine: ReplicationEngine, monitor: PeerMonitor) {
+        self.engine = engine
+        self.monitor = monitor
+    }
+
+    func tick() {
+        guard engine.eligibility.isEligible else { return }
+        switch engine.context.tick.number % Limits.ticksBetweenLeaderBalancing {
+        case 0: balance(urgent: [])
+        case Limits.ticksBetweenLeaderBalancing - Limits.ticksToKeepUp:
+            requiredIndexes = [:]
+            for replica in engine.replicas where preferredLeader(of: replica) != nil {
+                requiredIndexes[replica.id] = replica.raft.commitIndex
+            }
+        case _: return
+        }
+    }
+
+    func forget(_ group: GroupID) { returns.forget(group) }
+
+    /// Transfers groups to preferred leaders that vote, keep up and have been up for a while.
+    ///
+    /// A leader takes no proposals until its successor has synced the whole log, so a slow one would stall
+    /// clients. `urgent` groups were requested by an administrator and go first.
+    func balance(urgent: Set<GroupID>) {
+        var ready: [GroupID] = []
+        for replica in engine.replicas where replica.raft.successor == nil {
+            guard let node = preferredLeader(of: replica),
+                case let successor = ReplicaID(node.number),
+                replica.raft.configuration.voters.contains(successor),
+                replica.raft.isCaughtUp(successor),
+                replica.raft.heldIndex(of: successor) ?? .zero >= requiredIndexes[replica.id]
+                    ?? .zero,
+                monitor.isSteady(node)
+            else { continue }
+            ready.append(replica.id)
+        }
+        let ordered = ready.filter(urgent.contains) + ready.filter { !urgent.contains($0) }
+        for group in returns.choose(among: ordered, urgent: urgent, at: engine.context.tick) {
+            guard let replica = engine.replicas[group], let node = preferredLeader(of: replica)
+            else {
+                continue
+            }
+            engine.transfers.transfer(replica, to: node)
+        }
+    }
+
+    /// Nil unless this node leads the group in place of another.
+    private func preferredLeader(of replica: Replica) -> NodeID? {
+        let planned = replica.placement.plannedLeader
+        return replica.isLeader && planned != engine.context.node ? planned : nil
+    }
+}

@@ -1,0 +1,47 @@
+internal import Controller
+internal import Model
+internal import PeerWire
+internal import Replication
+
+/// A message between the home shard and another shard of the same node.
+public struct ShardMessage: Sendable {
+    enum Body: Sendable {
+        // From the home shard.
+        case view(ClusterView, GroupChanges, urgentLeaders: [GroupID])
+        case peerInput([PeerInput], from: NodeID)
+        case controlReadCompleted(UInt64, ReplicationOutcome)
+
+        // To the home shard.
+        case readControl(UInt64)
+        case propose(ClusterRecord)
+        case durable(batch: UInt64)
+        case leaders([LocalLeadership])
+        case inSyncReplicas(InSyncReport)
+        case membership(MembershipSummary)
+    }
+
+    let body: Body
+}
+
+/// A part of a peer's frame that concerns one shard.
+enum PeerInput: Sendable {
+    case item(PeerItem)
+    case heartbeat(PeerHeartbeat)
+}
+
+/// A peer's heartbeat, reduced to what concerns one journal of this node.
+struct PeerHeartbeat: Sendable {
+    var boots: UInt64
+
+    /// The highest watermark of that journal that the peer has seen; nil if it knows nothing of this node.
+    var witnessed: NodeLife?
+
+    /// Whether the peer has heard from this node since it started.
+    var isForCurrentStart: Bool
+}
+
+extension ControlPlaneOutput {
+    func send(_ body: ShardMessage.Body, to shard: ShardID) {
+        send(ShardMessage(body: body), to: shard)
+    }
+}

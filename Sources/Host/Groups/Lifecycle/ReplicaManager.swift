@@ -1,0 +1,277 @@
+internal import ControlPlane
+internal import Controller
+internal import Journal
+internal import Keyspace
+internal import Model
+internal import RaftCore
+internal import Replication
+
+/// Opens and deletes a shard's replicas as the metadata says.
+///
+/// It acts between steps, so no step meets a replica that has gone. Group IDs are never reused, so late
+/// messages and completions for a deleted group find nothing.
+final class ReplicaManager {
+    private let engine: ReplicationEngine
+    private let plane: ControlPlane
+    private let factory: MachineFactory
+    private let output: EffectBuffer
+    private let deletionsAtOnce: Int
+
+    /// What recovery found of groups that are not open yet.
+    private var held: HeldReplicas
+    private var leaving = LeavingReplicas()
+
+    /// Dropped groups that the journal has yet to record.
+    private var unrecordedDrops: [GroupID] = []
+    private var deletions = DeletionQueue()
+
+    /// Dropped groups with data left on disk, and the reassignment in which each left; `.max` if deleted.
+    private var departures: [GroupID: UInt64] = [:]
+
+    #if MARTLET_MUTANTS
+    private var droppedKeyspaces: [String: Keyspace] = [:]
+    private var openedNames: [GroupID: String] = [:]
+    private var mutant: GroupsMutant? { engine.context.settings.mutant }
+    #endif
+
+    init(
+        _ engine: ReplicationEngine,
+        factory: MachineFactory,
+        held: HeldReplicas,
+        deletionsAtOnce: Int
+    ) {
+        self.engine = engine
+        self.factory = factory
+        self.held = held
+        self.deletionsAtOnce = deletionsAtOnce
+        plane = factory.plane
+        output = factory.output
+    }
+
+    @discardableResult
+    func open(
+        _ recovered: RecoveredReplica,
+        placement: GroupPlacement = GroupPlacement(),
+        isArriving: Bool = false
+    ) -> Replica {
+        precondition(
+            plane.cluster.owner(of: recovered.id) == plane.cluster.shard,
+            "another shard's group"
+        )
+        let stored = StoredReplica(
+            recovered.restored,
+            snapshotBytes: recovered.snapshotBytes,
+            isDamaged: recovered.isDamaged,
+            isArriving: isArriving
+        )
+        let machine = factory.makeMachine(from: recovered.source)
+        plane.leaders.noteChange(in: recovered.id)
+        return engine.open(recovered.id, machine: machine, from: stored, placement: placement)
+    }
+
+    /// Brings the replicas up to date with the metadata.
+    func followMetadata() {
+        let pending = plane.takeGroupChanges()
+        for change in pending.changes {
+            switch change {
+            case .wanted(let group, let index): reconcile(group, mayBeLost: mayBeLost(at: index))
+            case .dropped(let group):
+                #if MARTLET_MUTANTS
+                if mutant == .namesakesKeysReturn, let name = openedNames[group] {
+                    droppedKeyspaces[name] = factory.keyspaces[group]?.keyspace
+                }
+                #endif
+                drop(group)
+            }
+        }
+        if let start = pending.imageStart { compareImage(from: start) }
+        for (group, change) in leaving.takeConfirmed() { drop(group, in: change) }
+        recordDrops()
+    }
+
+    func tick() {
+        let (tick, timeout) = (engine.context.tick, engine.context.settings.requestTimeoutTicks)
+        guard let number = leaving.beginRead(at: tick, timeoutTicks: timeout) else { return }
+        plane.requests.readControl { [unowned self] in
+            if $0 == .readable { leaving.completeRead(number) }
+        }
+    }
+
+    /// Has the journal record the drops.
+    ///
+    /// Files are deleted afterwards, or the groups would seem damaged.
+    func recordDrops() {
+        guard !unrecordedDrops.isEmpty else { return }
+        #if MARTLET_MUTANTS
+        if mutant == .droppedGroupStaysOnDisk || mutant == .droppedGroupComesBack {
+            return unrecordedDrops = []
+        }
+        #endif
+        if engine.journal.drop(unrecordedDrops.map { DroppedGroup($0, in: departures[$0] ?? .max) })
+        {
+            unrecordedDrops = []
+        }
+    }
+
+    func didRecordDrops(of groups: [GroupID]) {
+        deletions.add(groups)
+        deleteNextFiles()
+    }
+
+    func didFailToRecordDrops(of groups: [GroupID]) { unrecordedDrops += groups }
+
+    /// Nothing of the group is left on disk.
+    ///
+    /// It may be wanted here again by now.
+    func didDeleteFiles(of group: GroupID) {
+        deletions.completeOne()
+        deleteNextFiles()
+        guard let change = departures.removeValue(forKey: group), change < .max,
+            plane.cluster.image.replicatedGroup(group)?.holders.contains(engine.context.node)
+                == true
+        else { return }
+        plane.compareImage()
+    }
+
+    private func deleteNextFiles() {
+        for group in deletions.take(atMost: deletionsAtOnce) {
+            output.submit(snapshotJob: .drop(group))
+        }
+    }
+
+    /// Whether the journal may have held, and lost, a group that the entry at `index` created.
+    private func mayBeLost(at index: LogIndex) -> Bool {
+        held.disk.isJournalDamaged && index <= plane.cluster.startIndex
+    }
+
+    /// Compares with the whole image, which stands for the entries from `start` on.
+    private func compareImage(from start: LogIndex) {
+        let cluster = plane.cluster
+        let image = cluster.image
+        let all = WantedGroup.all(image)
+        for group in all
+        where cluster.owner(of: group.id) == cluster.shard
+            && (group.placement.replicas == nil || !cluster.isReplaying)
+        {
+            reconcile(group, mayBeLost: mayBeLost(at: start))
+        }
+        let wanted = Set(all.map(\.id))
+        for group in engine.replicas.map(\.id) + held.groups
+        where image.hasGiven(group) && !wanted.contains(group) {
+            #if MARTLET_MUTANTS
+            if mutant == .droppedGroupComesBack, engine.replicas[group] == nil {
+                let keyspace = KeyspaceRecord(name: "", group: group, founders: image.votingMembers)
+                reconcile(WantedGroup(keyspace, ledBy: nil), mayBeLost: false)
+                continue
+            }
+            #endif
+            drop(group)
+        }
+    }
+
+    private func reconcile(_ wanted: WantedGroup, mayBeLost: Bool) {
+        let replica = engine.replicas[wanted.id]
+        guard wanted.isHeld(by: engine.context.node) else {
+            guard replica != nil || held.has(wanted.id) else { return }
+            #if MARTLET_MUTANTS
+            let isPast = plane.cluster.appliedIndex <= plane.cluster.startIndex
+            if mutant == .movedReplicaGoesAtOnce || mutant == .pastPlacesAreFollowed && isPast {
+                return drop(wanted.id, in: wanted.changes)
+            }
+            #endif
+            leaving.insert(wanted.id, in: wanted.changes)
+            return setLeaving(true, replica)
+        }
+        leaving.remove(wanted.id)
+        setLeaving(false, replica)
+        if let replica { return plane.membership.update(wanted.placement, of: replica) }
+        // A new replica waits until all files of the former one are deleted.
+        guard departures[wanted.id] == nil else { return }
+        if let change = held.changeOfDrop(wanted.id) {
+            // Unless the group has come back since, the metadata is about to drop it again.
+            if change < wanted.changes { drop(wanted.id, in: change) }
+            return
+        }
+        create(wanted, mayBeLost: mayBeLost)
+    }
+
+    private func setLeaving(_ isLeaving: Bool, _ replica: Replica?) {
+        guard let replica, replica.isLeaving != isLeaving else { return }
+        replica.isLeaving = isLeaving
+        plane.leaders.noteChange(in: replica.id)
+    }
+
+    private func create(_ wanted: WantedGroup, mayBeLost: Bool) {
+        let node = engine.context.node
+        let found = held.take(wanted.id)
+        var recovered: RecoveredReplica
+        do throws(RecoveryError) {
+            recovered = try Recovery.replica(
+                of: seed(of: wanted),
+                found,
+                mayBeLost: mayBeLost,
+                hasPeers: held.disk.hasPeers
+            )
+        } catch {
+            return engine.context.stop(.storageFailed("\(wanted.name): \(error)"))
+        }
+        let isBlank = mayHaveForgotten(wanted, recovered.restored)
+        if isBlank { recovered.restored.repair = engine.repair.makeRepairID() }
+        let isArriving = recovered.isDamaged ? wanted.isArriving(at: node) : isBlank
+        let replica = open(recovered, placement: wanted.placement, isArriving: isArriving)
+        if held.disk.isJournalDamaged, found == nil, !replica.raft.isDamaged {
+            engine.repair.markIntact(replica)
+        }
+        if (wanted.placement.plannedLeader ?? wanted.founders.first) == node {
+            replica.raft.standEarly()
+        }
+    }
+
+    /// Whether an empty replica may belong to a group that was on this node before.
+    ///
+    /// The node may have voted and acknowledged then, and the log that it fetches passes through configurations
+    /// in which it votes. It must therefore be repaired first, as if the disk had lost it.
+    private func mayHaveForgotten(_ wanted: WantedGroup, _ replica: RestoredReplica) -> Bool {
+        #if MARTLET_MUTANTS
+        if mutant == .returnedReplicaHasVoice { return false }
+        #endif
+        return wanted.placement.replicas != nil && !wanted.founders.contains(engine.context.node)
+            && replica.entries.isEmpty && replica.snapshot.index == .zero
+    }
+
+    /// A node that is not a founder learns the group's configuration from its leader.
+    private func seed(of wanted: WantedGroup) -> GroupSeed {
+        let isFounder = wanted.founders.contains(engine.context.node)
+        let voters = wanted.founders.sorted().map { ReplicaID($0.number) }
+        #if MARTLET_MUTANTS
+        openedNames[wanted.id] = wanted.name
+        if wanted.kind == .keyspace, isFounder {
+            var voters = voters
+            if mutant == .strangerIsFounder { voters.append(ReplicaID(77)) }
+            if mutant == .founderIsAlone { voters = [ReplicaID(wanted.founders[0].number)] }
+            let source = SnapshotSource.keyspace(droppedKeyspaces[wanted.name] ?? Keyspace())
+            return GroupSeed(id: wanted.id, source: source, configuration: .init(voters: voters))
+        }
+        #endif
+        return GroupSeed(
+            id: wanted.id,
+            source: .empty(wanted.kind),
+            configuration: isFounder ? GroupConfiguration(voters: voters) : .unknown
+        )
+    }
+
+    /// Removes a group from memory and disk, whether or not it is open.
+    ///
+    /// A reassignment after `change` may bring it back.
+    private func drop(_ group: GroupID, in change: UInt64 = .max) {
+        departures[group] = change
+        _ = held.take(group)
+        leaving.remove(group)
+        if change == .max { plane.leaders.forget(group) }
+        if let replica = engine.replicas[group] {
+            engine.close(replica, failingWith: .unknownGroup)
+            output.effects.droppedGroups.append(group)
+        }
+        unrecordedDrops.append(group)
+    }
+}

@@ -1,0 +1,39 @@
+internal import ControlPlane
+internal import Controller
+internal import KeyspaceService
+internal import PartitionService
+internal import Replication
+
+/// Creates the state machine for each type of group.
+struct MachineFactory {
+    let plane: ControlPlane
+    let keyspaces: KeyspaceService
+    let partitions: PartitionService
+    let output: EffectBuffer
+
+    /// The commands of all machine types, with the feature level that introduced each.
+    static var catalog: CommandCatalog {
+        var catalog = CommandCatalog()
+        catalog.add(
+            [
+                .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
+                .expireLeases, .advanceTime, .alarm,
+            ],
+            since: .first
+        )
+        catalog.add([.changeAccess], since: .access)
+        catalog.add([.expireHistory], since: .history)
+        catalog.add([.largeTxn], since: .lifecycle)
+        catalog.add([.append, .changePartition, .coordinate], since: .streams)
+        return catalog
+    }
+
+    func makeMachine(from source: SnapshotSource) -> any ReplicatedStateMachine {
+        switch source {
+        case .control(let image): plane.makeMachine(image)
+        case .keyspace(let keyspace): keyspaces.makeMachine(keyspace)
+        case .partition(let replica): partitions.makeMachine(replica)
+        case .coordinator(let state): CoordinatorMachine(state, output: output)
+        }
+    }
+}

@@ -1,0 +1,212 @@
+internal import Bytes
+internal import Environment
+public import Journal
+internal import Model
+internal import RaftCore
+internal import Segments
+internal import Streams
+
+extension SnapshotThread {
+    /// Reads the journal's entries that the snapshots do not cover, in bounded memory.
+    ///
+    /// Partitions can have several times the record memory in such entries (ADR 22). Whenever more than
+    /// `recordBytes` of their committed entries are in memory, those with the most are applied and saved
+    /// as new snapshots, which replace the old ones in `found`. If a save fails, for example on a full
+    /// disk, the remaining entries stay in memory instead.
+    ///
+    /// The journal must not be written to meanwhile, and this must be the thread's first work.
+    public func replay(
+        _ journal: JournalIndex,
+        over found: inout LoadedSnapshots,
+        recordBytes: Int,
+        hasPeers: Bool
+    ) throws(RecoveryError) -> [RecoveredGroup] {
+        var limit = recordBytes
+        while true {
+            var replay = JournalReplay(journal, found.loaded, saver: self, limit: limit)
+            do throws(StorageError) { try replay.run() } catch { throw .storage(error) }
+            found.loaded = found.loaded.map { replay.snapshots[$0.group] ?? $0 }
+            guard let unsaved = replay.unsaved else { return replay.groups }
+            try Recovery.reload(unsaved, from: snapshots, into: &found, hasPeers: hasPeers)
+            limit = .max
+        }
+    }
+}
+
+/// One pass over a journal's entries.
+private struct JournalReplay<Storage: Disk> {
+    /// The entries of a partition that may be applied before its Raft group is opened.
+    private struct Backlog {
+        /// The last entry that may be applied: committed, and not after one that only a shard can apply.
+        var end: LogIndex
+        var byteCount = 0
+    }
+
+    /// Each takes two file descriptors while it is saved.
+    private static var partitionsSavedTogether: Int { 16 }
+
+    private let journal: JournalIndex
+    private let saver: SnapshotThread<Storage>
+    private let limit: Int
+    private var logs: [GroupID: [JournalEntry]] = [:]
+    private var backlogs: [GroupID: Backlog] = [:]
+    private var backlogBytes = 0
+
+    private(set) var snapshots: [GroupID: LoadedSnapshot] = [:]
+
+    /// The partitions whose save failed, which ended the pass; nil if none did.
+    private(set) var unsaved: [GroupID]?
+
+    init(
+        _ journal: JournalIndex,
+        _ loaded: [LoadedSnapshot],
+        saver: SnapshotThread<Storage>,
+        limit: Int
+    ) {
+        self.journal = journal
+        self.limit = limit
+        self.saver = saver
+        for snapshot in loaded { snapshots[snapshot.group] = snapshot }
+        for logged in journal.groups where isReplayable(logged) {
+            backlogs[logged.group] = Backlog(end: logged.state?.commitIndex ?? .zero)
+        }
+    }
+
+    /// The journal's groups, with the entries that were read and not saved.
+    var groups: [RecoveredGroup] {
+        journal.groups.map { logged in
+            var logged = logged
+            logged.entries = logs[logged.group] ?? []
+            return logged
+        }
+    }
+
+    /// Reading starts at the snapshot's own entry, whose term shows whether the log continues it.
+    mutating func run() throws(StorageError) {
+        let journal = journal
+        let covered = snapshots.mapValues(\.mark.index)
+        try journal.readEntries(on: saver.snapshots.disk) { group in
+            guard let index = covered[group] else { return .zero }
+            return journal.indexes(of: group)?.upperBound ?? .zero > index ? index : nil
+        } _: { entry in
+            add(entry)
+            if backlogBytes > limit { saveLargestBacklogs() }
+            return unsaved == nil
+        }
+    }
+
+    /// Groups that have lost anything are left as they are, for `Recovery.replica` to judge.
+    private func isReplayable(_ logged: RecoveredGroup) -> Bool {
+        guard let snapshot = snapshots[logged.group], case .partition = snapshot.source,
+            let first = journal.indexes(of: logged.group)?.lowerBound
+        else { return false }
+        return !logged.isDamaged && logged.mark?.index ?? .zero <= snapshot.mark.index
+            && first <= snapshot.mark.index.next
+    }
+
+    private mutating func add(_ entry: JournalEntry) {
+        logs[entry.group, default: []].append(entry)
+        guard let end = backlogs[entry.group]?.end, entry.index <= end,
+            let mark = snapshots[entry.group]?.mark
+        else { return }
+        if entry.index == mark.index {
+            if entry.term != mark.term { backlogs[entry.group] = nil }
+        } else if ReplayStep(entry) == nil {
+            backlogs[entry.group]?.end = entry.index.previous
+        } else {
+            let byteCount = entry.payload.count + ReplicationLimits.entryOverheadBytes
+            backlogs[entry.group]?.byteCount += byteCount
+            backlogBytes += byteCount
+        }
+    }
+
+    /// Frees half of the limit, so that each snapshot covers many entries.
+    private mutating func saveLargestBacklogs() {
+        var chosen: [GroupID] = []
+        let largest = backlogs.sorted {
+            ($1.value.byteCount, $0.key) < ($0.value.byteCount, $1.key)
+        }
+        for (group, backlog) in largest where backlogBytes > limit / 2 {
+            chosen.append(group)
+            backlogBytes -= backlog.byteCount
+            backlogs[group]?.byteCount = 0
+        }
+        for start in stride(from: 0, to: chosen.count, by: Self.partitionsSavedTogether) {
+            let part = Array(chosen[start...].prefix(Self.partitionsSavedTogether))
+            let isSaved = save(part)
+            let closed = part.filter { (try? saver.partitions.close($0)) != nil }
+            guard isSaved, closed == part else { return unsaved = part }
+        }
+    }
+
+    private mutating func save(_ part: [GroupID]) -> Bool {
+        let applied = part.compactMap { applyBacklog(of: $0) }
+        let completions = saver.run(
+            applied.map { .save($0.group, $0.mark, .partition($0.replica)) }
+        )
+        guard completions.count == applied.count else { return false }
+        for ((group, mark, replica), completion) in zip(applied, completions) {
+            guard case .snapshotSaved(group, mark, let byteCount, let segments) = completion,
+                case .segmentsSwept = saver.run(.sweep(group, segments))
+            else { return false }
+            var partition = replica.partition
+            partition.forgetCompacted(before: segments.compaction.end)
+            if let end = segments.endOffset { partition.release(before: end, keeping: 0) }
+            snapshots[group] = LoadedSnapshot(
+                group: group,
+                mark: mark,
+                source: .partition(PartitionReplica(partition, segments: segments)),
+                byteCount: byteCount
+            )
+            logs[group]?.removeAll { $0.index <= mark.index }
+        }
+        return true
+    }
+
+    private func applyBacklog(
+        of group: GroupID
+    ) -> (group: GroupID, mark: SnapshotMark, replica: PartitionReplica)? {
+        guard let snapshot = snapshots[group], case .partition(var replica) = snapshot.source,
+            let end = backlogs[group]?.end
+        else { return nil }
+        replica.partition.forgetCompacted(before: replica.segments.compaction.end)
+        var mark = snapshot.mark
+        for entry in logs[group] ?? [] where entry.index > mark.index && entry.index <= end {
+            switch ReplayStep(entry) {
+            case .command(let header):
+                replica.replay(header, CommandHeader.body(of: entry.payload), in: entry.term)
+            case .configuration(let configuration): mark.configuration = configuration
+            case .nothing: break
+            case nil: preconditionFailure("a backlog ends before an entry that is not understood")
+            }
+            (mark.index, mark.term) = (entry.index, entry.term)
+        }
+        replica.partition.prepareRelease()
+        replica.keepsRest = false
+        replica.isWorthCaching = replica.segments.compaction.end > .zero
+        return (group, mark, replica)
+    }
+}
+
+/// What a partition's entry does.
+private enum ReplayStep {
+    case nothing
+    case command(CommandHeader)
+    case configuration(GroupConfiguration)
+
+    /// Nil for an entry that is malformed or from a newer version; the shard decides about those.
+    init?(_ entry: JournalEntry) {
+        switch Entry.Kind(rawValue: entry.kind) {
+        case .empty: self = .nothing
+        case .command:
+            guard let header = try? CommandHeader(decoding: entry.payload),
+                header.kind == .append || header.kind == .changePartition
+            else { return nil }
+            self = .command(header)
+        case .configuration:
+            guard let decoded = try? GroupConfiguration(decoding: entry.payload) else { return nil }
+            self = .configuration(decoded)
+        case nil: return nil
+        }
+    }
+}

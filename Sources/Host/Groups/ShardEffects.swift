@@ -1,0 +1,72 @@
+public import Bytes
+public import ControlPlane
+public import Keyspace
+public import Model
+public import PartitionService
+public import Replication
+
+/// What a turn of a shard wants done.
+///
+/// The driver may carry out the arrays in any order.
+public struct ShardEffects {
+    public var frames: [OutgoingFrame] = []
+
+    /// Each must arrive once, and in order for each target.
+    public var shardMessages: [(target: ShardID, message: ShardMessage)] = []
+
+    /// These run in order on the journal's thread.
+    public var journalJobs: [JournalJob] = []
+
+    /// These run in order on another thread.
+    public var snapshotJobs: [SnapshotJob] = []
+
+    /// These run in any order.
+    public var recordReads: [RecordRead] = []
+
+    public var completions: [Completion] = []
+
+    /// The completions for `Waiter.ofStreams`.
+    public var streamCompletions: [Completion] = []
+
+    /// Partitions with new records or transaction markers.
+    public var advancedGroups: [GroupID] = []
+
+    /// Notes from the fronts of other nodes; only the home shard has any.
+    public var notes: [PeerNote] = []
+    public var watches: [WatchDelivery] = []
+    public var facts: [ShardEvent] = []
+
+    /// Groups that have left this shard; fronts must end their streams for them.
+    public var droppedGroups: [GroupID] = []
+
+    public init() {}
+
+    public var isEmpty: Bool {
+        frames.isEmpty && shardMessages.isEmpty && journalJobs.isEmpty && snapshotJobs.isEmpty
+            && recordReads.isEmpty && completions.isEmpty && streamCompletions.isEmpty
+            && advancedGroups.isEmpty && notes.isEmpty && watches.isEmpty && facts.isEmpty
+            && droppedGroups.isEmpty
+    }
+
+    /// Empties the arrays and keeps their capacity.
+    public mutating func removeAll() {
+        frames.removeAll(keepingCapacity: true)
+        shardMessages.removeAll(keepingCapacity: true)
+        journalJobs.removeAll(keepingCapacity: true)
+        snapshotJobs.removeAll(keepingCapacity: true)
+        recordReads.removeAll(keepingCapacity: true)
+        completions.removeAll(keepingCapacity: true)
+        streamCompletions.removeAll(keepingCapacity: true)
+        advancedGroups.removeAll(keepingCapacity: true)
+        notes.removeAll(keepingCapacity: true)
+        watches.removeAll(keepingCapacity: true)
+        facts.removeAll(keepingCapacity: true)
+        droppedGroups.removeAll(keepingCapacity: true)
+    }
+}
+
+/// A message from a front of another node, which the shard does not interpret.
+public struct PeerNote: Sendable {
+    public var node: NodeID
+    public var bytes: ByteSlice
+}

@@ -1,0 +1,94 @@
+internal import Journal
+internal import Model
+internal import PartitionService
+internal import Replication
+
+/// Has a shard's cold data verified at a bounded rate, and replaces what is corrupt.
+///
+/// A running node has the correct state in memory, so it writes a snapshot and the corrupt file is deleted.
+final class ScrubScheduler {
+    private enum State {
+        case betweenPasses(until: Tick)
+
+        /// Waits for the journal's list of cold files.
+        case listing
+
+        case reading
+        case betweenSteps(until: Tick)
+    }
+
+    private let engine: ReplicationEngine
+    private let partitions: PartitionService
+    private let output: EffectBuffer
+    private let bytesPerSecond: Int
+    private let pauseTicks: Int
+    private var state = State.betweenPasses(until: .zero)
+
+    init(
+        _ engine: ReplicationEngine,
+        partitions: PartitionService,
+        output: EffectBuffer,
+        bytesPerSecond: Int,
+        pauseTicks: Int
+    ) {
+        self.engine = engine
+        self.partitions = partitions
+        self.output = output
+        self.bytesPerSecond = bytesPerSecond
+        self.pauseTicks = pauseTicks
+    }
+
+    func tick() {
+        guard bytesPerSecond > 0 else { return }
+        #if MARTLET_MUTANTS
+        if engine.context.settings.mutant == .scrubberSleeps { return }
+        #endif
+        switch state {
+        case .betweenPasses(let until) where engine.context.tick >= until:
+            state = .listing
+            output.submit(JournalJob.listColdFiles)
+        case .betweenSteps(let until) where engine.context.tick >= until: read(nil)
+        case .betweenPasses, .listing, .reading, .betweenSteps: return
+        }
+    }
+
+    /// Reads the next part; `files` begins a new pass.
+    func read(_ files: [ColdJournalFile]?) {
+        state = .reading
+        output.submit(snapshotJob: .scrub(byteCount: bytesPerSecond, files: files))
+    }
+
+    func didRead(_ report: ScrubReport) {
+        let context = engine.context
+        let ticksPerSecond = max(1, Int(clamping: 1_000_000_000 / context.settings.tickNanoseconds))
+        // A segment is read in one piece, so a large one is followed by a longer pause.
+        let seconds = max(1, report.byteCount / max(1, bytesPerSecond))
+        state =
+            report.isPassDone
+            ? .betweenPasses(until: context.tick + pauseTicks)
+            : .betweenSteps(until: context.tick + ticksPerSecond * seconds)
+        context.counters.scrubbedBytes += UInt64(report.byteCount)
+        if let finding = report.finding { repair(finding) }
+    }
+
+    func repair(_ finding: ScrubFinding) {
+        engine.context.counters.scrubDamages += 1
+        engine.context.report(.rotFound(finding.damage))
+        #if MARTLET_MUTANTS
+        if engine.context.settings.mutant == .rotIsNotReplaced { return }
+        #endif
+        switch finding {
+        case .snapshot(let group, _): engine.replicas[group].map(engine.snapshots.request)
+        case .journal: replaceJournalFiles()
+        case .segment(let group, _): partitions.repair(group)
+        }
+    }
+
+    /// No group needs the corrupt file once all have snapshots.
+    private func replaceJournalFiles() {
+        let unsaved = engine.replicas.filter(\.hasUnsavedEntries)
+        for replica in unsaved { engine.snapshots.request(replica) }
+        // Otherwise no later release would delete the file.
+        if unsaved.isEmpty { output.submit(JournalJob.release(.control, upTo: .zero)) }
+    }
+}

@@ -1,0 +1,80 @@
+internal import ControlPlane
+internal import Model
+internal import PartitionService
+internal import RaftCore
+internal import Replication
+internal import Segments
+
+/// Passes each result of the storage threads to the component that asked for it.
+struct StorageDispatcher {
+    let engine: ReplicationEngine
+    let plane: ControlPlane
+    let partitions: PartitionService
+    let manager: ReplicaManager
+    let scrubber: ScrubScheduler
+
+    func dispatch(_ completion: StorageCompletion) {
+        switch completion {
+        case .appended(let batch):
+            plane.disks.advance(to: batch)
+            engine.didAppend()
+            manager.recordDrops()
+        case .full(let path): engine.journal.didFindDiskFull(at: path)
+        case .failed(let reason): engine.context.stop(.storageFailed(reason))
+        case .pinned(let groups, let bytes):
+            let bulkBytes = partitions.memory.journalBytes
+            engine.snapshots.unpin(groups, journalBytes: bytes, bulkJournalBytes: bulkBytes)
+        case .groupsDropped(let groups): manager.didRecordDrops(of: groups)
+        case .groupsNotDropped(let groups): manager.didFailToRecordDrops(of: groups)
+        case .snapshotsDropped(let group): manager.didDeleteFiles(of: group)
+        case .coldFiles(let files): scrubber.read(files)
+        case .scrubbed(let report): scrubber.didRead(report)
+        case .rotFound(let finding): scrubber.repair(finding)
+        case .segmentsSwept, .snapshotsDistrusted: break
+        case .snapshotSaved(let group, let mark, let byteCount, let segments):
+            didSave(mark, of: group, byteCount: byteCount, segments: segments)
+        case .recordsFlushed(let group, let mark, let segments):
+            with(group) {
+                _ = partitions.didSave(mark, segments: segments, snapshotBytes: nil, in: $0)
+            }
+        case .snapshotNotSaved(let group, let mark, let reason):
+            with(group) {
+                if engine.snapshots.didFail(mark, in: $0) { partitions.didFailToSave($0) }
+            }
+            engine.context.report(.snapshotFailed(group, reason))
+        case .snapshotRead(let group, let mark, let offset, let totalBytes, let bytes, let target):
+            let range = SnapshotChunkRange(mark: mark, offset: offset, totalBytes: totalBytes)
+            with(group) { engine.snapshotSender.didRead(range, bytes: bytes, for: target, in: $0) }
+        case .snapshotUnreadable(let group, let mark, let target, let reason):
+            with(group) { engine.snapshotSender.didFailToRead(mark, for: target, in: $0) }
+            engine.context.report(.snapshotFailed(group, reason))
+        case .snapshotChunkReceived(let group, let mark, let received):
+            with(group) { engine.snapshotInstaller.didWrite(mark, received: received, in: $0) }
+        case .snapshotReceived(let group, let mark, let source):
+            with(group) { engine.snapshotInstaller.install(source.value, at: mark, in: $0) }
+        case .snapshotChunkRefused(let group, let mark, let reason):
+            with(group) { engine.snapshotInstaller.didFail(mark, in: $0) }
+            engine.context.report(.snapshotFailed(group, reason))
+        }
+    }
+
+    private func didSave(
+        _ mark: SnapshotMark,
+        of group: GroupID,
+        byteCount: Int,
+        segments: SegmentManifest
+    ) {
+        with(group) { replica in
+            if !partitions.didSave(mark, segments: segments, snapshotBytes: byteCount, in: replica)
+            {
+                engine.snapshots.didSave(mark, byteCount: byteCount, in: replica)
+            }
+        }
+        engine.context.report(.snapshotTaken(group, mark.index))
+    }
+
+    /// The group may have been dropped since its job began.
+    private func with(_ group: GroupID, _ body: (Replica) -> Void) {
+        engine.replicas[group].map(body)
+    }
+}

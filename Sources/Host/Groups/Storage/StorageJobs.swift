@@ -1,0 +1,131 @@
+public import Bytes
+public import Controller
+public import Coordinators
+public import Journal
+public import Keyspace
+public import Model
+public import RaftCore
+public import Segments
+internal import Streams
+
+/// Work that reads or writes snapshot files.
+public enum SnapshotJob: Sendable {
+    case save(GroupID, SnapshotMark, SnapshotSource)
+
+    /// Write a partition's records to segments, as for a snapshot, and no snapshot.
+    case flush(GroupID, SnapshotMark, PartitionReplica)
+
+    /// Readers of the partition go by this manifest: segments that it does not name go.
+    case sweep(GroupID, SegmentManifest)
+
+    /// Read about so many bytes of cold data again, and hold them against their checksums; `files` of
+    /// the journal begin a new pass, nil goes on.
+    case scrub(byteCount: Int, files: [ColdJournalFile]?)
+
+    /// Read a chunk of the newest snapshot file, to be sent to `target`.
+    case read(GroupID, SnapshotMark, offset: UInt64, target: ReplicaID)
+
+    /// Write a chunk that the leader sent; the last one makes the snapshot whole and loads it.
+    case receive(GroupID, SnapshotMark, offset: UInt64, totalBytes: UInt64, bytes: ByteSlice)
+
+    /// The group is no more: its files go.
+    case drop(GroupID)
+
+    /// The partition's segments are not what was written: its snapshots count no more, and all of its
+    /// segments are to come anew.
+    case distrust(GroupID)
+}
+
+/// A state machine's value at a snapshot; copying it cost nothing.
+public enum SnapshotSource: Sendable {
+    case control(MetadataImage)
+    case keyspace(Keyspace)
+    case partition(PartitionReplica)
+    case coordinator(CoordinatorState)
+}
+
+extension SnapshotSource {
+    init(_ snapshot: any MachineSnapshot) {
+        switch snapshot {
+        case let image as MetadataImage: self = .control(image)
+        case let keyspace as Keyspace: self = .keyspace(keyspace)
+        case let replica as PartitionReplica: self = .partition(replica)
+        case let state as CoordinatorState: self = .coordinator(state)
+        default: preconditionFailure("\(type(of: snapshot)) has no snapshot format")
+        }
+    }
+
+    var value: any MachineSnapshot {
+        switch self {
+        case .control(let image): image
+        case .keyspace(let keyspace): keyspace
+        case .partition(let replica): replica
+        case .coordinator(let state): state
+        }
+    }
+
+    /// What a new group begins with.
+    static func empty(_ kind: WantedGroup.Kind) -> SnapshotSource {
+        switch kind {
+        case .keyspace: .keyspace(Keyspace())
+        case .partition: .partition(PartitionReplica())
+        case .coordinator: .coordinator(CoordinatorState())
+        }
+    }
+}
+
+/// What a storage thread has to say.
+public enum StorageCompletion: Sendable {
+    /// The append under way is durable, and with it the journal up to this batch.
+    case appended(upTo: UInt64)
+
+    /// Nothing of the append counts; it may be tried again when there is space.
+    case full(String)
+
+    /// Entries of these groups keep the journal's oldest file, and so all `bytes` of it.
+    case pinned([GroupID], bytes: Int)
+
+    /// The files that are written to no more.
+    case coldFiles([ColdJournalFile])
+
+    /// `segments` are a partition's, as the snapshot has them.
+    case snapshotSaved(
+        GroupID,
+        SnapshotMark,
+        byteCount: Int,
+        segments: SegmentManifest = SegmentManifest()
+    )
+
+    /// A partition's segments are durable as far as this says; a start goes by its last snapshot.
+    case recordsFlushed(GroupID, SnapshotMark, SegmentManifest)
+
+    /// Also of a flush.
+    case snapshotNotSaved(GroupID, SnapshotMark, String)
+    case segmentsSwept(GroupID)
+    case snapshotRead(
+        GroupID,
+        SnapshotMark,
+        offset: UInt64,
+        totalBytes: UInt64,
+        bytes: ByteSlice,
+        target: ReplicaID
+    )
+    case snapshotUnreadable(GroupID, SnapshotMark, target: ReplicaID, String)
+    case snapshotChunkReceived(GroupID, SnapshotMark, received: UInt64)
+    case snapshotReceived(GroupID, SnapshotMark, SnapshotSource)
+    case snapshotChunkRefused(GroupID, SnapshotMark, String)
+    case snapshotsDropped(GroupID)
+    case snapshotsDistrusted(GroupID)
+
+    /// The journal knows that the groups are no more: their snapshots may go. Or it has no space to say so.
+    case groupsDropped([GroupID])
+    case groupsNotDropped([GroupID])
+
+    case scrubbed(ScrubReport)
+
+    /// Another job than the scrubber's has come upon it.
+    case rotFound(ScrubFinding)
+
+    /// The disk cannot be trusted any longer; the node stops.
+    case failed(String)
+}

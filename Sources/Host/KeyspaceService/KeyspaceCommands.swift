@@ -1,0 +1,73 @@
+public import Bytes
+internal import Access
+internal import EtcdWire
+public import Keyspace
+internal import KeyspaceModel
+internal import Model
+public import Replication
+
+extension CommandKind {
+    public static let put = CommandKind(1)
+    public static let deleteRange = CommandKind(2)
+    public static let txn = CommandKind(3)
+    public static let compact = CommandKind(4)
+    public static let leaseGrant = CommandKind(5)
+    public static let leaseRevoke = CommandKind(6)
+    public static let leaseKeepAlive = CommandKind(7)
+
+    /// Proposed by the leader: revokes leases whose deadline has passed.
+    public static let expireLeases = CommandKind(8)
+
+    /// Proposed by the leader: only records the time, so that deadlines survive a change of leader.
+    public static let advanceTime = CommandKind(9)
+
+    /// Raises, disarms or lists alarms.
+    public static let alarm = CommandKind(10)
+
+    /// Changes users and roles, or enables authentication.
+    public static let changeAccess = CommandKind(11)
+
+    /// Proposed by the leader: compacts history that is older than the node keeps.
+    public static let expireHistory = CommandKind(12)
+
+    /// A `txn` beyond `TxnLimits.standard`, which nodes below feature level 6 would not apply.
+    public static let largeTxn = CommandKind(13)
+}
+
+extension KeyspaceCommand {
+    /// Decodes the body of a log entry.
+    public init(_ kind: CommandKind, decoding body: ByteSlice) throws(DecodeError) {
+        switch kind {
+        case .put: self = .put(try PutRequest(decoding: body))
+        case .deleteRange: self = .deleteRange(try DeleteRangeRequest(decoding: body))
+        case .txn: self = .txn(try TxnRequest(decoding: body))
+        case .largeTxn: self = .txn(try TxnRequest(decoding: body, allowing: .max))
+        case .compact: self = .compact(try CompactionRequest(decoding: body))
+        case .leaseGrant: self = .leaseGrant(try LeaseGrantRequest(decoding: body))
+        case .leaseRevoke: self = .leaseRevoke(try LeaseRevokeRequest(decoding: body))
+        case .leaseKeepAlive: self = .leaseKeepAlive(try LeaseKeepAliveRequest(decoding: body))
+        case .expireHistory: self = .expireHistory(try CompactionRequest(decoding: body))
+        case .expireLeases: self = .expireLeases(try LeaseListCodec.decode(body))
+        case .advanceTime: self = .advanceTime
+        case .alarm: self = .alarm(try AlarmRequest(decoding: body))
+        case .changeAccess: self = .changeAccess(try AccessChange(decoding: body))
+        default: throw .malformed("not a keyspace command")
+        }
+    }
+}
+
+/// The body of `expireLeases`.
+enum LeaseListCodec {
+    static func encode(_ leases: [LeaseID]) -> ByteSlice {
+        var writer = ByteWriter(capacity: leases.count * 8)
+        for lease in leases { writer.integer(lease.number) }
+        return writer.slice
+    }
+
+    static func decode(_ body: ByteSlice) throws(DecodeError) -> [LeaseID] {
+        var reader = ByteReader(body)
+        var leases: [LeaseID] = []
+        while !reader.isAtEnd { leases.append(LeaseID(try reader.integer())) }
+        return leases
+    }
+}

@@ -1,0 +1,158 @@
+internal import Access
+#if MARTLET_MUTANTS
+public import Bytes
+#else
+internal import Bytes
+#endif
+internal import EtcdWire
+public import Keyspace
+internal import KeyspaceModel
+public import Model
+public import Replication
+
+/// A keyspace's state on this node, with the watchers that follow it here.
+public final class KeyspaceMachine: ReplicatedStateMachine {
+    public private(set) var keyspace: Keyspace
+    public var watches = WatchHub()
+
+    /// Counts what was applied here; fronts add what they read.
+    public var counters = KeyspaceCounters()
+
+    private unowned let service: KeyspaceService
+    private var leases = LeaseExpiry()
+    private var quota = QuotaWatch()
+    private var history = RevisionAges()
+
+    /// Whether a command was applied since the watchers were last notified.
+    private var hasChanges = false
+
+    /// The compacted changes that one tick frees: a few milliseconds of work at most.
+    private static let changesSweptPerTick = 500
+
+    init(_ keyspace: Keyspace, service: KeyspaceService) {
+        self.keyspace = keyspace
+        self.service = service
+    }
+
+    /// Whether authentication is enabled, so that the keyspace rejects anonymous requests.
+    public var isGuarded: Bool { keyspace.access.isEnabled }
+
+    public var hasUsers: Bool { keyspace.access.hasUsers }
+
+    public var time: GroupTime? { keyspace.time }
+
+    public func apply(_ committed: CommittedCommand, in replica: Replica) {
+        let (header, service) = (committed.header, service)
+        // Watchers get the events that a compaction is about to discard.
+        if header.kind == .compact || header.kind == .expireHistory { collectWatchEvents() }
+        // A command that does not decode is skipped, on every replica alike.
+        guard let command = try? KeyspaceCommand(header.kind, decoding: committed.body) else {
+            if let waiter = committed.waiter {
+                service.engine.context.refuse(waiter, .malformedCommand)
+            }
+            return
+        }
+        hasChanges = true
+        let leaseCount = header.kind == .expireLeases ? keyspace.leaseCount : 0
+        let result = keyspace.apply(command, at: header.time, by: header.login)
+        if case .success(let response) = result { counters.count(command, response) }
+        if let limit = service.settings.quotaBytes {
+            quota.check(keyspace, after: header.kind, limit)
+        }
+        if header.kind == .expireLeases {
+            counters.leasesExpired += UInt64(leaseCount - keyspace.leaseCount)
+            leases.didApplyExpiry(of: keyspace, in: replica, service.engine)
+        }
+        if let waiter = committed.waiter { service.output.complete(waiter, with: result) }
+    }
+
+    public func snapshot() -> any MachineSnapshot { keyspace }
+
+    public func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
+        guard let restored = snapshot as? Keyspace else { return false }
+        #if MARTLET_MUTANTS
+        let old = keyspace
+        defer { keyspace.inheritMutant(from: old) }
+        #endif
+        keyspace = restored
+        watches.reset(to: restored)
+        hasChanges = true
+        return true
+    }
+
+    /// A leader with leases is never idle, because they expire by its clock.
+    public func isIdle(in replica: Replica) -> Bool {
+        !keyspace.isCompacting && !hasChanges && !watches.hasBacklog && !quota.isExceeded
+            && !(replica.isLeader && keyspace.nextExpiry != nil)
+    }
+
+    public func didOpen(_ replica: Replica) { service.register(self, for: replica) }
+
+    public func willClose(_ replica: Replica, failingWith refusal: Refusal) {
+        service.register(nil, for: replica)
+    }
+
+    public func willStep(_ replica: Replica) {
+        if leases.hasBacklog { leases.proposeExpiry(of: keyspace, in: replica, service.engine) }
+    }
+
+    public func didStep(_ replica: Replica) {
+        guard hasChanges || watches.hasBacklog else { return }
+        hasChanges = false
+        collectWatchEvents()
+        if watches.hasBacklog { service.engine.replicas.touch(replica) }
+    }
+
+    public func tick(_ replica: Replica) {
+        let engine = service.engine
+        leases.tick(keyspace, in: replica, engine, logEvery: service.settings.advanceTimeTicks)
+        let retryTicks = engine.context.settings.requestTimeoutTicks
+        if quota.isAlarmDue(keyspace.alarms, at: engine.context.tick, retryTicks: retryTicks) {
+            let member = engine.context.node.number
+            let alarm = AlarmRequest(action: .activate, memberID: member, alarm: .noSpace)
+            engine.proposals.propose(.alarm, body: alarm.encoded, in: replica)
+        }
+        if keyspace.isCompacting { keyspace.sweep(limit: Self.changesSweptPerTick) }
+    }
+
+    /// Every replica records the age of revisions, so that a new leader continues where the last one was.
+    func expireHistory(_ policy: HistoryPolicy, in replica: Replica) {
+        #if MARTLET_MUTANTS
+        let isEarly = service.engine.context.settings.mutant == .historyGoesTooEarly
+        let policy = isEarly ? .period(ticks: 0) : policy
+        #endif
+        let tick = service.engine.context.tick
+        guard let revision = policy.expiredRevision(of: keyspace, &history, at: tick),
+            revision > max(keyspace.compactRevision, .initial), replica.isLeader,
+            !keyspace.alarms.isCorrupt
+        else { return }
+        let request = CompactionRequest(revision: revision.number)
+        service.engine.proposals.propose(.expireHistory, body: request.encoded, in: replica)
+    }
+
+    private func collectWatchEvents() {
+        watches.collect(from: keyspace, into: &service.output.watchDeliveries)
+    }
+}
+
+extension Keyspace: MachineSnapshot {}
+
+#if MARTLET_MUTANTS
+extension KeyspaceMachine: AnswersEarly {
+    /// Answers a command by what it would do now, whatever becomes of it.
+    public func answerEarly(_ payload: ByteSlice, _ waiter: Waiter) {
+        guard service.engine.context.settings.mutant == .answersBeforeCommit, waiter != .none,
+            let header = try? CommandHeader(decoding: payload),
+            let command = try? KeyspaceCommand(
+                header.kind,
+                decoding: CommandHeader.body(of: payload)
+            )
+        else { return }
+        var copy = keyspace
+        service.output.complete(
+            waiter,
+            with: copy.apply(command, at: header.time, by: header.login)
+        )
+    }
+}
+#endif

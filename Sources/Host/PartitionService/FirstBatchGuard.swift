@@ -1,0 +1,68 @@
+internal import Bytes
+internal import Model
+internal import RaftCore
+internal import Replication
+internal import Streams
+
+/// Keeps a new producer's second batch from reaching the log before its first (KAFKA-15591, ADR 20).
+///
+/// A partition lets an unknown producer start at any sequence number, because it may have forgotten the
+/// producer. The leader tells the two cases apart by rejecting the batch once, after which a client continues
+/// with the earliest batch that it has.
+struct FirstBatchGuard {
+    private struct Key: Hashable {
+        let group: GroupID
+        let producer: ProducerID
+        let epoch: ProducerEpoch
+    }
+
+    /// The earliest rejected batch of each producer.
+    private var earliest: [Key: (sequence: Int32, until: Tick)] = [:]
+
+    /// Returns false for a batch that may have overtaken its producer's first.
+    mutating func admits(
+        _ payload: ByteSlice,
+        to machine: PartitionMachine,
+        in replica: Replica,
+        at now: Tick
+    ) -> Bool {
+        guard replica.isLeader, let batch = Self.batch(in: payload), batch.producerID != .none,
+            machine.partition.producer(batch.producerID) == nil,
+            batch.baseSequence == 0 || !Self.isInFlight(batch.producerID, in: replica)
+        else { return true }
+        let key = Key(group: replica.id, producer: batch.producerID, epoch: batch.producerEpoch)
+        let rejected = earliest[key].flatMap { now < $0.until ? $0.sequence : nil }
+        if batch.baseSequence == 0 || batch.baseSequence == rejected {
+            earliest[key] = nil
+            return true
+        }
+        if let rejected, rejected.precedes(sequence: batch.baseSequence) { return false }
+        if earliest.count >= PartitionLimits.rejectedProducersMax { earliest = [:] }
+        earliest[key] = (batch.baseSequence, now + PartitionLimits.rejectedProducerTicks)
+        return false
+    }
+
+    /// Whether the log has an unapplied batch of the producer.
+    private static func isInFlight(_ producer: ProducerID, in replica: Replica) -> Bool {
+        let last = replica.raft.lastIndex
+        let count = min(
+            last - replica.raft.appliedIndex,
+            PartitionLimits.entriesSearchedForProducerMax
+        )
+        guard count > 0 else { return false }
+        let first = LogIndex(last.next.number - UInt64(count))
+        return replica.raft.entries(from: first, through: last).reversed().contains {
+            $0.kind == .command && batch(in: $0.payload)?.producerID == producer
+        }
+    }
+
+    private static func batch(in payload: ByteSlice) -> RecordBatchHeader? {
+        guard let header = try? CommandHeader(decoding: payload) else { return nil }
+        let body = CommandHeader.body(of: payload)
+        if header.kind == .append { return try? RecordBatch(body).header }
+        guard case .appendGuarded(let batch, _)? = try? PartitionCommand(decoding: body) else {
+            return nil
+        }
+        return try? RecordBatch(batch).header
+    }
+}

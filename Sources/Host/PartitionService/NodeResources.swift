@@ -1,0 +1,72 @@
+public import ControlPlane
+public import Model
+internal import Synchronization
+
+/// The budgets that all shards of a node share: record memory, disk space and snapshot bandwidth.
+///
+/// Only admission and the timing of flushes depend on them, never replicated state. Shards may therefore see
+/// each other's updates in any order.
+public final class NodeResources: Sendable {
+    /// What a shard publishes at its ticks.
+    struct Usage {
+        /// The partitions that had records in memory at the last shortage.
+        var recordHolders = 0
+
+        /// The bytes that will be written without further input.
+        var unwrittenBytes = 0
+
+        var isSendingSnapshots = false
+    }
+
+    let shardCount: Int
+    private let recordBytesInMemory = Atomic(0)
+    private let usage: Mutex<[Usage]>
+    private let reserve: Mutex<DiskReserve>
+
+    /// A copy of the reserve's pressure, which every produce request reads.
+    private let pressure = Atomic(DiskPressure.normal.rawValue)
+
+    /// `diskReserveBytes` is the free space that records may not use; zero reserves nothing.
+    public init(shardCount: Int, diskReserveBytes: Int) {
+        precondition(shardCount > 0, "a node has at least one shard")
+        self.shardCount = shardCount
+        usage = Mutex(Array(repeating: Usage(), count: shardCount))
+        reserve = Mutex(DiskReserve(byteCount: diskReserveBytes))
+    }
+
+    /// The bytes of records in the memory of all shards.
+    public var recordBytes: Int { recordBytesInMemory.load(ordering: .relaxed) }
+
+    public var diskPressure: DiskPressure {
+        DiskPressure(rawValue: pressure.load(ordering: .relaxed)) ?? .normal
+    }
+
+    /// A shard's part of the node's snapshot bandwidth, which is divided among the shards that are sending.
+    public func snapshotRate(of shard: ShardID, isSending: Bool, nodeBytesPerSecond: Int) -> Int {
+        usage.withLock { usage in
+            usage[shard.number].isSendingSnapshots = isSending
+            let senders = usage.count(where: \.isSendingSnapshots) + (isSending ? 0 : 1)
+            return nodeBytesPerSecond / senders
+        }
+    }
+
+    var diskReserve: DiskReserve { reserve.withLock { $0 } }
+
+    func addRecordBytes(_ count: Int) { recordBytesInMemory.add(count, ordering: .relaxed) }
+
+    /// Publishes one shard's value, and returns the sum over all shards.
+    @discardableResult
+    func publish(_ value: Int, as field: WritableKeyPath<Usage, Int>, of shard: ShardID) -> Int {
+        usage.withLock { usage in
+            usage[shard.number][keyPath: field] = value
+            return usage.reduce(0) { $0 + $1[keyPath: field] }
+        }
+    }
+
+    func updateReserve(_ body: (inout DiskReserve) -> Void) {
+        reserve.withLock { reserve in
+            body(&reserve)
+            pressure.store(reserve.pressure.rawValue, ordering: .relaxed)
+        }
+    }
+}

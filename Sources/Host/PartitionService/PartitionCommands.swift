@@ -1,0 +1,28 @@
+public import Bytes
+public import Replication
+internal import Streams
+
+extension CommandKind {
+    /// A record batch, as its producer sent it.
+    public static let append = CommandKind(64)
+
+    /// Any other `PartitionCommand`.
+    public static let changePartition = CommandKind(65)
+}
+
+extension CommandHeader {
+    /// The CRC-32C of a large `append` payload, derived from the batch's own checksum; otherwise nil.
+    ///
+    /// The front has verified that checksum before it proposed the batch.
+    public static func knownChecksum(of payload: ByteSlice) -> UInt32? {
+        guard payload.count >= PartitionLimits.knownChecksumBytesMin, kind(payload[0]) == .append
+        else {
+            return nil
+        }
+        let body = body(of: payload)
+        var checksum = CRC32C()
+        checksum.add(payload[0..<payload.count - body.count])
+        checksum.add(checkedBatch: body)
+        return checksum.value
+    }
+}

@@ -1,0 +1,67 @@
+internal import Bytes
+internal import Model
+internal import RaftCore
+internal import Replication
+internal import Streams
+
+/// What a partition will be once the entries that are under way are committed.
+///
+/// Every answer follows from the log alone: its leader can give it before the disks have the entry.
+/// It keeps no records, as nobody reads them before that.
+struct PartitionForecast {
+    private var partition: Partition
+
+    /// Of the leader whose log it goes by.
+    let term: Term
+
+    /// What is up to here is in it.
+    private(set) var index: LogIndex
+
+    /// As the partition is, with `index` applied.
+    init(_ partition: Partition, at index: LogIndex, in term: Term) {
+        self.partition = partition
+        self.index = index
+        self.term = term
+        forgetRecords()
+    }
+
+    /// Goes on to `entries`, and hands out what will become of each command.
+    mutating func advance(
+        through entries: [Entry],
+        _ body: (CommandHeader, Result<PartitionResponse, PartitionRefusal>) -> Void
+    ) {
+        guard let last = entries.last else { return }
+        for entry in entries where entry.kind == .command {
+            guard let header = try? CommandHeader(decoding: entry.payload) else { continue }
+            let result = partition.apply(
+                header.kind,
+                CommandHeader.body(of: entry.payload),
+                in: entry.term,
+                at: header.time
+            )
+            if let result { body(header, result) }
+        }
+        index = last.index
+        forgetRecords()
+    }
+
+    private mutating func forgetRecords() { partition.release(before: partition.highWatermark) }
+}
+
+extension Partition {
+    /// Applies what an entry of the group's log asks for; nil if it does not decode, on every node alike.
+    mutating func apply(
+        _ kind: CommandKind,
+        _ body: ByteSlice,
+        in term: Term,
+        at time: GroupTime
+    ) -> Result<PartitionResponse, PartitionRefusal>? {
+        // Terms that the wire has no room for would take two thousand million elections.
+        let epoch = LeaderEpoch(term) ?? LeaderEpoch(.max)
+        guard kind != .append else {
+            return append(body, epoch: epoch, at: time).map { .appended($0) }
+        }
+        guard let command = try? PartitionCommand(decoding: body) else { return nil }
+        return apply(command, epoch: epoch, at: time)
+    }
+}

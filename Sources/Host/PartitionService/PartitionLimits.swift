@@ -1,0 +1,46 @@
+/// The limits of a shard's partitions.
+///
+/// Durations assume the default tick of 50 ms.
+enum PartitionLimits {
+    /// The size from which a batch's checksum is reused for the journal and for frames.
+    static let knownChecksumBytesMin = 4 << 10
+
+    /// The unsynced bytes beyond which `Durability.replicated` waits for the disks: about 10 ms of writing.
+    static let unsyncedBytesMax = 4 << 20
+
+    /// The multiple of the record memory beyond which producers are rejected.
+    static let recordMemoryExcess = 2
+
+    /// From this many partitions with records in memory on, flushes are short: by default a megabyte.
+    static let recordHoldersMany = 128
+
+    /// A smaller flush may go without a snapshot; beside a larger one, a snapshot costs little.
+    static let shortFlushBytes = 1 << 20
+
+    /// How long after the last flush without a snapshot the owed snapshots are taken: 10 seconds.
+    static let ticksUntilOwedSnapshots = 200
+
+    /// Records that stay in snapshots instead of segments may take the record memory divided by this.
+    static let recordRestsShare = 8
+
+    /// The delay after a failed compaction, which could fill the disk each time: a minute.
+    static let ticksUntilCompactionRetry = 1_200
+
+    /// Unknown producers that are expected to resend a batch; beyond it, all are rejected once more.
+    static let rejectedProducersMax = 100_000
+
+    /// How long they are remembered: a minute, far more than clients wait between retries.
+    static let rejectedProducerTicks = 1_200
+
+    /// The latest entries that are searched for a new producer's first batch.
+    static let entriesSearchedForProducerMax = 256
+
+    /// The interval between attempts to free space while a disk is under pressure.
+    static let ticksBetweenReclaims: UInt64 = 10
+
+    /// With more free space than this many reserves, pending writes are estimated instead of counted.
+    static let reservesOfAmpleDisk = 16
+
+    /// Journal growth of the reserve divided by this justifies an early snapshot.
+    static let reclaimsPerReserve = 16
+}

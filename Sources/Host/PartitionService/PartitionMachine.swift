@@ -1,0 +1,221 @@
+internal import Bytes
+internal import ControlPlane
+internal import Model
+internal import RaftCore
+internal import Replication
+internal import Segments
+internal import Streams
+
+/// A partition's state on this node.
+final class PartitionMachine: BulkStateMachine {
+    private(set) var partition: Partition
+
+    /// The durable segments, which readers use.
+    private(set) var segments: SegmentManifest
+
+    var retention: PartitionRetention
+    var acknowledgements = PartitionAcknowledgements()
+
+    /// Whether the segments are being compacted, and whether the partition is in the compaction queue.
+    var isBeingCompacted = false
+    var isQueuedForCompaction = false
+
+    /// The bytes that `RecordMemory` has charged for the partition.
+    var chargedBytes = 0
+
+    /// Whether the segments were read since the last snapshot began.
+    var wasRead = false
+
+    /// Whether segment files exist that the manifest no longer names.
+    private(set) var isSweepDue = false
+
+    private unowned let service: PartitionService
+    private var isWorthCaching = true
+    private var keepsRest = true
+
+    /// Whether a command was applied since waiting fetches were last notified.
+    private var hasChanges = false
+
+    init(_ replica: PartitionReplica, service: PartitionService) {
+        partition = replica.partition
+        segments = replica.segments
+        retention = PartitionRetention(replica.partition)
+        self.service = service
+        partition.forgetCompacted(before: segments.compaction.end)
+        #if MARTLET_MUTANTS
+        plantMutants()
+        #endif
+    }
+
+    /// Consumers read from the leader; those in a follower's rack may see a record a tick later.
+    var traits: MachineTraits { MachineTraits(isReadOnFollowers: false) }
+
+    var time: GroupTime? { partition.time }
+
+    var storedByteCount: Int { segments.byteCount }
+
+    var unflushedByteCount: Int { partition.byteCount(from: segments.endOffset ?? .zero) }
+
+    /// Whether the log asks for more compaction than the segments have had.
+    var needsCompaction: Bool { partition.compaction != segments.compaction }
+
+    /// Whether a flush would delete none of the segments that the snapshot on disk names.
+    var flushOnlyAddsSegments: Bool {
+        !isBeingCompacted
+            && segments.segments.first.map { $0.endOffset > partition.logStartOffset } ?? true
+    }
+
+    var canLead: Bool { service.resources.diskPressure != .exhausted }
+
+    var needsStep: Bool { isSweepDue }
+
+    func apply(_ command: CommittedCommand, in replica: Replica) {
+        let service = service
+        #if MARTLET_MUTANTS
+        var (term, time) = (command.term, command.header.time)
+        let context = service.engine.context
+        if context.settings.mutant == .batchesHaveTheLatestEpoch { term = replica.raft.term }
+        if context.settings.mutant == .partitionsHaveTheirOwnTime {
+            time = replica.groupTime(at: context.now)
+        }
+        #else
+        let (term, time) = (command.term, command.header.time)
+        #endif
+        // A command that does not decode is skipped, on every replica alike.
+        guard let result = partition.apply(command.header.kind, command.body, in: term, at: time)
+        else {
+            if let waiter = command.waiter {
+                service.engine.context.refuse(waiter, .malformedCommand)
+            }
+            return
+        }
+        hasChanges = true
+        if case .success(.appended(let appended)) = result { retention.note(appended) }
+        if case .success(.compacted) = result { service.compactions.enqueue(self, of: replica) }
+        if let waiter = command.waiter { service.output.complete(waiter, with: .partition(result)) }
+    }
+
+    func snapshot() -> any MachineSnapshot { value }
+
+    func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
+        guard let restored = snapshot as? PartitionReplica else { return false }
+        partition = restored.partition
+        #if MARTLET_MUTANTS
+        plantMutants()
+        #endif
+        retention = PartitionRetention(partition, rollPolicy: retention.rollPolicy)
+        segments = restored.segments
+        partition.forgetCompacted(before: segments.compaction.end)
+        hasChanges = true
+        service.compactions.enqueue(self, of: replica)
+        return true
+    }
+
+    func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Bool {
+        service.diskSpace.reserve(for: payload, in: replica)
+    }
+
+    func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? {
+        #if MARTLET_MUTANTS
+        if service.engine.context.settings.mutant == .secondBatchMayBeFirst { return nil }
+        #endif
+        let tick = service.engine.context.tick
+        return service.firstBatches.admits(payload, to: self, in: replica, at: tick)
+            ? nil : .unknownProducer
+    }
+
+    func accepts(_ append: AppendEntries, in replica: Replica) -> Bool {
+        service.memory.accepts(append) && service.diskSpace.reserve(for: append)
+    }
+
+    func hasSpace(forCopyOf byteCount: Int) -> Bool {
+        service.diskSpace.hasSpace(forCopyOf: byteCount, replacing: storedByteCount)
+    }
+
+    func prepareSave(
+        at mark: SnapshotMark,
+        isSnapshotRequired: Bool,
+        in replica: Replica
+    ) -> SaveKind {
+        let isFlush = !isSnapshotRequired && service.memory.defersSnapshot(of: self, in: replica)
+        keepsRest = service.memory.mayKeepRest(of: self)
+        partition.prepareRelease()
+        // Followers' copies are rarely read, and would push the others out of the page cache.
+        isWorthCaching = replica.isLeader || wasRead || segments.compaction.end > .zero
+        wasRead = false
+        guard isFlush else { return .snapshot }
+        service.output.submit(.flush(replica.id, mark, value))
+        return .flush
+    }
+
+    func isIdle(in replica: Replica) -> Bool { !acknowledgements.hasReplicationWaits }
+
+    func didOpen(_ replica: Replica) {
+        service.table.register(self, for: replica)
+        service.memory.recount(self, in: replica)
+        service.compactions.enqueue(self, of: replica)
+    }
+
+    func willClose(_ replica: Replica, failingWith refusal: Refusal) {
+        acknowledgements.failAll(with: refusal, service.engine.context)
+        service.memory.forget(self)
+        service.table.register(nil, for: replica)
+    }
+
+    func didStep(_ replica: Replica) {
+        let service = service
+        acknowledgements.answer(for: partition, in: replica, service)
+        if hasChanges {
+            hasChanges = false
+            service.memory.recount(self, in: replica)
+            service.output.partitionDidAdvance(replica.id)
+        }
+        // A follower may still be sent one of the files.
+        guard isSweepDue, !replica.snapshots.isStreaming else { return }
+        isSweepDue = false
+        service.output.submit(.sweep(replica.id, segments))
+    }
+
+    func didLoseLeadership(_ replica: Replica) { acknowledgements.discardForecast() }
+
+    /// Switches readers to segments that have become durable.
+    func adopt(_ manifest: SegmentManifest, isInSnapshot: Bool) {
+        if isInSnapshot, !manifest.names(allOf: segments) { isSweepDue = true }
+        segments = manifest
+        partition.forgetCompacted(before: manifest.compaction.end)
+    }
+
+    /// Frees the records that are in segments, except for about the last `byteCount` bytes.
+    func release(keeping byteCount: Int) {
+        if let end = segments.endOffset { partition.release(before: end, keeping: byteCount) }
+    }
+
+    private var value: PartitionReplica {
+        var replica = PartitionReplica(partition, segments: segments)
+        replica.isBeingCompacted = isBeingCompacted
+        replica.isWorthCaching = isWorthCaching
+        replica.keepsRest = keepsRest
+        replica.rollPolicy = retention.rollPolicy
+        return replica
+    }
+}
+
+#if MARTLET_MUTANTS
+extension PartitionMachine: AnswersEarly {
+    fileprivate func plantMutants() {
+        partition.mutant = service.settings.partitionMutant
+        partition.compactionMutant = service.settings.compactionMutant
+    }
+
+    /// Answers a batch with the offset that it would get now, whatever becomes of it.
+    func answerEarly(_ payload: ByteSlice, _ waiter: Waiter) {
+        guard service.engine.context.settings.mutant == .recordsAreAnsweredBeforeCommit,
+            let header = try? CommandHeader(decoding: payload), header.kind == .append
+        else { return }
+        var copy = partition
+        let body = CommandHeader.body(of: payload)
+        let result = copy.append(body, epoch: copy.latestEpoch, at: header.time)
+        service.output.complete(waiter, with: .partition(result.map { .appended($0) }))
+    }
+}
+#endif

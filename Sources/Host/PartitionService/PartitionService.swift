@@ -1,0 +1,292 @@
+internal import Bytes
+public import ControlPlane
+internal import Environment
+public import Model
+public import RaftCore
+public import Replication
+public import Segments
+public import Streams
+
+public struct PartitionSettings: Sendable {
+    /// The memory for the records of all partitions of the node.
+    public var recordMemoryBytes: Int
+
+    /// A short flush defers its snapshot until the node has applied this multiple of that memory
+    /// since the partition's last snapshot.
+    ///
+    /// The journals grow by as much.
+    public var snapshotAgeInRecordMemories: Int
+
+    #if MARTLET_MUTANTS
+    public var partitionMutant: PartitionMutant?
+    public var compactionMutant: CompactionMutant?
+    #endif
+
+    public init(recordMemoryBytes: Int, snapshotAgeInRecordMemories: Int) {
+        self.recordMemoryBytes = recordMemoryBytes
+        self.snapshotAgeInRecordMemories = snapshotAgeInRecordMemories
+    }
+
+    /// The free bytes below which the disk must reject writes to segment files.
+    ///
+    /// This stops flushes, log compaction and incoming replicas before the disk counts as exhausted.
+    public static func segmentFloorBytes(reserveBytes: Int) -> Int { reserveBytes / 3 }
+}
+
+/// Runs the topic partitions of one shard: appends, flushes, segment reads, retention and compaction.
+///
+/// Methods that take a group do nothing, or refuse with `unknownGroup`, unless it is a partition on this shard.
+public final class PartitionService {
+    public let resources: NodeResources
+    public let memory: RecordMemory
+    public let diskSpace: DiskSpaceGuard
+
+    let engine: ReplicationEngine
+    let plane: ControlPlane
+    let settings: PartitionSettings
+    let output: any PartitionOutput
+    let table: PartitionTable
+    let compactions: CompactionScheduler
+    var firstBatches = FirstBatchGuard()
+
+    #if MARTLET_MUTANTS
+    private var lastRead: GroupID?
+    #endif
+
+    public init(
+        _ engine: ReplicationEngine,
+        plane: ControlPlane,
+        resources: NodeResources,
+        settings: PartitionSettings,
+        output: any PartitionOutput
+    ) {
+        precondition(resources.shardCount == plane.cluster.map.count, "resources of another node")
+        self.engine = engine
+        self.plane = plane
+        self.resources = resources
+        self.settings = settings
+        self.output = output
+        table = PartitionTable(engine.replicas)
+        compactions = CompactionScheduler(engine, table: table)
+        let shard = plane.cluster.shard
+        memory = RecordMemory(
+            engine,
+            table: table,
+            resources: resources,
+            shard: shard,
+            settings: settings
+        )
+        diskSpace = DiskSpaceGuard(
+            engine,
+            table: table,
+            resources: resources,
+            memory: memory,
+            plane: plane
+        )
+    }
+
+    public func makeMachine(_ replica: PartitionReplica) -> any ReplicatedStateMachine {
+        PartitionMachine(replica, service: self)
+    }
+
+    public subscript(group: GroupID) -> Partition? { table[group]?.machine.partition }
+
+    /// The bytes of a partition's records on this node, in memory or on disk.
+    public func recordBytes(of group: GroupID) -> Int {
+        table[group].map { $0.machine.storedByteCount + $0.machine.unflushedByteCount } ?? 0
+    }
+
+    /// Completes `waiter` once `count` voters have synced all that is in the leader's log now.
+    ///
+    /// The result is `StreamOutcome.replicated`. It is `Refusal.timedOut` if too few replicas are in sync or
+    /// the request times out, and `Refusal.notLeader` if this node loses the leadership.
+    public func awaitReplication(of group: GroupID, on count: Int, for waiter: Waiter) {
+        guard let (machine, replica) = table[group] else {
+            return engine.context.refuse(waiter, .unknownGroup)
+        }
+        let deadline = engine.context.requestDeadline
+        machine.acknowledgements.add(waiter, count: count, in: replica, deadline: deadline)
+        engine.replicas.touch(replica)
+    }
+
+    public func tick() {
+        memory.tick()
+        diskSpace.tick()
+        compactions.advance()
+    }
+
+    /// A snapshot or flush is durable, with these segments.
+    ///
+    /// Returns false if the replica is not a partition.
+    ///
+    /// `snapshotBytes` is nil for a flush.
+    public func didSave(
+        _ mark: SnapshotMark,
+        segments: SegmentManifest,
+        snapshotBytes: Int?,
+        in replica: Replica
+    ) -> Bool {
+        guard let machine = table[replica] else { return false }
+        // The save may be that of a replica which has been replaced since.
+        guard replica.snapshots.saving?.mark == mark else { return true }
+        machine.adopt(segments, isInSnapshot: snapshotBytes != nil)
+        if let snapshotBytes {
+            engine.snapshots.didSave(mark, byteCount: snapshotBytes, in: replica)
+        } else {
+            engine.snapshots.didFlush(mark, in: replica)
+        }
+        memory.didSave(machine, in: replica)
+        if snapshotBytes != nil { compactions.advance() }
+        return true
+    }
+
+    public func didFailToSave(_ replica: Replica) {
+        if let machine = table[replica] { compactions.postpone(machine, of: replica) }
+    }
+
+    /// Replaces a replica whose segments are corrupt with an empty one, which its leader then repairs.
+    ///
+    /// The old files stay on disk until then. Without another voter, the loss is only counted.
+    public func repair(_ group: GroupID) {
+        guard let replica = table[group]?.replica else { return }
+        let configuration = replica.raft.configuration
+        guard configuration.voters.contains(where: { $0 != engine.context.replicaID }) else {
+            return engine.context.counters.recordsLost += 1
+        }
+        guard !replica.raft.isDamaged else { return }
+        var restored = RestoredReplica(bootstrap: configuration)
+        restored.hardState = replica.raft.hardState
+        restored.hardState.commitIndex = .zero
+        restored.repair = engine.repair.makeRepairID()
+        engine.close(replica, failingWith: .timedOut)
+        output.submit(.distrust(group))
+        let empty = engine.open(
+            group,
+            machine: makeMachine(PartitionReplica()),
+            from: StoredReplica(restored, isDamaged: true),
+            placement: replica.placement
+        )
+        empty.isLeaving = replica.isLeaving
+    }
+}
+
+// Retention and compaction. Times are in milliseconds since 1970.
+extension PartitionService {
+    /// Gives the replica its topic's `segment.bytes` and `segment.ms`.
+    public func setRollPolicy(_ policy: RollPolicy, of group: GroupID) {
+        table[group]?.machine.retention.rollPolicy = policy
+    }
+
+    /// Does every replica's share of a retention check.
+    ///
+    /// It notes the arrival time of undated batches, and requests the snapshot that deletes segment files
+    /// before the log start, which an idle partition would otherwise never take.
+    public func maintainRecords(of group: GroupID, now: Int64) {
+        guard let (machine, replica) = table[group] else { return }
+        let start = machine.partition.logStartOffset
+        machine.retention.checkpoint(at: now, logStart: start)
+        guard let oldest = machine.segments.segments.first, oldest.endOffset <= start,
+            !replica.snapshots.isSaving, !replica.raft.isDamaged
+        else { return }
+        engine.snapshots.request(replica)
+    }
+
+    /// Decides which records have expired.
+    public func retention(of group: GroupID, _ rules: RetentionRules) -> RetentionDecision {
+        guard let machine = table[group]?.machine else { return RetentionDecision() }
+        return machine.retention.decide(rules, for: machine.partition, machine.segments)
+    }
+
+    /// Has a worker scan the oldest segment, for later calls of `retention(of:_:)`.
+    public func scanForRetention(_ group: GroupID) {
+        guard let machine = table[group]?.machine else { return }
+        machine.retention.beginScan()
+        let start = machine.partition.logStartOffset
+        read(.extents(from: start, machine.retention.rollPolicy), of: group, for: .none)
+    }
+
+    public func isScanningForRetention(_ group: GroupID) -> Bool {
+        table[group]?.machine.retention.isScanning ?? false
+    }
+
+    /// The offset up to which a compacted topic's partition is worth compacting, if it is.
+    public func compactionEnd(of group: GroupID, _ rules: CompactionRules, now: Int64) -> Offset? {
+        guard let machine = table[group]?.machine, !machine.needsCompaction else { return nil }
+        return machine.retention.compactionEnd(
+            rules,
+            for: machine.partition,
+            machine.segments,
+            now: now
+        )
+    }
+}
+
+// Reads from segments, which a worker carries out.
+extension PartitionService {
+    /// Completes `waiter` with `StreamOutcome.records`, or refuses it.
+    public func read(_ query: RecordQuery, of group: GroupID, for waiter: Waiter) {
+        #if MARTLET_MUTANTS
+        let isMixed = engine.context.settings.mutant == .answersChangePartitions
+        let (wanted, group) = (group, isMixed ? lastRead ?? group : group)
+        lastRead = wanted
+        #endif
+        guard let machine = table[group]?.machine else {
+            return engine.context.refuse(waiter, .unknownGroup)
+        }
+        machine.wasRead = true
+        output.submit(
+            RecordRead(group: group, query: query, waiter: waiter, segments: machine.segments)
+        )
+    }
+
+    public func completed(_ outcome: RecordReadOutcome) {
+        let read = outcome.read
+        if case .extents = read.query {
+            return finishScan(of: read.group, try? outcome.found.get())
+        }
+        switch outcome.found {
+        case .success(let found):
+            // Aborted transactions are known only for the current segments, so a compaction voids the result.
+            let compaction = table[read.group]?.machine.segments.compaction
+            guard compaction ?? read.segments.compaction == read.segments.compaction else {
+                return self.read(read.query, of: read.group, for: read.waiter)
+            }
+            engine.context.counters.recordReads += 1
+            if case .batches(let batches, _) = found {
+                engine.context.counters.recordBytesRead += UInt64(batches.bytes.count)
+            }
+            output.complete(read.waiter, with: .records(found))
+        case .failure(let error): failed(read, error)
+        }
+    }
+
+    /// The workers' queue was full, so the read did not start.
+    public func refused(_ read: RecordRead) {
+        if case .extents = read.query { return finishScan(of: read.group, nil) }
+        engine.context.refuse(read.waiter, .tooManyRequests)
+    }
+
+    private func finishScan(of group: GroupID, _ found: RecordsFound?) {
+        // A replica that was replaced in the meantime has other files.
+        guard let machine = table[group]?.machine, machine.retention.isScanning else { return }
+        guard case .extents(let scan)? = found else { return machine.retention.finishScan(nil) }
+        machine.retention.finishScan(scan)
+    }
+
+    private func failed(_ read: RecordRead, _ error: StorageError) {
+        let context = engine.context
+        guard let (machine, replica) = table[read.group] else {
+            return context.refuse(read.waiter, .unknownGroup)
+        }
+        // The segment may have been replaced since the read began.
+        guard machine.segments == read.segments else {
+            return self.read(read.query, of: read.group, for: read.waiter)
+        }
+        // An incoming snapshot may have replaced it too, before the shard has heard of that.
+        guard !replica.snapshots.isReceiving else { return context.refuse(read.waiter, .timedOut) }
+        context.refuse(read.waiter, .groupDamaged)
+        context.report(.recordsUnreadable(read.group, "\(error)"))
+        // An I/O error may be transient, and is left to the scrubber.
+        if case .damaged = error { repair(read.group) }
+    }
+}

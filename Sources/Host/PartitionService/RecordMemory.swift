@@ -1,0 +1,196 @@
+internal import ControlPlane
+internal import Model
+internal import RaftCore
+internal import Replication
+internal import Streams
+
+/// Keeps the records in memory within the budget that all partitions of a node share.
+///
+/// Above about half of it, partitions free what is in segments, except for an equal share for consumers near
+/// the end of the log, and those that hold the most are flushed. Each shard frees in proportion to its use.
+///
+/// Where many partitions share the memory, a snapshot costs the disk as much as a flush, so most short flushes
+/// go without one (ADR 22). The partition then owes a snapshot, which a later flush takes.
+public final class RecordMemory {
+    private let engine: ReplicationEngine
+    private let table: PartitionTable
+    private let resources: NodeResources
+    private let shard: ShardID
+    private let settings: PartitionSettings
+
+    /// The sum of this shard's `chargedBytes`.
+    private(set) var shardBytes = 0
+
+    /// The flushed records that a partition may keep, and the node's partitions with records in memory, as of
+    /// the last shortage.
+    private var share: Int
+    private var holderCount = 0
+
+    /// Whether a flush for lack of memory was in progress at the last tick.
+    private var isFlushing = false
+
+    /// When a snapshot was last deferred; nil once all owed snapshots have been requested.
+    private var lastDeferral: Tick?
+
+    init(
+        _ engine: ReplicationEngine,
+        table: PartitionTable,
+        resources: NodeResources,
+        shard: ShardID,
+        settings: PartitionSettings
+    ) {
+        self.engine = engine
+        self.table = table
+        self.resources = resources
+        self.shard = shard
+        self.settings = settings
+        share = settings.recordMemoryBytes / 4
+    }
+
+    /// Whether records come faster than the disk takes them, so that producers should be paused.
+    ///
+    /// It is false on a full disk, which producers should rather hear of. The last sixth of the budget is for
+    /// records in flight, which count only once they are applied.
+    public var isShort: Bool {
+        !engine.journal.isFull && resources.diskPressure == .normal
+            && (resources.recordBytes > budget / 6 * 5
+                || engine.journal.queuedBytes > ReplicationLimits.gatheredBytesMax / 2)
+    }
+
+    /// Whether pausing was not enough, so that producers must be rejected.
+    public var isFull: Bool { resources.recordBytes > budget * PartitionLimits.recordMemoryExcess }
+
+    /// The length that the journal reaches from partitions alone, when each is flushed in its turn.
+    public var journalBytes: Int {
+        let deferred = lastDeferral == nil ? 0 : settings.snapshotAgeInRecordMemories + 1
+        return budget * (PartitionLimits.recordMemoryExcess + deferred)
+    }
+
+    /// Whether flushes are falling behind.
+    ///
+    /// Producers that do not wait for the disks then do, which keeps anyone from being paused for
+    /// seconds.
+    var isFilling: Bool { resources.recordBytes > budget / 4 * 3 }
+
+    /// Whether a follower has memory for an append.
+    ///
+    /// Leaders continue with any majority, so nothing else slows what they send to a slow node. An append is
+    /// dropped only while memory is being freed; otherwise there would be nothing to wait for.
+    func accepts(_ append: AppendEntries) -> Bool {
+        guard isFlushing, resources.recordBytes > budget,
+            append.entries.contains(where: { $0.kind == .command })
+        else { return true }
+        engine.context.counters.appendsDeclined += 1
+        return false
+    }
+
+    /// Whether a few records may stay in memory.
+    ///
+    /// The rests of very many partitions could fill it for good.
+    func mayKeepRest(of machine: PartitionMachine) -> Bool {
+        let groupCount = engine.replicas.count * resources.shardCount
+        return machine.unflushedByteCount <= budget / PartitionLimits.recordRestsShare / groupCount
+    }
+
+    /// Decides whether a flush for lack of memory goes without a snapshot.
+    func defersSnapshot(of machine: PartitionMachine, in replica: Replica) -> Bool {
+        let ageMax = budget * settings.snapshotAgeInRecordMemories / resources.shardCount
+        guard let savedAt = replica.snapshots.savedAt,
+            engine.snapshots.appliedBytes - savedAt < ageMax,
+            replica.snapshots.bytesSince < PartitionLimits.shortFlushBytes,
+            !replica.snapshots.hasOutgoing,
+            !replica.raft.isDamaged, machine.flushOnlyAddsSegments
+        else { return false }
+        lastDeferral = engine.context.tick
+        return true
+    }
+
+    func recount(_ machine: PartitionMachine, in replica: Replica) {
+        // Deleted records stay in the log until the next snapshot.
+        charge(max(machine.partition.byteCount, replica.snapshots.bytesSince), to: machine)
+    }
+
+    func forget(_ machine: PartitionMachine) { charge(0, to: machine) }
+
+    /// Frees what a flush or snapshot has made durable, if memory is short.
+    func didSave(_ machine: PartitionMachine, in replica: Replica) {
+        // The log holds the same bytes as the partition. A follower that lacks them gets segments instead.
+        replica.raft.compactLog(keeping: share)
+        if resources.recordBytes > budget / 2 { machine.release(keeping: share) }
+        recount(machine, in: replica)
+    }
+
+    func tick() {
+        freeMemory()
+        // After the load has ended nothing else would request them, and a start would replay all of it.
+        guard let last = lastDeferral,
+            engine.context.tick > last + PartitionLimits.ticksUntilOwedSnapshots
+        else { return }
+        lastDeferral = nil
+        for (_, replica) in table.all where replica.owesSnapshot {
+            engine.snapshots.request(replica)
+        }
+    }
+
+    private var budget: Int { settings.recordMemoryBytes }
+
+    /// The use above which memory is freed.
+    ///
+    /// A few partitions free theirs at once, when a long flush ends. Many free it gradually and need less
+    /// headroom, while their short flushes benefit from holding more.
+    private var threshold: Int {
+        holderCount < PartitionLimits.recordHoldersMany ? budget / 2 : budget / 8 * 5
+    }
+
+    private func charge(_ byteCount: Int, to machine: PartitionMachine) {
+        let change = byteCount - machine.chargedBytes
+        machine.chargedBytes = byteCount
+        shardBytes += change
+        resources.addRecordBytes(change)
+        precondition(shardBytes >= 0, "record memory was released twice")
+    }
+
+    private func freeMemory() {
+        isFlushing = false
+        guard resources.recordBytes > threshold else { return }
+        let holders = table.all.filter { $0.machine.chargedBytes > 0 }
+        holderCount = resources.publish(holders.count, as: \.recordHolders, of: shard)
+        share = budget / 4 / max(1, holderCount)
+        for (machine, replica) in holders where machine.chargedBytes > share {
+            machine.release(keeping: share)
+            replica.raft.compactLog(keeping: share)
+            recount(machine, in: replica)
+        }
+        let used = resources.recordBytes
+        guard used > threshold, shardBytes > 0 else { return }
+        // An eighth more than necessary, so that many partitions share their syncs.
+        let excess = used - (threshold - budget / 8)
+        flushLargest(of: holders, freeing: excess / max(1, used / shardBytes))
+    }
+
+    /// Flushes the partitions that hold the most.
+    ///
+    /// A flush costs the same few syncs however much it writes. Partitions that grow alike each hold twice as
+    /// much by their turn as they would if all were flushed at once.
+    private func flushLargest(of holders: [PartitionTable.Entry], freeing byteCount: Int) {
+        var excess = byteCount
+        var candidates: [Replica] = []
+        for (machine, replica) in holders {
+            if replica.snapshots.isSaving {
+                excess -= machine.chargedBytes
+                isFlushing = true
+            } else if engine.context.tick >= replica.snapshots.retryAt,
+                replica.snapshots.bytesSince > 0,
+                replica.raft.appliedIndex > replica.raft.snapshot.index
+            {
+                candidates.append(replica)
+            }
+        }
+        guard excess > 0 else { return }
+        candidates.sort { ($0.snapshots.bytesSince, $1.slot) > ($1.snapshots.bytesSince, $0.slot) }
+        for replica in candidates where excess > 0 {
+            engine.snapshots.requestFlush(replica)
+            excess -= replica.snapshots.bytesSince
+        }
+    }
+}

@@ -1,0 +1,126 @@
+internal import Bytes
+public import Environment
+public import Model
+public import Replication
+public import Segments
+public import Streams
+
+// Records that are in segments only. A shard never waits for a disk, so whoever needs them asks it for
+// a `RecordRead`; the driver runs that beside the shard, and the waiter hears what was found.
+
+/// What is looked for among the records that a partition has on disk.
+public enum RecordQuery: Sendable, Equatable {
+    /// Whole batches from the one that holds the offset on, all of which end before `end`.
+    ///
+    /// `mayBeLeft` in their file by a reader, who has checked them, for the system to send.
+    case batches(from: Offset, bytesMax: Int, before: Offset, mayBeLeft: Bool = false)
+
+    /// The first batch with a record at or behind the offset whose latest is not earlier.
+    case notBefore(timestamp: Int64, from: Offset)
+
+    /// The first batch with a record at or behind the offset that no other is later than.
+    case latest(from: Offset)
+
+    /// A retention scan of the segment that holds the offset. The shard keeps the result and does not
+    /// notify the waiter.
+    case extents(from: Offset, RollPolicy)
+}
+
+/// What there is of it.
+public enum RecordsFound: Sendable, Equatable {
+    /// Stamped batches, one behind the other.
+    case batches(FileBytes, offsets: Range<Offset>)
+    case batch(StoredBatch)
+    case extents(SegmentScan)
+    case none
+}
+
+/// One query, for a thread that may wait for the disk.
+public struct RecordRead: Sendable {
+    public let group: GroupID
+    public let query: RecordQuery
+    public let waiter: Waiter
+
+    /// Durable when it was asked.
+    let segments: SegmentManifest
+}
+
+/// What came of it.
+public struct RecordReadOutcome: Sendable {
+    let read: RecordRead
+
+    /// An error says that what the segments should have held is not there, or cannot be read.
+    let found: Result<RecordsFound, StorageError>
+}
+
+/// Carries out reads of records; several may stand on one data directory, one a thread.
+public final class RecordReader<Storage: Disk> {
+    private let disk: Storage
+    private let directory: String
+    private let cache: SegmentIndexCache?
+    private let modificationTime: (String) -> Int64?
+
+    /// `directory` is that of the groups' snapshots.
+    ///
+    /// `modificationTime` maps a path on `disk` to milliseconds since 1970, or to nil if that is unknown.
+    public init(
+        on disk: Storage,
+        in directory: String,
+        cache: SegmentIndexCache? = nil,
+        modificationTime: @escaping (String) -> Int64? = { _ in nil }
+    ) {
+        self.modificationTime = modificationTime
+        self.disk = disk
+        self.directory = directory
+        self.cache = cache
+    }
+
+    public func run(_ read: RecordRead) -> RecordReadOutcome {
+        let reader = SegmentReader(
+            on: disk,
+            in: directory,
+            of: read.group,
+            manifest: read.segments,
+            cache: cache
+        )
+        do throws(StorageError) {
+            return RecordReadOutcome(
+                read: read,
+                found: .success(try find(read.query, by: reader))
+            )
+        } catch {
+            return RecordReadOutcome(read: read, found: .failure(error))
+        }
+    }
+
+    private func find(
+        _ query: RecordQuery,
+        by reader: SegmentReader<Storage>
+    ) throws(StorageError) -> RecordsFound {
+        switch query {
+        case .batches(let offset, let wantedMax, let end, let mayBeLeft):
+            let bytesMax = mayBeLeft ? min(wantedMax, FileBytes.leftMax) : wantedMax
+            let range = try reader.range(from: offset, bytesMax: bytesMax, before: end)
+            guard let range else { return .none }
+            // From where it was asked: what lay there may have been compacted away.
+            let start = min(offset, range.offsets.lowerBound)
+            let offsets = start..<range.offsets.upperBound
+            if mayBeLeft, let left = try reader.left(range) {
+                return .batches(left, offsets: offsets)
+            }
+            return .batches(FileBytes(try reader.bytes(in: range)), offsets: offsets)
+        case .notBefore(let timestamp, let offset):
+            let batch = try reader.firstBatch(notBefore: timestamp, from: offset)
+            return batch.map { .batch($0) } ?? .none
+        case .extents(let offset, let policy):
+            let scan = try reader.scanExtents(
+                from: offset,
+                policy: policy,
+                modificationTime: modificationTime
+            )
+            return scan.map { .extents($0) } ?? .none
+        case .latest(let offset):
+            return try reader.latestBatch(from: offset).map { .batch($0) } ?? .none
+        }
+    }
+}

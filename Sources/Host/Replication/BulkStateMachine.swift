@@ -1,0 +1,33 @@
+public import RaftCore
+
+/// A machine that keeps most of its data in files of its own, which its snapshots only name.
+///
+/// Its snapshots are small but slow to transfer, because the files follow them. The engine therefore
+/// queues those transfers, and takes a first snapshot early so that the files' directories exist.
+public protocol BulkStateMachine: ReplicatedStateMachine {
+    /// The size of the files that the latest snapshot names.
+    var storedByteCount: Int { get }
+
+    /// The bytes that are only in memory and in the journal.
+    var unflushedByteCount: Int { get }
+
+    /// Whether an incoming copy of `byteCount` bytes fits on the disk in place of the local one.
+    func hasSpace(forCopyOf byteCount: Int) -> Bool
+
+    /// Prepares to write the state up to `mark`.
+    ///
+    /// Unless `isSnapshotRequired`, the machine may start a flush of its files instead and return
+    /// `.flush`. It then reports the outcome with `SnapshotScheduler.didFlush` or `didFail`.
+    func prepareSave(
+        at mark: SnapshotMark,
+        isSnapshotRequired: Bool,
+        in replica: Replica
+    ) -> SaveKind
+}
+
+public enum SaveKind: Sendable {
+    case snapshot
+
+    /// Only the machine's files are written, and the journal keeps its entries (ADR 22).
+    case flush
+}

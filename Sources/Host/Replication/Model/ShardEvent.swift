@@ -1,0 +1,45 @@
+public import Environment
+public import Model
+
+/// Something that happened on a shard, for logs, metrics and the node's supervisor.
+public enum ShardEvent: Sendable, Equatable {
+    case becameLeader(GroupID, Term)
+    case lostLeadership(GroupID, Term)
+    case followsLeader(GroupID, NodeID, Term)
+
+    /// A membership change was committed.
+    case membersChanged(GroupID, voters: [NodeID], learners: [NodeID])
+
+    case snapshotTaken(GroupID, LogIndex)
+    case snapshotInstalled(GroupID, LogIndex)
+    case storageIsFull(String)
+    case storageHasSpaceAgain
+    case malformedFrame(from: NodeID, String)
+    case snapshotFailed(GroupID, String)
+
+    /// A partition's segments could not be read as they were written.
+    case recordsUnreadable(GroupID, String)
+
+    /// The replica has lost its log after the index. It neither leads nor votes until it is repaired.
+    case damaged(GroupID, LogIndex)
+
+    /// Stored data is corrupt, and will be rewritten from memory or from a peer.
+    case rotFound(StorageError)
+
+    /// The replica is damaged and has no leader to repair it, so it answers `groupDamaged`.
+    case halted(GroupID)
+
+    /// The replica is complete again, at least up to the index.
+    case repaired(GroupID, LogIndex)
+
+    /// The node must stop because its disk was wiped or rolled back, as the message explains.
+    case diskRefused(String)
+
+    /// The node must stop because this entry holds a command of a newer version.
+    case outdated(GroupID, LogIndex)
+
+    /// The node must stop because its storage failed.
+    case storageFailed(String)
+}
+
+public typealias Fact = ShardEvent

@@ -1,0 +1,306 @@
+public import Bytes
+public import Model
+internal import PeerWire
+internal import RaftCore
+
+/// Gets commands into their group's log at most once, whichever node leads.
+///
+/// The node that a client talks to keeps the client's waiter. A command's header names that origin and a
+/// sequence number, and the origin answers when it applies the entry. Forwarding therefore needs no reply
+/// other than a refusal. Every waiter gets exactly one outcome.
+public final class ProposalPipeline {
+    private let context: ReplicationContext
+    private let journal: JournalWriter
+    private let peers: PeerMessenger
+    private let repair: ReplicaRepair
+
+    init(
+        _ context: ReplicationContext,
+        journal: JournalWriter,
+        peers: PeerMessenger,
+        repair: ReplicaRepair
+    ) {
+        self.context = context
+        self.journal = journal
+        self.peers = peers
+        self.repair = repair
+    }
+
+    /// Builds a command's payload, with header and body in one allocation.
+    ///
+    /// The header has the group's next sequence number, so the caller must propose or discard the payload
+    /// before it prepares another for the same group.
+    public func prepare(
+        _ kind: CommandKind,
+        body: UnsafeRawBufferPointer,
+        in replica: Replica,
+        by login: Login = .none
+    ) -> ByteSlice {
+        CommandHeader(
+            kind: kind,
+            origin: context.node,
+            sequence: replica.proposals.nextSequence,
+            time: replica.timestamp(at: context.now),
+            login: login
+        ).payload(body)
+    }
+
+    /// Proposes a payload from `prepare`.
+    public func propose(
+        _ payload: ByteSlice,
+        in replica: Replica,
+        for waiter: Waiter,
+        once durability: Durability = .synced
+    ) {
+        guard payload.count <= ReplicationLimits.commandBytesMax else {
+            return fail(waiter, .commandTooLarge)
+        }
+        guard hasSpace(for: payload, in: replica) else { return fail(waiter, .storageFull) }
+        guard !repair.isHalted(replica) else { return fail(waiter, .groupDamaged) }
+        guard replica.proposals.openCount < ReplicationLimits.proposalsInFlightMax else {
+            return fail(waiter, .tooManyRequests)
+        }
+        let sequence = replica.proposals.open(
+            waiter,
+            deadline: context.requestDeadline,
+            once: durability
+        )
+        #if MARTLET_MUTANTS
+        if context.settings.mutant != nil, let machine = replica.machine as? any AnswersEarly {
+            machine.answerEarly(payload, waiter)
+        }
+        #endif
+        submit(payload, sequence: sequence, in: replica)
+        context.replicas.touch(replica)
+    }
+
+    /// Proposes a command whose outcome nobody awaits.
+    ///
+    /// Returns its sequence number, or nil if it was rejected at once.
+    @discardableResult
+    public func propose(_ kind: CommandKind, body: ByteSlice, in replica: Replica) -> UInt64? {
+        let sequence = replica.proposals.nextSequence
+        let payload = body.withUnsafeBytes { prepare(kind, body: $0, in: replica) }
+        propose(payload, in: replica, for: .none)
+        return isPending(sequence, in: replica) ? sequence : nil
+    }
+
+    /// Whether the proposal has been neither applied, refused nor timed out.
+    public func isPending(_ sequence: UInt64, in replica: Replica) -> Bool {
+        replica.proposals.isOpen(sequence)
+    }
+
+    /// Whether a waiter asked for `Durability.replicated` and has no answer yet.
+    public func hasUnsyncedWaiters(in replica: Replica) -> Bool {
+        replica.proposals.openReplicatedCount > 0
+    }
+
+    /// Takes the waiter of a command with `Durability.replicated`, which the caller must then answer.
+    public func takeUnsyncedWaiter(of header: CommandHeader, in replica: Replica) -> Waiter? {
+        header.origin == context.node ? replica.proposals.closeReplicated(header.sequence) : nil
+    }
+
+    /// Takes the waiter of a command that is being applied.
+    func takeWaiter(of header: CommandHeader, in replica: Replica) -> Waiter? {
+        guard header.origin == context.node, let waiter = replica.proposals.close(header.sequence),
+            waiter != .none
+        else { return nil }
+        return waiter
+    }
+
+    /// Submits held-back commands in order, once a leader is known.
+    func releaseHeldBack(_ replica: Replica) {
+        guard !replica.forwarding.heldBack.isEmpty, takesProposals(replica),
+            context.tick >= replica.forwarding.heldBackUntil
+        else { return }
+        for command in replica.forwarding.heldBack.takeAll()
+        where replica.proposals.isOpen(command.sequence) {
+            let stamped = replica.isLeader ? restamped(command.payload, in: replica) : nil
+            submit(stamped ?? command.payload, sequence: command.sequence, in: replica)
+        }
+    }
+
+    /// Proposes again what earlier leaders lost, when the first entry of `term` is applied.
+    ///
+    /// A command is in the log of the term that it was sent in, or in none. Every entry of an earlier term
+    /// that is ever applied precedes the first entry of `term`, so the remaining commands are lost.
+    func reproposeLost(before term: Term, in replica: Replica) {
+        replica.appliedTerm = max(replica.appliedTerm, term)
+        for lost in replica.proposals.lost(before: term) {
+            receiveReturn(of: lost.sequence, lost.payload, in: replica)
+        }
+    }
+
+    func tick(_ replica: Replica) {
+        replica.proposals.expire(at: context.tick) { waiter, wasSent in
+            fail(waiter, wasSent ? .timedOut : repair.refusalWithoutLeader(replica))
+        }
+        guard !replica.forwarding.heldBack.isEmpty else { return }
+        replica.forwarding.heldBack.removeAll { !replica.proposals.isOpen($0.sequence) }
+    }
+
+    func failAll(in replica: Replica, with refusal: Refusal) {
+        replica.proposals.expire(at: Tick(.max)) { waiter, _ in context.refuse(waiter, refusal) }
+    }
+
+    /// Appends the command if this node leads, forwards it if another does, and otherwise holds it back.
+    private func submit(_ payload: ByteSlice, sequence: UInt64, in replica: Replica) {
+        let isBound = isBoundToTerm(replica)
+        guard !isBound || replica.isLeader && takesProposals(replica) else {
+            return fail(sequence, in: replica, .notLeader)
+        }
+        // A leader accepts a node's commands only in order, so none may overtake a held-back one.
+        guard replica.forwarding.heldBack.isEmpty else {
+            return holdBack(payload, sequence, in: replica)
+        }
+        guard !replica.isLeader || journal.queuedBytes < ReplicationLimits.gatheredBytesMax else {
+            return fail(sequence, in: replica, .tooManyRequests)
+        }
+        switch context.cluster.support(for: payload) {
+        case .unsupported: return fail(sequence, in: replica, .olderNodes)
+        case .undetermined where replica.isLeader:
+            return isBound
+                ? fail(sequence, in: replica, .notLeader) : holdBack(payload, sequence, in: replica)
+        case .undetermined, .supported: break
+        }
+        if let refusal = replica.machine.validate(payload, in: replica) {
+            return fail(sequence, in: replica, refusal)
+        }
+        let wantsReceipt = hasUnsyncedWaiters(in: replica)
+        switch replica.raft.propose(payload, kind: .command, wantsReceipt: wantsReceipt) {
+        case .accepted: replica.proposals.noteSent(sequence, in: replica.raft.term, payload)
+        case .tooManyUncommittedBytes: fail(sequence, in: replica, .tooManyRequests)
+        case .notLeader(let leader?):
+            let term = replica.raft.term
+            let proposal = ForwardedProposal(term: term, sequence: sequence, payload: payload)
+            peers.send(.proposal(replica.id, proposal), to: NodeID(leader.number))
+            replica.proposals.noteSent(sequence, in: term, payload)
+        case .notLeader(nil), .handingOver: holdBack(payload, sequence, in: replica)
+        }
+    }
+
+    private func hasSpace(for payload: ByteSlice, in replica: Replica) -> Bool {
+        !journal.isFull && replica.machine.reserveSpace(for: payload, in: replica)
+    }
+
+    private func takesProposals(_ replica: Replica) -> Bool {
+        replica.hasKnownLeader && replica.raft.successor == nil
+    }
+
+    private func isBoundToTerm(_ replica: Replica) -> Bool {
+        #if MARTLET_MUTANTS
+        if context.settings.mutant == .decisionsOutliveTheirTerm { return false }
+        #endif
+        return replica.traits.isBoundToTerm
+    }
+
+    private func holdBack(_ payload: ByteSlice, _ sequence: UInt64, in replica: Replica) {
+        let command = HeldBackCommands.Command(sequence: sequence, payload: payload)
+        if !replica.forwarding.heldBack.append(command) {
+            fail(sequence, in: replica, .tooManyRequests)
+        }
+    }
+
+    private func fail(_ sequence: UInt64, in replica: Replica, _ refusal: Refusal) {
+        if let waiter = replica.proposals.close(sequence) { fail(waiter, refusal) }
+    }
+
+    private func fail(_ waiter: Waiter, _ refusal: Refusal) {
+        if waiter != .none { context.counters.proposalsFailed += 1 }
+        context.refuse(waiter, refusal)
+    }
+
+    /// A copy of the command with the current timestamp, and with `sequence` if one is given.
+    private func restamped(
+        _ payload: ByteSlice,
+        sequence: UInt64? = nil,
+        in replica: Replica
+    ) -> ByteSlice? {
+        guard var header = try? CommandHeader(decoding: payload) else { return nil }
+        header.time = replica.timestamp(at: context.now)
+        header.sequence = sequence ?? header.sequence
+        return CommandHeader.body(of: payload).withUnsafeBytes { header.payload($0) }
+    }
+}
+
+// Items from peers.
+extension ProposalPipeline {
+    /// Proposes a command that another node has forwarded.
+    ///
+    /// It is accepted only in the term that it was sent for, and only above the origin's highest sequence
+    /// number in that term. Duplicates get no reply, because the first copy may have been accepted; the same
+    /// goes for terms from before a restart. A command that is too late for its term is returned.
+    func receive(_ proposal: ForwardedProposal, from origin: NodeID, in replica: Replica) {
+        guard proposal.term == replica.forwarding.ledTerm,
+            isNew(proposal.sequence, from: origin, in: replica)
+        else { return }
+        let (id, sequence) = (replica.id, proposal.sequence)
+        let returned = PeerItem.proposalReturned(id, sequence: sequence, payload: proposal.payload)
+        // A node that has just joined may not know the others' versions. It rejects the command once it does.
+        guard replica.isLeader, proposal.term == replica.raft.term,
+            context.cluster.support(for: proposal.payload) == .supported
+        else { return peers.send(returned, to: origin) }
+        if let reason = refusal(of: proposal.payload, in: replica) {
+            return peers.send(.proposalRefused(id, sequence: sequence, reason: reason), to: origin)
+        }
+        guard let payload = restamped(proposal.payload, in: replica) else { return }
+        switch replica.raft.propose(payload, kind: .command) {
+        case .accepted: return
+        case .tooManyUncommittedBytes:
+            let reason = ProposalRefusal.tooManyUncommittedBytes
+            peers.send(.proposalRefused(id, sequence: sequence, reason: reason), to: origin)
+        case .notLeader, .handingOver: peers.send(returned, to: origin)
+        }
+    }
+
+    /// Proposes a command again that is certainly not in the log.
+    ///
+    /// It gets a new sequence number, because the next leader may have accepted later ones. It keeps its
+    /// deadline, or a learner that never hears of the next leader would retry forever.
+    func receiveReturn(of sequence: UInt64, _ payload: ByteSlice, in replica: Replica) {
+        guard let deadline = replica.proposals.deadline(of: sequence),
+            let waiter = replica.proposals.close(sequence)
+        else { return }
+        guard !isBoundToTerm(replica) else { return fail(waiter, .notLeader) }
+        guard context.tick < deadline else { return fail(waiter, .noLeader) }
+        let sequence = replica.proposals.open(waiter, deadline: deadline)
+        guard let payload = restamped(payload, sequence: sequence, in: replica) else {
+            return fail(sequence, in: replica, .malformedCommand)
+        }
+        replica.forwarding.heldBackUntil = context.tick.next
+        holdBack(payload, sequence, in: replica)
+        #if MARTLET_MUTANTS
+        guard context.settings.mutant == .returnedCommandIsProposedTwice else { return }
+        let second = replica.proposals.open(.none, deadline: deadline)
+        if let copy = restamped(payload, sequence: second, in: replica) {
+            holdBack(copy, second, in: replica)
+        }
+        #endif
+    }
+
+    func receiveRefusal(of sequence: UInt64, _ reason: ProposalRefusal, in replica: Replica) {
+        switch reason {
+        case .notLeader: fail(sequence, in: replica, .noLeader)
+        case .tooManyUncommittedBytes: fail(sequence, in: replica, .tooManyRequests)
+        case .storageFull: fail(sequence, in: replica, .storageFull)
+        case .learnerNotReady: fail(sequence, in: replica, .learnerNotReady)
+        }
+    }
+
+    private func isNew(_ sequence: UInt64, from origin: NodeID, in replica: Replica) -> Bool {
+        #if MARTLET_MUTANTS
+        if context.settings.mutant == .replayedForwardIsProposedAgain { return true }
+        #endif
+        return replica.forwarding.accept(sequence, from: origin)
+    }
+
+    /// The peer protocol has only four reasons; any other sends the client to the leader.
+    private func refusal(of payload: ByteSlice, in replica: Replica) -> ProposalRefusal? {
+        guard hasSpace(for: payload, in: replica) else { return .storageFull }
+        guard journal.queuedBytes < ReplicationLimits.gatheredBytesMax else {
+            return .tooManyUncommittedBytes
+        }
+        guard let refusal = replica.machine.validate(payload, in: replica) else { return nil }
+        return refusal == .learnerNotReady || refusal == .olderNodes ? .learnerNotReady : .notLeader
+    }
+}

@@ -1,0 +1,430 @@
+internal import Bytes
+public import Model
+public import PeerWire
+public import RaftCore
+
+/// Replicates all Raft groups of one shard, whatever their state machines are.
+///
+/// Inputs (proposals, peer items, storage completions, ticks) only touch replicas. A turn then steps each
+/// touched replica and produces one journal batch and one frame per peer:
+///
+///     inputs → step → one append and one sync, one frame per peer
+///            → on durable: acknowledge, commit, apply, answer
+///
+/// The engine does no I/O, has no clock and is not `Sendable`.
+public final class ReplicationEngine {
+    public let context: ReplicationContext
+    public let peers: PeerMessenger
+    public let journal: JournalWriter
+    public let repair: ReplicaRepair
+    public let proposals: ProposalPipeline
+    public let reads: ReadIndexPipeline
+    public let snapshots: SnapshotScheduler
+    public let snapshotSender: SnapshotSender
+    public let snapshotInstaller: SnapshotInstaller
+    public let transfers: LeadershipTransfers
+    public let eligibility: LeadershipEligibility
+
+    /// The number of consecutive ticks that came at least a whole tick late.
+    public private(set) var lateTicks = 0
+
+    private let seed: UInt64
+    private var nextTickAt: Instant?
+
+    /// `seed` randomizes election timeouts.
+    public init(
+        node: NodeID,
+        boots: UInt64,
+        settings: ReplicationSettings,
+        seed: UInt64,
+        output: any ReplicationOutput
+    ) {
+        self.seed = seed
+        context = ReplicationContext(node: node, boots: boots, settings: settings, output: output)
+        peers = PeerMessenger(context)
+        journal = JournalWriter(context)
+        repair = ReplicaRepair(context, journal: journal)
+        proposals = ProposalPipeline(context, journal: journal, peers: peers, repair: repair)
+        reads = ReadIndexPipeline(context, peers: peers, repair: repair)
+        snapshots = SnapshotScheduler(context, journal: journal)
+        snapshotSender = SnapshotSender(context, peers: peers, scheduler: snapshots)
+        snapshotInstaller = SnapshotInstaller(
+            context,
+            journal: journal,
+            peers: peers,
+            scheduler: snapshots
+        )
+        transfers = LeadershipTransfers(context)
+        eligibility = LeadershipEligibility(context, journal: journal, transfers: transfers)
+    }
+
+    public var replicas: ReplicaTable { context.replicas }
+
+    /// Whether `step` or `flush` would do anything.
+    public var hasWork: Bool { replicas.hasTouched || journal.hasWork || peers.hasPendingItems }
+
+    /// Opens a replica whose machine holds the state at `stored.restored.snapshot`.
+    @discardableResult
+    public func open(
+        _ id: GroupID,
+        machine: any ReplicatedStateMachine,
+        from stored: StoredReplica,
+        placement: GroupPlacement = GroupPlacement()
+    ) -> Replica {
+        var restored = stored.restored
+        if stored.isDamaged, restored.repair == nil { restored.repair = repair.recoveryRepairID }
+        var raftSettings = context.settings.raft
+        raftSettings.tellsCommitsAtOnce = machine.traits.isReadOnFollowers
+        let raft = Raft(
+            replica: context.replicaID,
+            restored: restored,
+            settings: raftSettings,
+            seed: seed &+ id.number &* 0x9e37_79b9_7f4a_7c15
+        )
+        let slot = replicas.slotCount
+        let replica = Replica(
+            id: id,
+            slot: slot,
+            machine: machine,
+            raft: raft,
+            boots: context.boots
+        )
+        replica.placement = placement
+        replica.repair.isArriving = stored.isArriving
+        replica.snapshots.lastBytes = stored.snapshotBytes
+        replica.snapshots.savedIndex = restored.snapshot.index
+        if let time = machine.time { replica.time.observe(time, at: .zero) }
+        replica.time.begin(at: context.now)
+        replicas.insert(replica)
+        // A crash between a snapshot's rename and its mark would leave a gap before new entries, and the
+        // journal may hold entries of a log that the snapshot replaced.
+        if raft.snapshot.index > .zero {
+            let replacesLog = raft.lastIndex == raft.snapshot.index
+            journal.add(raft.snapshot, replacesLog: replacesLog, of: replica)
+        }
+        if raft.isDamaged { repair.begin(replica) }
+        machine.didOpen(replica)
+        return replica
+    }
+
+    /// Removes a replica from memory and fails its pending requests.
+    ///
+    /// Its files are not touched.
+    ///
+    /// It must not be called during a step.
+    public func close(_ replica: Replica, failingWith refusal: Refusal) {
+        proposals.failAll(in: replica, with: refusal)
+        reads.failAll(in: replica, with: refusal)
+        transfers.finish(replica, .refused(refusal))
+        replica.machine.willClose(replica, failingWith: refusal)
+        journal.forget(replica)
+        replicas.remove(replica)
+        context.cluster.didClose(replica)
+    }
+
+    /// Wakes the quiescent groups that this shard leads and that match.
+    public func wakeLeaders(where matches: (Replica) -> Bool = { _ in true }) {
+        for replica in replicas
+        where replica.isLeader && replica.raft.isQuiescent && matches(replica) {
+            replica.raft.wake()
+            replicas.touch(replica)
+        }
+    }
+
+    /// Handles an item that a peer has sent for a group.
+    ///
+    /// Items for unknown groups are dropped.
+    public func receive(_ item: PeerItem, for group: GroupID, from node: NodeID) {
+        guard peers.isEnabled, let replica = replicas[group], !replica.isLeaving else { return }
+        switch item {
+        case .raft(_, let message): receive(message, from: node, in: replica)
+        case .proposal(_, let proposal): proposals.receive(proposal, from: node, in: replica)
+        case .proposalRefused(_, let sequence, let reason):
+            proposals.receiveRefusal(of: sequence, reason, in: replica)
+        case .proposalReturned(_, let sequence, let payload):
+            proposals.receiveReturn(of: sequence, payload, in: replica)
+        case .read(_, let sequence): reads.receiveRequest(sequence, from: node, in: replica)
+        case .readReply(_, let sequence, let index):
+            reads.finishRound(sequence, at: index, in: replica)
+        case .snapshotChunk(_, let chunk): snapshotInstaller.receive(chunk, from: node, in: replica)
+        case .snapshotProgress(_, let progress):
+            snapshotSender.receive(progress, from: node, in: replica)
+        case .greeting, .promise, .leads, .note:
+            preconditionFailure("node-level items belong to the control plane")
+        }
+        replicas.touch(replica)
+    }
+
+    /// The journal's append in flight is durable.
+    public func didAppend() {
+        journal.didAppend { replica, receipt in
+            replica.raft.persisted(receipt.receipt)
+            send(receipt.messages, in: replica)
+            replicas.touch(replica)
+        }
+    }
+
+    /// Ends a turn: emits the frames and starts the next journal append.
+    public func flush() {
+        peers.flush()
+        journal.flush()
+    }
+
+    private func receive(_ message: Message, from node: NodeID, in replica: Replica) {
+        guard message.source == ReplicaID(node.number) else { return }
+        if case .timeoutNow = message.body, !eligibility.isEligible || !replica.machine.canLead {
+            return replica.raft.decline(message)
+        }
+        if case .append(let append) = message.body, !replica.machine.accepts(append, in: replica) {
+            return
+        }
+        replica.raft.step(message)
+    }
+
+    private func send(_ messages: [Message], in replica: Replica) {
+        for message in messages {
+            if case .installSnapshot(let mark) = message.body {
+                snapshotSender.begin(mark, to: message.target, in: replica)
+            } else {
+                peers.send(.raft(replica.id, message), to: NodeID(message.target.number))
+            }
+        }
+    }
+}
+
+// Time.
+extension ReplicationEngine {
+    /// Updates the clock that timestamps commands, without running a tick.
+    public func noteTime(_ now: Instant) { context.now = max(context.now, now) }
+
+    /// Updates the clock.
+    ///
+    /// Returns true if a tick has begun, which the caller must end with `finishTick`.
+    ///
+    /// The first call always ticks, so that the only voter of a group leads at once. After a pause only one
+    /// tick passes, because the shard cannot know how long the other nodes waited.
+    public func beginTick(at now: Instant) -> Bool {
+        noteTime(now)
+        let length = context.settings.tickNanoseconds
+        if let due = nextTickAt {
+            guard now >= due else { return false }
+            lateTicks = now >= due + length ? lateTicks + 1 : 0
+        } else {
+            for replica in replicas { replica.time.begin(at: now) }
+        }
+        nextTickAt = now + length
+        context.tick = context.tick.next
+        return true
+    }
+
+    /// Ticks the awake replicas; quiescent ones cost nothing.
+    ///
+    /// `isStarved` says that this shard gets much less CPU time than another node does.
+    public func finishTick(snapshotBytesPerSecond: Int, isStarved: Bool) {
+        snapshotSender.beginTick(bytesPerSecond: snapshotBytesPerSecond)
+        replicas.tickAwake { replica in
+            tick(replica)
+            return !replica.isIdle || !replica.raft.isQuiescent
+        }
+        snapshotSender.finishTick()
+        journal.tick()
+        eligibility.tick(isStarved: isStarved)
+    }
+
+    private func tick(_ replica: Replica) {
+        if replica.waitsForLeader { replica.raft.wake() }
+        tickRaft(replica)
+        repair.tick(replica)
+        proposals.tick(replica)
+        reads.tick(replica)
+        replica.machine.tick(replica)
+        snapshotInstaller.tick(replica)
+        snapshotSender.tick(replica)
+        context.cluster.tick(replica)
+        if needsStep(replica) { replicas.touch(replica) }
+    }
+
+    private func tickRaft(_ replica: Replica) {
+        // A shard that may not send yet must not time out waiting for answers.
+        guard peers.isEnabled else { return }
+        let (cluster, own) = (context.cluster, context.replicaID)
+        if replica.isIdle, cluster.hasDesiredMembers(replica),
+            replica.raft.canQuiesce(excusing: { $0 != own && cluster.isSilent(NodeID($0.number)) })
+        {
+            replica.raft.quiesce()
+        } else {
+            replica.raft.tick()
+        }
+    }
+
+    /// After a start, thousands of replicas wait for elections; most ticks leave them nothing to do.
+    private func needsStep(_ replica: Replica) -> Bool {
+        !replica.isIdle || replica.raft.hasReady
+            || replica.reportedLeadership != Leadership(replica.raft)
+            || replica.snapshots.isSnapshotRequested || replica.snapshots.isFlushRequested
+            || replica.machine.needsStep
+    }
+}
+
+// Steps.
+extension ReplicationEngine {
+    /// Steps every touched replica.
+    public func step() { replicas.drainTouched(step) }
+
+    private func step(_ replica: Replica) {
+        reportLeadership(replica)
+        proposals.releaseHeldBack(replica)
+        replica.machine.willStep(replica)
+        reads.openRound(replica)
+        while replica.raft.hasReady {
+            let ready = replica.raft.takeReady()
+            process(ready, of: replica)
+            guard !ready.committed.isEmpty, replica.raft.hasBacklog else { continue }
+            // The rest of a long backlog waits for the next turn, so that other groups do not wait for it.
+            replicas.touch(replica)
+            break
+        }
+        if replica.raft.commitIndex > replica.raft.durableIndex { journal.noteOvertaken() }
+        reportLeadership(replica)
+        repair.finishIfComplete(replica)
+        transfers.update(replica)
+        reportConfiguration(replica)
+        reads.serve(replica)
+        replica.machine.didStep(replica)
+        snapshots.saveIfNeeded(replica)
+    }
+
+    /// Follows the order that `Ready` requires: send, persist, apply, then confirm reads.
+    private func process(_ ready: Ready, of replica: Replica) {
+        send(ready.messages, in: replica)
+        if let persist = ready.persist { journal.add(persist, of: replica) }
+        apply(ready.committed, in: replica)
+        for round in ready.readable {
+            for request in round.requests {
+                reads.finishRound(request.number, at: round.index, in: replica)
+            }
+        }
+        for request in ready.droppedReads {
+            reads.finishRound(request.number, at: nil, in: replica)
+        }
+    }
+
+    private func apply(_ entries: [Entry], in replica: Replica) {
+        guard let last = entries.last else { return }
+        let cluster = context.cluster
+        var byteCount = 0
+        for entry in entries {
+            #if MARTLET_MUTANTS
+            if context.settings.mutant == .entryBehindSnapshotIsSkipped, context.boots > 1,
+                entry.index == replica.raft.snapshot.index.next
+            {
+                continue
+            }
+            #endif
+            // Skipping a command of a newer version would make this replica diverge.
+            guard entry.kind != .command || cluster.canApply(entry.payload) else {
+                replica.raft.applied(upTo: entry.index.previous)
+                return context.stop(.outdated(replica.id, entry.index))
+            }
+            if entry.term > replica.appliedTerm {
+                proposals.reproposeLost(before: entry.term, in: replica)
+            }
+            if entry.kind == .command { apply(entry, in: replica) }
+            byteCount += entry.payload.count
+        }
+        snapshots.noteApplied(entryCount: entries.count, byteCount: byteCount, in: replica)
+        replica.raft.applied(upTo: last.index)
+        if replica.isLeader, last.term == replica.raft.term {
+            replica.time.lead(in: last.term, at: context.now)
+        }
+    }
+
+    private func apply(_ entry: Entry, in replica: Replica) {
+        guard let header = try? CommandHeader(decoding: entry.payload) else { return }
+        #if MARTLET_MUTANTS
+        if context.settings.mutant == .commitsSetLeaseTimeBack { replica.time.stopLeading() }
+        #endif
+        replica.time.observe(header.time, at: context.now)
+        let command = CommittedCommand(
+            header: header,
+            body: CommandHeader.body(of: entry.payload),
+            index: entry.index,
+            term: entry.term,
+            waiter: proposals.takeWaiter(of: header, in: replica)
+        )
+        replica.machine.apply(command, in: replica)
+    }
+
+    /// Reports a change of leadership, and discards the state of the previous one.
+    private func reportLeadership(_ replica: Replica) {
+        let (previous, current) = (replica.reportedLeadership, Leadership(replica.raft))
+        guard current != previous else { return }
+        replica.reportedLeadership = current
+        replica.forwarding.heldBackUntil = .zero
+        replica.reportedConfiguration.index = nil
+        #if MARTLET_MUTANTS
+        if context.settings.mutant == .slowCommandIsTakenForLost {
+            proposals.reproposeLost(before: current.term, in: replica)
+        }
+        #endif
+        if previous.leads(unlike: current) {
+            replica.time.stopLeading()
+            replica.snapshots.outgoing = []
+            replica.machine.didLoseLeadership(replica)
+            context.report(.lostLeadership(replica.id, previous.term))
+        }
+        if current.leads(unlike: previous) {
+            replica.forwarding.beginLeading(in: current.term)
+            context.report(.becameLeader(replica.id, current.term))
+        } else if let leader = replica.leaderNode, current.leader != previous.leader {
+            context.report(.followsLeader(replica.id, leader, current.term))
+        }
+        context.cluster.leadershipChanged(in: replica, from: previous)
+    }
+
+    private func reportConfiguration(_ replica: Replica) {
+        // This runs in every step, so it compares an index before it compares configurations.
+        let index = replica.raft.configurationIndex
+        guard index != replica.reportedConfiguration.index else { return }
+        if replica.raft.commitIndex >= index { replica.reportedConfiguration.index = index }
+        let committed = replica.raft.committedConfiguration
+        guard committed != replica.reportedConfiguration.committed else { return }
+        let isInitial = replica.reportedConfiguration.committed == nil
+        replica.reportedConfiguration.committed = committed
+        context.cluster.configurationCommitted(committed, in: replica, isInitial: isInitial)
+        guard !isInitial, !committed.isJoint else { return }
+        context.report(
+            .membersChanged(
+                replica.id,
+                voters: committed.voters.map { NodeID($0.number) },
+                learners: committed.learners.map { NodeID($0.number) }
+            )
+        )
+    }
+}
+
+/// The Raft state that a replica opens with.
+public struct StoredReplica: Sendable {
+    public var restored: RestoredReplica
+
+    /// The size of the snapshot file, or zero.
+    public var snapshotBytes: Int
+
+    /// Whether the disk has lost part of the replica.
+    public var isDamaged: Bool
+
+    /// Whether the replica needs a repair only because its group is moving to this node.
+    public var isArriving: Bool
+
+    public init(
+        _ restored: RestoredReplica,
+        snapshotBytes: Int = 0,
+        isDamaged: Bool = false,
+        isArriving: Bool = false
+    ) {
+        self.restored = restored
+        self.snapshotBytes = snapshotBytes
+        self.isDamaged = isDamaged
+        self.isArriving = isArriving
+    }
+}

@@ -1,0 +1,41 @@
+public import Bytes
+public import RaftCore
+
+/// The engine's timing and thresholds.
+public struct ReplicationSettings: Sendable {
+    public var tickNanoseconds: UInt64 = 50_000_000
+    public var raft = RaftSettings()
+
+    /// How long a request may wait: etcd's 5 seconds plus two election timeouts.
+    public var requestTimeoutTicks = 140
+
+    /// How long a follower waits for the answer to a read round before it asks again.
+    public var readRetryTicks = 10
+
+    /// How long a snapshot transfer may make no progress before it is abandoned.
+    public var snapshotStallTicks = 100
+
+    /// A snapshot is due after this many applied entries.
+    public var snapshotEntries = 200_000
+
+    /// A snapshot is also due after this many applied bytes.
+    public var snapshotBytes = 256 << 20
+
+    /// How long an append may take before the shard transfers its leaderships.
+    public var appendStallTicks = 40
+
+    /// How long appends may lag four times behind the other nodes' before it does so.
+    public var appendLagTicks = 10
+
+    /// The delay before a write is retried on a full disk.
+    public var storageRetryTicks = 20
+
+    /// Returns a payload's CRC-32C if it can be derived without reading all of it.
+    public var knownChecksum: @Sendable (ByteSlice) -> UInt32? = { _ in nil }
+
+    #if MARTLET_MUTANTS
+    public var mutant: GroupsMutant?
+    #endif
+
+    public init() {}
+}

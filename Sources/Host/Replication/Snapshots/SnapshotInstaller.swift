@@ -1,0 +1,185 @@
+internal import Bytes
+internal import Model
+internal import PeerWire
+public import RaftCore
+
+/// The follower's side of a snapshot transfer.
+///
+/// Chunks are written in order. The replica's state is replaced only after the whole snapshot is durable
+/// and has been verified.
+public final class SnapshotInstaller {
+    private let context: ReplicationContext
+    private let journal: JournalWriter
+    private let peers: PeerMessenger
+    private let scheduler: SnapshotScheduler
+
+    init(
+        _ context: ReplicationContext,
+        journal: JournalWriter,
+        peers: PeerMessenger,
+        scheduler: SnapshotScheduler
+    ) {
+        self.context = context
+        self.journal = journal
+        self.peers = peers
+        self.scheduler = scheduler
+    }
+
+    /// A chunk was written.
+    ///
+    /// `received` may skip ahead over files that this disk already has.
+    public func didWrite(_ mark: SnapshotMark, received: UInt64, in replica: Replica) {
+        guard var incoming = takeIncoming(mark, in: replica) else { return }
+        incoming.isWriting = false
+        incoming.received = received
+        replica.snapshots.incoming = incoming
+        reply(.more, to: incoming, in: replica)
+    }
+
+    /// A chunk could not be written, or the snapshot is invalid.
+    public func didFail(_ mark: SnapshotMark, in replica: Replica) {
+        if let incoming = takeIncoming(mark, in: replica) {
+            reply(.refused, to: incoming, in: replica)
+        }
+    }
+
+    /// The whole snapshot is durable.
+    public func install(_ snapshot: any MachineSnapshot, at mark: SnapshotMark, in replica: Replica)
+    {
+        guard let incoming = takeIncoming(mark, in: replica) else { return }
+        guard mark.index > replica.raft.commitIndex else {
+            return reply(.done, to: incoming, in: replica)
+        }
+        guard restore(replica, from: snapshot) else {
+            return reply(.refused, to: incoming, in: replica)
+        }
+        replica.proposals.noteSnapshot()
+        // As in Raft, a log that agrees with the snapshot at its index keeps its later entries.
+        let isInLog = replica.raft.term(at: mark.index) == mark.term
+        journal.dropEntries(of: replica.id, upTo: isInLog ? mark.index : LogIndex(.max))
+        replica.raft.snapshotReceived(mark, from: incoming.leader, term: incoming.term)
+        replica.snapshots.entriesSince = 0
+        replica.snapshots.bytesSince = 0
+        replica.snapshots.savedIndex = mark.index
+        replica.snapshots.savedAt = nil
+        // A bulk machine's next snapshot does not rewrite the files that came with this one.
+        replica.snapshots.lastBytes =
+            replica.bulkMachine == nil ? Int(clamping: incoming.received) : 0
+        journal.add(mark, replacesLog: !isInLog, of: replica)
+        reply(.done, to: incoming, in: replica)
+        context.report(.snapshotInstalled(replica.id, mark.index))
+    }
+
+    func receive(_ chunk: SnapshotChunk, from node: NodeID, in replica: Replica) {
+        guard chunk.leader == ReplicaID(node.number), chunk.term >= replica.raft.term,
+            chunk.mark.index > replica.raft.commitIndex
+        else { return reply(.done, chunk.mark, received: chunk.totalBytes, to: node, in: replica) }
+        guard replica.snapshots.incoming?.isWriting != true else { return }
+        if chunk.offset == 0, !begin(chunk, in: replica) {
+            return reply(.refused, chunk.mark, received: 0, to: node, in: replica)
+        }
+        guard var incoming = replica.snapshots.incoming, incoming.mark == chunk.mark,
+            incoming.leader == chunk.leader, incoming.received == chunk.offset
+        else { return }
+        incoming.received += UInt64(chunk.bytes.count)
+        incoming.lastProgress = context.tick
+        incoming.isWriting = true
+        replica.snapshots.incoming = incoming
+        let range = SnapshotChunkRange(
+            mark: chunk.mark,
+            offset: chunk.offset,
+            totalBytes: chunk.totalBytes
+        )
+        context.output.submit(.receive(replica.id, range, bytes: chunk.bytes))
+    }
+
+    /// Abandons a stalled transfer from a former leader, which would block this replica's own snapshots.
+    ///
+    /// The current leader's transfer stays, because it may be waiting for its throttle.
+    func tick(_ replica: Replica) {
+        guard let incoming = replica.snapshots.incoming, !incoming.isWriting,
+            incoming.lastProgress + context.settings.snapshotStallTicks < context.tick
+        else { return }
+        #if MARTLET_MUTANTS
+        if context.settings.mutant == .throttledLeaderIsGivenUp {
+            return replica.snapshots.incoming = nil
+        }
+        #endif
+        let isCurrent =
+            replica.raft.leader == incoming.leader && replica.raft.term == incoming.term
+            && replica.raft.commitIndex < incoming.mark.index
+        if !isCurrent { replica.snapshots.incoming = nil }
+    }
+
+    /// Returns false if the transfer cannot start now.
+    private func begin(_ chunk: SnapshotChunk, in replica: Replica) -> Bool {
+        if let machine = replica.bulkMachine {
+            guard machine.hasSpace(forCopyOf: Int(clamping: chunk.totalBytes)) else {
+                let reason = "not enough disk space for a replica of \(chunk.totalBytes) bytes"
+                context.report(.snapshotFailed(replica.id, reason))
+                // An earlier, unfinished transfer must not block the snapshots that free space.
+                replica.snapshots.incoming = nil
+                return false
+            }
+            saveBeforeReceiving(replica)
+        }
+        // No snapshot is taken during a transfer, and the journal would keep everything for the owed one.
+        guard !replica.owesSnapshot else {
+            scheduler.request(replica)
+            return false
+        }
+        replica.snapshots.incoming = IncomingSnapshot(
+            mark: chunk.mark,
+            leader: chunk.leader,
+            term: chunk.term,
+            received: 0,
+            lastProgress: context.tick,
+            isWriting: false
+        )
+        return true
+    }
+
+    /// A bulk transfer may take hours, during which unsaved data would hold memory and journal files.
+    private func saveBeforeReceiving(_ replica: Replica) {
+        guard !replica.raft.isDamaged, replica.hasUnsavedEntries, !replica.snapshots.isSaving else {
+            return
+        }
+        replica.snapshots.incoming = nil
+        scheduler.request(replica)
+        scheduler.saveIfNeeded(replica)
+    }
+
+    private func takeIncoming(_ mark: SnapshotMark, in replica: Replica) -> IncomingSnapshot? {
+        context.replicas.touch(replica)
+        return replica.snapshots.incoming?.mark == mark ? replica.snapshots.incoming.take() : nil
+    }
+
+    private func restore(_ replica: Replica, from snapshot: any MachineSnapshot) -> Bool {
+        #if MARTLET_MUTANTS
+        if context.settings.mutant == .snapshotInstallKeepsOldState { return true }
+        #endif
+        guard replica.machine.restore(from: snapshot, in: replica) else { return false }
+        if let time = replica.machine.time { replica.time.observe(time, at: context.now) }
+        return true
+    }
+
+    private func reply(
+        _ verdict: SnapshotProgress.Verdict,
+        to incoming: IncomingSnapshot,
+        in replica: Replica
+    ) {
+        let leader = NodeID(incoming.leader.number)
+        reply(verdict, incoming.mark, received: incoming.received, to: leader, in: replica)
+    }
+
+    private func reply(
+        _ verdict: SnapshotProgress.Verdict,
+        _ mark: SnapshotMark,
+        received: UInt64,
+        to node: NodeID,
+        in replica: Replica
+    ) {
+        let progress = SnapshotProgress(index: mark.index, received: received, verdict: verdict)
+        peers.send(.snapshotProgress(replica.id, progress), to: node)
+    }
+}

@@ -1,0 +1,166 @@
+public import Model
+public import RaftCore
+
+/// Decides when replicas take snapshots, and tells the journal what they cover.
+///
+/// A snapshot is written from a copy of the state, off the shard. Each replica has at most one in progress.
+public final class SnapshotScheduler {
+    /// The payload bytes that all replicas have applied since the start; the journal grows by as much.
+    public private(set) var appliedBytes = 0
+
+    private let context: ReplicationContext
+    private let journal: JournalWriter
+
+    init(_ context: ReplicationContext, journal: JournalWriter) {
+        self.context = context
+        self.journal = journal
+    }
+
+    /// Has the replica take a snapshot as soon as it can.
+    public func request(_ replica: Replica) {
+        replica.snapshots.isSnapshotRequested = true
+        context.replicas.touch(replica)
+    }
+
+    /// Has a bulk machine write its data to its files, with or without a snapshot.
+    public func requestFlush(_ replica: Replica) {
+        replica.snapshots.isFlushRequested = true
+        context.replicas.touch(replica)
+    }
+
+    /// Requests snapshots of groups whose entries keep a journal of `journalBytes` from shrinking.
+    ///
+    /// A snapshot larger than the journal is skipped, or two large groups would trigger each other forever.
+    /// Bulk machines are skipped up to `bulkJournalBytes`, the length that their regular flushes cause.
+    public func unpin(_ groups: [GroupID], journalBytes: Int, bulkJournalBytes: Int) {
+        let isLong = journalBytes > bulkJournalBytes
+        for id in groups {
+            guard let replica = context.replicas[id] else { continue }
+            context.replicas.touch(replica)
+            guard isLong || replica.bulkMachine == nil, !replica.snapshots.isSaving else {
+                continue
+            }
+            let hasUnsaved = replica.hasUnsavedEntries
+            if hasUnsaved, replica.snapshots.lastBytes <= journalBytes { request(replica) }
+            if isLong, !hasUnsaved || replica.snapshots.isReceiving { carryForward(replica) }
+        }
+    }
+
+    /// A snapshot is durable.
+    public func didSave(_ mark: SnapshotMark, byteCount: Int, in replica: Replica) {
+        replica.snapshots.saving = nil
+        replica.snapshots.lastBytes = byteCount
+        replica.snapshots.savedIndex = max(replica.snapshots.savedIndex, mark.index)
+        replica.raft.snapshotTaken(mark)
+        journal.add(mark, replacesLog: false, of: replica)
+        context.replicas.touch(replica)
+    }
+
+    /// A flush is durable.
+    ///
+    /// Raft's log is compacted, but the journal keeps the entries.
+    public func didFlush(_ mark: SnapshotMark, in replica: Replica) {
+        precondition(replica.snapshots.saving?.mark == mark, "no such flush is in progress")
+        replica.snapshots.saving = nil
+        replica.raft.snapshotTaken(mark)
+        #if MARTLET_MUTANTS
+        if context.settings.mutant == .flushIsMarkedAsSnapshot {
+            journal.add(mark, replacesLog: false, of: replica)
+        }
+        #endif
+        context.replicas.touch(replica)
+    }
+
+    /// A snapshot or flush failed.
+    ///
+    /// Returns false if it belonged to an earlier replica of the group.
+    public func didFail(_ mark: SnapshotMark, in replica: Replica) -> Bool {
+        context.replicas.touch(replica)
+        guard replica.snapshots.saving?.mark == mark else { return false }
+        replica.snapshots.saving = nil
+        replica.snapshots.savedAt = nil
+        replica.snapshots.retryAt = context.tick + context.settings.storageRetryTicks
+        let unflushed = replica.bulkMachine?.unflushedByteCount ?? 0
+        replica.snapshots.bytesSince = max(replica.snapshots.bytesSince, unflushed)
+        return true
+    }
+
+    func noteApplied(entryCount: Int, byteCount: Int, in replica: Replica) {
+        replica.snapshots.entriesSince += entryCount
+        replica.snapshots.bytesSince += byteCount
+        appliedBytes += byteCount
+    }
+
+    /// Starts a snapshot or flush if one is due or was requested.
+    func saveIfNeeded(_ replica: Replica) {
+        guard !replica.snapshots.isSaving, !replica.snapshots.isReceiving,
+            !replica.snapshots.isFileInUse
+        else { return }
+        let isRequired =
+            replica.snapshots.isSnapshotRequested || isDue(replica) || needsFirstSnapshot(replica)
+        guard isRequired || replica.snapshots.isFlushRequested, let mark = mark(for: replica) else {
+            return
+        }
+        let kind =
+            replica.bulkMachine?.prepareSave(at: mark, isSnapshotRequired: isRequired, in: replica)
+            ?? .snapshot
+        precondition(kind == .snapshot || !isRequired, "a flush cannot replace a required snapshot")
+        replica.snapshots.saving = (mark, kind)
+        replica.snapshots.isSnapshotRequested = false
+        replica.snapshots.isFlushRequested = false
+        replica.snapshots.bytesSince = 0
+        guard kind == .snapshot else { return }
+        replica.snapshots.entriesSince = 0
+        replica.snapshots.savedAt = appliedBytes
+        context.output.submit(.save(replica.id, mark, replica.machine.snapshot()))
+    }
+
+    /// Nil while the applied index is beyond the synced log: such a snapshot would leave a gap behind it.
+    private func mark(for replica: Replica) -> SnapshotMark? {
+        #if MARTLET_MUTANTS
+        if let mark = mutatedMark(for: replica, context.settings.mutant) { return mark }
+        #endif
+        let index = replica.raft.appliedIndex
+        guard index <= replica.raft.durableIndex, let term = replica.raft.term(at: index) else {
+            return nil
+        }
+        let configuration = replica.raft.configuration(at: index)
+        return SnapshotMark(index: index, term: term, configuration: configuration)
+    }
+
+    /// A snapshot writes the whole state, so a large one waits for a proportionate amount of log.
+    private func isDue(_ replica: Replica) -> Bool {
+        let (entries, bytes) = (replica.snapshots.entriesSince, replica.snapshots.bytesSince)
+        guard entries >= context.settings.snapshotEntries || bytes >= context.settings.snapshotBytes
+        else { return false }
+        let logged = bytes + entries * ReplicationLimits.entryOverheadBytes
+        return logged >= replica.snapshots.lastBytes / ReplicationLimits.snapshotStateShare
+    }
+
+    /// A bulk machine's first snapshot creates its directories, which costs as much as several flushes.
+    ///
+    /// Left to the first flush, it would be due for all partitions of a topic at once, when memory is short.
+    private func needsFirstSnapshot(_ replica: Replica) -> Bool {
+        replica.bulkMachine != nil && replica.raft.snapshot.index == .zero
+            && replica.raft.appliedIndex > .zero && !replica.isMarkedDamaged
+            && context.tick >= replica.snapshots.retryAt
+    }
+
+    /// Writes the entries after a replica's snapshot again, so that the files that hold them can be deleted.
+    ///
+    /// No snapshot covers uncommitted entries, and none is taken while one arrives; either may last for
+    /// hours. All entries go into one batch or none do, because an entry replaces those after it.
+    private func carryForward(_ replica: Replica) {
+        guard !replica.isMarkedDamaged else { return }
+        let entries = replica.raft.durableTail(
+            upTo: ReplicationLimits.carriedBytesMax - journal.queuedBytes
+        )
+        #if MARTLET_MUTANTS
+        if context.settings.mutant == .carriedEntriesLackTheLast {
+            return journal.rewrite(entries.dropLast(), of: replica.id)
+        }
+        #endif
+        journal.rewrite(entries, of: replica.id)
+        context.counters.entriesCarried += UInt64(entries.count)
+    }
+}

@@ -1,0 +1,214 @@
+public import Bytes
+public import Model
+internal import PeerWire
+public import RaftCore
+
+/// Streams snapshots to followers that need entries which the log no longer has.
+///
+/// Bulk snapshots are queued and sent a few at a time. A replica that is being sent is not flushed on
+/// either side, so it holds memory and old journal files, whereas a queued one holds nothing.
+public final class SnapshotSender {
+    /// Transfers that wait for each other.
+    ///
+    /// Learners are apart, so that a long move never delays a voter.
+    private struct Lane: Hashable {
+        let target: ReplicaID
+        let isVoter: Bool
+    }
+
+    private let context: ReplicationContext
+    private let peers: PeerMessenger
+    private let scheduler: SnapshotScheduler
+    private var throttle: SnapshotThrottle
+
+    /// Bulk transfers, oldest first.
+    ///
+    /// An entry whose transfer has ended is removed at the next tick.
+    private var queue: [(replica: Replica, ticket: UInt64)] = []
+    private var lastTicket: UInt64 = 0
+
+    /// The last tick at which a transfer asked for bandwidth.
+    private var lastActive: Tick?
+
+    init(_ context: ReplicationContext, peers: PeerMessenger, scheduler: SnapshotScheduler) {
+        self.context = context
+        self.peers = peers
+        self.scheduler = scheduler
+        throttle = SnapshotThrottle(tickNanoseconds: context.settings.tickNanoseconds)
+    }
+
+    /// Whether a transfer has used or awaited bandwidth within about the last election timeout.
+    public var isActive: Bool {
+        lastActive.map { context.tick <= $0 + context.settings.raft.electionTicks } ?? false
+    }
+
+    /// A chunk that was requested for `target` has been read.
+    public func didRead(
+        _ range: SnapshotChunkRange,
+        bytes: ByteSlice,
+        for target: ReplicaID,
+        in replica: Replica
+    ) {
+        context.replicas.touch(replica)
+        guard let index = transfer(of: range.mark.index, to: target, in: replica),
+            case .reading = replica.snapshots.outgoing[index].stage
+        else { return }
+        replica.snapshots.outgoing[index].stage = .sent
+        // Placed groups are many, and most of their chunks are short.
+        if replica.placement.replicas != nil {
+            throttle.refund(ReplicationLimits.snapshotChunkBytes - bytes.count)
+        }
+        if let machine = replica.bulkMachine, range.offset == 0 {
+            let storedBytes = min(UInt64(machine.storedByteCount), range.totalBytes)
+            replica.snapshots.outgoing[index].fileEnd = range.totalBytes - storedBytes
+        }
+        let chunk = SnapshotChunk(
+            mark: range.mark,
+            term: replica.snapshots.outgoing[index].term,
+            leader: context.replicaID,
+            offset: range.offset,
+            totalBytes: range.totalBytes,
+            bytes: bytes
+        )
+        peers.send(.snapshotChunk(replica.id, chunk), to: NodeID(target.number))
+    }
+
+    /// A chunk could not be read.
+    public func didFailToRead(_ mark: SnapshotMark, for target: ReplicaID, in replica: Replica) {
+        context.replicas.touch(replica)
+        if let index = transfer(of: mark.index, to: target, in: replica) {
+            pause(index, in: replica)
+        }
+        // The file may never be readable again: a save that failed after its rename has replaced it.
+        if replica.hasUnsavedEntries { scheduler.request(replica) }
+    }
+
+    func begin(_ mark: SnapshotMark, to target: ReplicaID, in replica: Replica) {
+        replica.snapshots.outgoing.removeAll { $0.target == target }
+        replica.snapshots.outgoing.append(
+            OutgoingSnapshot(
+                target: target,
+                mark: mark,
+                term: replica.raft.term,
+                lastProgress: context.tick
+            )
+        )
+        let index = replica.snapshots.outgoing.count - 1
+        guard replica.bulkMachine != nil else { return readChunk(at: 0, index, in: replica) }
+        lastTicket += 1
+        replica.snapshots.outgoing[index].stage = .queued
+        replica.snapshots.outgoing[index].ticket = lastTicket
+        queue.append((replica, lastTicket))
+    }
+
+    func receive(_ progress: SnapshotProgress, from node: NodeID, in replica: Replica) {
+        let target = ReplicaID(node.number)
+        guard let index = transfer(of: progress.index, to: target, in: replica) else { return }
+        replica.snapshots.outgoing[index].lastProgress = context.tick
+        switch progress.verdict {
+        case .more:
+            guard case .sent = replica.snapshots.outgoing[index].stage else { return }
+            replica.snapshots.outgoing[index].received = progress.received
+            readChunk(at: progress.received, index, in: replica)
+        case .done:
+            replica.snapshots.outgoing.remove(at: index)
+            replica.raft.snapshotSent(to: target, delivered: true)
+        case .refused: pause(index, in: replica)
+        }
+    }
+
+    /// Renews the throttle's allowance, and gives it first to bulk snapshots whose file is half sent.
+    ///
+    /// Such a replica cannot be flushed, so its producers would soon be rejected.
+    func beginTick(bytesPerSecond: Int) {
+        throttle.passTick(bytesPerSecond: bytesPerSecond)
+        for (replica, ticket) in queue where throttle.isOpen && !replica.isClosed {
+            let index = replica.snapshots.outgoing.firstIndex {
+                $0.ticket == ticket && $0.received < $0.fileEnd
+            }
+            if let index { resumeIfThrottled(index, in: replica) }
+        }
+    }
+
+    /// Resumes the replica's unqueued transfers, and abandons those that have stalled.
+    func tick(_ replica: Replica) {
+        guard replica.snapshots.hasOutgoing else { return }
+        for index in replica.snapshots.outgoing.indices
+        where replica.snapshots.outgoing[index].ticket == nil {
+            resumeIfThrottled(index, in: replica)
+        }
+        for transfer in replica.snapshots.outgoing
+        where transfer.lastProgress + context.settings.snapshotStallTicks < context.tick {
+            replica.snapshots.outgoing.removeAll { $0.target == transfer.target }
+            replica.raft.snapshotSent(to: transfer.target, delivered: false)
+        }
+    }
+
+    /// Gives the remaining allowance to the queue, oldest first.
+    func finishTick() {
+        guard !queue.isEmpty else { return }
+        var running: [Lane: Int] = [:]
+        queue = queue.filter { replica, ticket in
+            guard !replica.isClosed,
+                let index = replica.snapshots.outgoing.firstIndex(where: { $0.ticket == ticket })
+            else { return false }
+            let target = replica.snapshots.outgoing[index].target
+            let lane = Lane(target: target, isVoter: replica.raft.configuration.isVoter(target))
+            switch replica.snapshots.outgoing[index].stage {
+            case .paused: return false
+            case .reading, .throttled, .sent: resumeIfThrottled(index, in: replica)
+            case .queued:
+                let hasRoom = running[lane, default: 0] < ReplicationLimits.bulkTransfersPerNodeMax
+                guard start(index, in: replica, if: hasRoom) else { return true }
+            }
+            running[lane, default: 0] += 1
+            return true
+        }
+    }
+
+    private func start(_ index: Int, in replica: Replica, if hasRoom: Bool) -> Bool {
+        replica.snapshots.outgoing[index].lastProgress = context.tick
+        guard !replica.owesSnapshot else {
+            // No snapshot file has what the follower lacks yet.
+            if context.tick >= replica.snapshots.retryAt { scheduler.request(replica) }
+            return false
+        }
+        guard throttle.isOpen, hasRoom else { return false }
+        // Jobs run in order, so a snapshot in progress is the newest by the time of the read.
+        let mark = replica.snapshots.saving?.mark ?? replica.raft.snapshot
+        replica.snapshots.outgoing[index].mark = mark
+        readChunk(at: 0, index, in: replica)
+        return true
+    }
+
+    private func transfer(of index: LogIndex, to target: ReplicaID, in replica: Replica) -> Int? {
+        replica.snapshots.outgoing.firstIndex { $0.target == target && $0.mark.index == index }
+    }
+
+    private func readChunk(at offset: UInt64, _ index: Int, in replica: Replica) {
+        lastActive = context.tick
+        guard throttle.isOpen else {
+            replica.snapshots.outgoing[index].stage = .throttled(offset: offset)
+            return
+        }
+        throttle.spend(ReplicationLimits.snapshotChunkBytes)
+        replica.snapshots.outgoing[index].stage = .reading
+        let transfer = replica.snapshots.outgoing[index]
+        context.output.submit(
+            .read(replica.id, transfer.mark, offset: offset, target: transfer.target)
+        )
+    }
+
+    /// Waiting for the throttle does not count as stalling.
+    private func resumeIfThrottled(_ index: Int, in replica: Replica) {
+        guard case .throttled(let offset) = replica.snapshots.outgoing[index].stage else { return }
+        replica.snapshots.outgoing[index].lastProgress = context.tick
+        readChunk(at: offset, index, in: replica)
+    }
+
+    /// Delays the retry, which Raft would start with its next heartbeat and which would fail again.
+    private func pause(_ index: Int, in replica: Replica) {
+        replica.snapshots.outgoing[index].stage = .paused
+        replica.snapshots.outgoing[index].lastProgress = context.tick
+    }
+}

@@ -1,0 +1,107 @@
+public import Model
+public import RaftCore
+
+/// The state of one replica's snapshots.
+public struct SnapshotState {
+    /// The entries applied since the last snapshot began.
+    public internal(set) var entriesSince = 0
+
+    /// The bytes applied since the last snapshot or flush began.
+    public internal(set) var bytesSince = 0
+
+    /// The index of the last durable snapshot.
+    ///
+    /// Raft's snapshot index is ahead of it after a flush.
+    public internal(set) var savedIndex = LogIndex.zero
+
+    /// `SnapshotScheduler.appliedBytes` when the last snapshot began.
+    ///
+    /// It is nil if that snapshot failed, came from the leader or predates this start. A bulk machine's
+    /// files are known to agree with its snapshot only when it is not nil.
+    public internal(set) var savedAt: Int?
+
+    /// The size of the last snapshot file, or zero.
+    public internal(set) var lastBytes = 0
+
+    /// The snapshot or flush that is being written.
+    public internal(set) var saving: (mark: SnapshotMark, kind: SaveKind)?
+
+    /// After a failure, optional snapshots wait until this tick.
+    public internal(set) var retryAt = Tick.zero
+
+    var isSnapshotRequested = false
+    var isFlushRequested = false
+    var outgoing: [OutgoingSnapshot] = []
+    var incoming: IncomingSnapshot?
+
+    public var isSaving: Bool { saving != nil }
+
+    public var isReceiving: Bool { incoming != nil }
+
+    /// Whether a follower needs a snapshot, even if its transfer is queued or paused.
+    public var hasOutgoing: Bool { !outgoing.isEmpty }
+
+    /// Whether a transfer is reading this replica's files.
+    public var isStreaming: Bool { outgoing.contains(where: \.isStreaming) }
+
+    /// Whether a transfer is reading the snapshot file itself, which a new snapshot would replace.
+    ///
+    /// A bulk machine's other files do not count: sending them may take hours, and memory would fill.
+    var isFileInUse: Bool { outgoing.contains { $0.isStreaming && $0.received < $0.fileEnd } }
+
+    var isIdle: Bool { !isSaving && outgoing.isEmpty && incoming == nil }
+}
+
+/// A snapshot in transfer to a follower, one chunk at a time.
+struct OutgoingSnapshot {
+    enum Stage {
+        /// A bulk snapshot waits for its turn; its mark is chosen when it starts.
+        case queued
+
+        /// A chunk is being read from disk.
+        case reading
+
+        /// The chunk at this offset waits for the throttle.
+        case throttled(offset: UInt64)
+
+        /// A chunk was sent, and the follower has not reported its progress.
+        case sent
+
+        /// The follower rejected the snapshot or it was unreadable. Raft retries once it has stalled.
+        case paused
+    }
+
+    var stage = Stage.reading
+    var target: ReplicaID
+    var mark: SnapshotMark
+    var term: Term
+    var lastProgress: Tick
+
+    /// Identifies a bulk snapshot in the sender's queue.
+    var ticket: UInt64?
+
+    /// The bytes that the follower has.
+    var received: UInt64 = 0
+
+    /// The offset at which the snapshot file ends and a bulk machine's other files begin.
+    var fileEnd = UInt64.max
+
+    var isStreaming: Bool {
+        switch stage {
+        case .reading, .throttled, .sent: true
+        case .queued, .paused: false
+        }
+    }
+}
+
+/// A snapshot in transfer from the leader.
+struct IncomingSnapshot {
+    var mark: SnapshotMark
+    var leader: ReplicaID
+    var term: Term
+    var received: UInt64
+    var lastProgress: Tick
+
+    /// Whether a chunk is being written; no other is accepted meanwhile.
+    var isWriting: Bool
+}

@@ -1,0 +1,255 @@
+import Bytes
+import Controller
+import Credentials
+import Model
+import Replication
+import Testing
+
+@testable import ControlPlane
+
+@Suite struct CommandTests {
+    private let header = CommandHeader(
+        kind: .createTopic,
+        origin: NodeID(.max),
+        sequence: 7 << 40,
+        time: GroupTime(1 << 53)
+    )
+
+    @Test func aPayloadIsTheHeaderAndTheRequestAsItCame() throws {
+        let payload = ByteSlice("request").withUnsafeBytes { header.payload($0) }
+        #expect(try CommandHeader(decoding: payload) == header)
+        #expect(CommandHeader.body(of: payload) == "request")
+        #expect(payload.count == CommandHeader.byteCount + 7)
+    }
+
+    /// Only where it counts is it there: older versions do not know it.
+    @Test func aLoginFollowsTheHeader() throws {
+        var header = header
+        header.login = Login(.max)
+        let payload = ByteSlice("request").withUnsafeBytes { header.payload($0) }
+        #expect(try CommandHeader(decoding: payload) == header)
+        #expect(CommandHeader.body(of: payload) == "request")
+        #expect(payload.count == CommandHeader.byteCount + 8 + 7)
+        #expect(throws: DecodeError.truncated) {
+            try CommandHeader(decoding: payload[0..<CommandHeader.byteCount + 7])
+        }
+    }
+
+    @Test func aHeaderCutShortIsTruncated() {
+        let payload = ByteSlice("request").withUnsafeBytes { header.payload($0) }
+        for length in 0..<CommandHeader.byteCount {
+            #expect(throws: DecodeError.truncated) {
+                try CommandHeader(decoding: payload[0..<length])
+            }
+            #expect(CommandHeader.body(of: payload[0..<length]) == .empty)
+        }
+    }
+
+    /// Sums with a time from outside must not overflow, on every node that applies the entry.
+    @Test(arguments: [Int64(-1), (1 << 53) + 1, .max])
+    func aTimeOutOfThisWorldIsMalformed(time: Int64) {
+        var header = header
+        header.time = GroupTime(time)
+        let payload = ByteSlice("request").withUnsafeBytes { header.payload($0) }
+        #expect(throws: DecodeError.malformed("group time \(time) is out of range")) {
+            try CommandHeader(decoding: payload)
+        }
+    }
+
+    @Test func anUnknownKindHasNoLevel() {
+        #expect(CommandCatalog()[CommandKind(100)] == nil)
+        #expect(CommandCatalog()[.createTopic] == .streams)
+    }
+
+    private static let credential = SCRAMCredential(
+        mechanism: .sha256,
+        iterations: 4_096,
+        salt: "salt",
+        saltedPassword: "salted"
+    )
+
+    @Test(arguments: [
+        ClusterRecord.nodeRegistered(
+            NodeRecord(
+                id: NodeID(9),
+                name: "n9",
+                peerAddress: "[::1]:2380",
+                clientURLs: ["http://a:1", "http://b:2"]
+            )
+        ),
+        .keyspaceCreated("default"),
+        .keyspaceDropped("orders"),
+        .membersFounded([
+            MemberRecord(id: NodeID(1), peerURLs: ["http://a:1"]),
+            MemberRecord(id: NodeID(2), peerURLs: [], isLearner: true),
+        ]),
+        .memberAdded(MemberRecord(id: NodeID(3), peerURLs: ["http://c:1"], isLearner: true)),
+        .memberPromoted(NodeID(3)),
+        .memberRemoved(NodeID(3)),
+        .memberUpdated(NodeID(3), peerURLs: ["http://c:2", "http://d:2"]),
+        .topicCreated(
+            TopicCreation(
+                name: "orders",
+                id: TopicID(high: 1, low: .max),
+                partitionCount: 12,
+                replicationFactor: 3,
+                settings: [TopicSetting(name: "retention.ms", value: "-1")]
+            )
+        ),
+        .topicCreated(
+            TopicCreation(
+                name: "orders",
+                id: TopicID(high: 1, low: .max),
+                partitionCount: 2,
+                replicationFactor: 1,
+                placement: [[NodeID(2)], [NodeID(1)]]
+            )
+        ),
+        .memberRemoval(NodeID(3), .force),
+        .withLiveness(down: [NodeID(2)], .memberRemoval(NodeID(3), .finish)),
+        .withCapacities([ReplicaCapacity(node: NodeID(2), replicas: 300)], .keyspaceCreated("k")),
+        .topicDropped("orders"),
+        .partitionsAdded(topic: "orders", count: 24),
+        .partitionsAdded(topic: "orders", count: 25, placement: [[NodeID(1), NodeID(2)]]),
+        .groupConfigured(
+            GroupConfig(group: "g", settings: [TopicSetting(name: "a", value: "1")]),
+            removed: ["b"]
+        ),
+        .copiesThrottled(CopyThrottle(node: NodeID(1), bytesPerSecond: 1 << 40)),
+        .clusterConfigured(
+            ClusterConfigChange(
+                settings: [TopicSetting(name: "num.partitions", value: "3")],
+                removed: ["log.retention.ms"],
+                throttle: CopyThrottle(node: NodeID(0), bytesPerSecond: nil)
+            )
+        ),
+        .topicConfigured(
+            topic: "orders",
+            settings: [TopicSetting(name: "retention.bytes", value: "1")],
+            removed: ["retention.ms"]
+        ),
+        .userChanged(
+            UserChange(
+                name: "alice",
+                credentials: [credential],
+                removed: [.sha512],
+                condition: .userExists,
+                seed: "seed"
+            )
+        ),
+        .userDropped("alice"),
+        .partitionMoved(topic: "orders", partition: 3, to: [NodeID(1), NodeID(2)]),
+        .moveConcluded(GroupID(1_030), change: 3),
+        .leadersWanted([GroupID(1_030), GroupID(1_031)]),
+    ])
+    func aControlRecordReadsBackAsWritten(record: ClusterRecord) throws {
+        let bytes = ControlRecordCodec.encode(record)
+        #expect(try ControlRecordCodec.decode(ControlRecordCodec.kind(of: record), bytes) == record)
+        // Earlier versions' records of nodes end before the life of the disk, the address for Kafka's
+        // clients, the level, the rack, or the Kafka listeners.
+        var whole: [Int] = []
+        if case .nodeRegistered = record { whole = [16, 7, 6, 5, 4].map { bytes.count - $0 } }
+        for length in 0..<bytes.count where !whole.contains(length) {
+            #expect(throws: DecodeError.self) {
+                try ControlRecordCodec.decode(
+                    ControlRecordCodec.kind(of: record),
+                    bytes[0..<length]
+                )
+            }
+        }
+    }
+}
+
+@Suite struct ImageCodecTests {
+    private func image() -> MetadataImage {
+        var controller = Controller()
+        let members = (1...3).map { MemberRecord(id: NodeID($0), peerURLs: ["http://a:\($0)"]) }
+        _ = controller.apply(.membersFounded(members))
+        _ = controller.apply(.memberAdded(MemberRecord(id: NodeID(4), peerURLs: ["http://a:4"])))
+        for id in 1...4 as ClosedRange<UInt64> {
+            var node = NodeRecord(
+                id: NodeID(id),
+                name: "n\(id)",
+                peerAddress: "a:\(id)",
+                clientURLs: [],
+                kafkaAddress: "a:909\(id)",
+                rack: id == 1 ? "" : "zone-\(id)",
+                level: id == 4 ? .streams : .newest
+            )
+            if id == 2 { node.kafkaEndpoints = [KafkaEndpoint(name: "a", address: "a:9092")] }
+            _ = controller.apply(.nodeRegistered(node))
+        }
+        let partitions = TopicSetting(name: "num.partitions", value: "3")
+        _ = controller.apply(.clusterConfigured(ClusterConfigChange(settings: [partitions])))
+        _ = controller.apply(.memberRemoved(NodeID(4)))
+        let throttle = CopyThrottle(node: NodeID(2), bytesPerSecond: 1_000_000)
+        _ = controller.apply(.copiesThrottled(throttle))
+        let config = GroupConfig(group: "g", settings: [TopicSetting(name: "a", value: "1")])
+        _ = controller.apply(.groupConfigured(config, removed: []))
+        let topic = TopicCreation(
+            name: "orders",
+            id: TopicID(high: 7, low: 8),
+            partitionCount: 2,
+            replicationFactor: 2,
+            settings: [TopicSetting(name: "retention.ms", value: "-1")]
+        )
+        _ = controller.apply(.topicCreated(topic))
+        _ = controller.apply(.coordinatorsFounded)
+        let credential = SCRAMCredential(
+            mechanism: .sha512,
+            iterations: 8_192,
+            salt: "salt",
+            saltedPassword: "salted"
+        )
+        let user = UserChange(name: "alice", credentials: [credential], seed: "seed")
+        _ = controller.apply(.userChanged(user))
+        let elsewhere = [NodeID(3), NodeID(2)]
+        _ = controller.apply(.partitionMoved(topic: "orders", partition: 0, to: elsewhere))
+        _ = controller.apply(.memberRemoval(NodeID(1), .force))
+        return controller.image
+    }
+
+    @Test func anImageWithTopicsReadsBackAsWritten() throws {
+        let image = image()
+        #expect(image.topics.count == 1)
+        #expect(image.leavingMembers == [LeavingMember(id: NodeID(1), isForced: true)])
+        #expect(image.removed == [FormerMember(id: NodeID(4), level: .streams)])
+        #expect(try ControlRecordCodec.decodeImage(ControlRecordCodec.encode(image)) == image)
+    }
+
+    @Test func listenersFollowTheFieldsThatOlderNodesRead() throws {
+        var node = try #require(image().node(NodeID(2)))
+        node.broker = .none
+        node.replicaCapacity = 300
+        let bytes = ControlRecordCodec.encode(.nodeRegistered(node))
+        #expect(try ControlRecordCodec.decode(.registerNode, bytes) == .nodeRegistered(node))
+        // The capacity, a flag, a count, the length-prefixed "a" and "a:9092", and no shard batches.
+        let older = bytes[0..<bytes.count - 14]
+        node.replicaCapacity = nil
+        node.kafkaEndpoints = []
+        node.hasLostKafkaEndpoints = true
+        #expect(try ControlRecordCodec.decode(.registerNode, older) == .nodeRegistered(node))
+    }
+
+    @Test func anImageThatIsCutOffWithinItsTopicsIsRefused() throws {
+        let image = image()
+        let bytes = ControlRecordCodec.encode(image)
+        var without = image
+        without = MetadataImage(
+            nodes: without.nodes.map {
+                NodeRecord(id: $0.id, name: $0.name, peerAddress: "", clientURLs: [])
+            },
+            members: without.members
+        )
+        var earlier = 0
+        for length in ControlRecordCodec.encode(without).count..<bytes.count {
+            guard let cut = try? ControlRecordCodec.decodeImage(bytes[0..<length]),
+                !cut.topics.isEmpty
+            else { continue }
+            #expect(cut.topics.map(\.settings) == image.topics.map(\.settings))
+            earlier += 1
+        }
+        // Versions of before levels, users, moves, racks, former members' levels and group settings end so.
+        #expect(earlier == 6)
+    }
+}
