@@ -179,6 +179,15 @@ let modules: [Module] = [
         uses: ["Bytes", "Environment", "Groups", "Model", "Telemetry"]
     ),
     Module(
+        name: "CoordinatorService",
+        layer: .host,
+        uses: [
+            "Bytes", "Controller", "Coordinators", "Groups", "KafkaWire", "Model", "Sessions",
+            "Streams",
+        ],
+        packages: [deque]
+    ),
+    Module(
         name: "SessionsNIO",
         layer: .host,
         uses: ["Bytes", "Environment", "Sessions", "Transport"],
@@ -223,12 +232,12 @@ let modules: [Module] = [
         name: "KafkaFront",
         layer: .fronts,
         uses: [
-            "Bytes", "Compression", "Controller", "Coordinators", "Credentials", "Environment",
-            "Groups", "KafkaWire", "Model", "SASLWire", "Streams", "Telemetry", "Transport",
+            "Bytes", "Compression", "Controller", "CoordinatorService", "Coordinators",
+            "Credentials", "Environment", "Groups", "KafkaWire", "Model", "SASLWire", "Sessions",
+            "Streams", "Telemetry",
         ],
-        packages: [nioCore],
-        testUses: ["Checkers", "Journal", "SystemEnvironment"],
-        testPackages: [nioEmbedded]
+        packages: [deque],
+        testUses: ["Checkers", "Journal", "NodeRuntime", "SystemEnvironment"]
     ),
 
     Module(

@@ -9,6 +9,7 @@ extension LineRule {
 
     /// What the simulator runs of the layer that carries effects out.
     static let simulated: Set<String> = [
+        "CoordinatorService", "KafkaFront",
         "ControlPlane", "Groups", "KeyspaceService", "PartitionService", "Replication", "Journal",
         "Segments",
     ]

@@ -1,11 +1,33 @@
-/// What an operator decides about Kafka's port.
+public import Coordinators
+
+/// The settings of a node's Kafka fronts; every limit applies to all its shards together.
 public struct KafkaFrontSettings: Sendable, Equatable {
-    /// How long a login holds, after which the client is to log in again (KIP-368); nil: for as long as
-    /// it is connected.
+    /// How long a login is valid before the client must re-authenticate (KIP-368); nil is no limit.
     public var sessionNanoseconds: UInt64?
 
-    /// Where this node keeps its records, for administrators.
+    /// The directory that DescribeLogDirs and DescribeConfigs report.
     public var dataDirectory = ""
+
+    /// Open connections; each costs a socket and a few kilobytes.
+    public var connectionsMax = 20_000
+
+    /// Bytes of buffered requests and unsent responses above which the largest connections are closed.
+    public var bufferBytesMax = 1 << 30
+
+    /// Bytes of unsent responses at which fetches return no records.
+    public var responseBytesMax = 512 << 20
+
+    /// Bytes of batches that wait for validation, and again for transaction verification.
+    ///
+    /// Beyond that, producers get a retriable error.
+    public var pendingBatchBytesMax = 256 << 20
+
+    /// The time between two retention checks of a node with few partitions.
+    public var retentionCheckNanoseconds: UInt64 = 5_000_000_000
+
+    /// The coordinators' settings, before the overrides of single consumer groups.
+    public var groups = GroupSettings()
+    public var transactions = TransactionSettings()
 
     public init() {}
 }

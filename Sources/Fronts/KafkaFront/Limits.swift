@@ -1,173 +1,124 @@
-/// What a client may cost before it is told to stop.
+/// The fixed limits of the Kafka front; the adjustable ones are in ``KafkaFrontSettings``.
 public enum Limits {
-    /// Connections of one shard; each costs a socket and some kilobytes.
-    public static let connectionsMax = 20_000
-
     /// Bytes of a request, Kafka's `socket.request.max.bytes`.
     public static let requestBytesMax = 104_857_600
 
-    /// Room that a request gets before its bytes have come, if its client has sent no longer one.
-    static let promisedBytesMax = 64 * 1024
+    /// Bytes reserved for a request before they arrive, unless its client has sent a longer one.
+    static let reservedRequestBytesMax = 64 * 1024
 
-    /// What all connections of a shard hold together: parts of requests, and answers that are not taken.
-    public static let heldBytesOfAllMax = 1 << 30
-
-    /// Requests of one connection whose answers are not sent yet; the next is read when one is.
+    /// Requests of one connection whose responses have not been sent.
     ///
-    /// Java's clients have five under way on one connection, librdkafka as many as it likes.
+    /// The Java client has five in flight per connection; librdkafka has no limit.
     public static let requestsInFlightMax = 256
 
-    /// Bytes of these; a single one may be larger.
+    /// Bytes of one connection's unanswered requests; a single one may be larger.
     ///
-    /// More than a disk takes in the time that a sync needs, so that nobody waits for it in vain.
+    /// It exceeds what a disk writes during one sync, so it does not limit a producer's throughput.
     static let unansweredBytesMax = 16 << 20
 
-    /// Answers that wait for one client, and records that are read for it, before no more requests of it
-    /// are read.
+    /// Bytes of one connection's queued responses and disk reads at which it is no longer read.
     public static let queuedBytesMax = 8 << 20
 
-    /// Members that can hold one partition.
+    /// Replicas of one partition.
     public static let replicasMax = 1_000
 
-    /// Bytes of records in one answer to Fetch, Kafka's `fetch.max.bytes`; a single batch may be
-    /// larger.
+    /// Bytes of records in a Fetch response, Kafka's `fetch.max.bytes`; a single batch may be larger.
     public static let fetchBytesMax = 57_671_680
 
-    /// Batches that are decompressed to find one record by its time; the first is enough unless its
-    /// producer lied, or the log begins within it.
+    /// Batches that one timestamp lookup decompresses in vain.
+    ///
+    /// The first one matches unless its header is wrong or the log starts inside it.
     static let batchesSearchedMax = 4
 
-    /// How long a fetch that finds too little may wait, whatever its client says.
+    /// The upper bound of a fetch's `max_wait_ms`.
     public static let fetchWaitMillisecondsMax: Int32 = 300_000
 
-    /// How long a fetch waits for a leader's word before it is looked whether there still is a leader.
-    static let inquiryLookNanoseconds: UInt64 = 100_000_000
+    /// How often a fetch that waits for a linearizable read checks that the partition still has a leader.
+    static let confirmationCheckNanoseconds: UInt64 = 100_000_000
 
-    /// Consumers whose partitions are remembered, Kafka's
-    /// `max.incremental.fetch.session.cache.slots`; others say everything each time.
+    /// Fetch sessions of a node, Kafka's `max.incremental.fetch.session.cache.slots`.
     public static let fetchSessionsMax = 1_000
 
-    /// Partitions of all these sessions; each takes some 250 bytes.
+    /// Partitions in all fetch sessions of a node; each takes about 250 bytes.
     public static let fetchSessionPartitionsMax = 400_000
 
-    /// How long a session is unused before another may take its place, Kafka's
-    /// `min.incremental.fetch.session.eviction.ms`.
+    /// How long a fetch session must be unused before it can be evicted.
+    ///
+    /// This is Kafka's `min.incremental.fetch.session.eviction.ms`.
     static let fetchSessionNanoseconds: UInt64 = 120_000_000_000
 
-    /// Between two looks at all partitions of a session: so late it hears that another node leads one.
-    static let fetchSessionLookNanoseconds: UInt64 = 1_000_000_000
+    /// How often a fetch session reads all its partitions, which is how it detects leader changes.
+    static let fetchSessionRescanNanoseconds: UInt64 = 1_000_000_000
 
-    /// Entries that a follower may lack for consumers to be sent to it.
+    /// Entries that a follower may lag and still be a preferred read replica.
     static let replicaLagEntriesMax: UInt64 = 10_000
 
-    /// Bytes of one setting's value: a list of 10,000 partitions with their replicas.
+    /// Bytes of a topic setting's value: a list of 10,000 partitions with their replicas.
     static let settingBytesMax = 256 * 1024
 
-    /// Partitions of a topic that is created without saying how many, Kafka's `num.partitions`.
+    /// The built-in default of `num.partitions`.
     public static let partitionsByDefault = 1
 
-    /// Replicas of a topic that is created without saying how many, if there are as many members.
+    /// The built-in default replication factor, if the cluster has that many members.
     public static let replicasByDefault = 3
 
-    /// Structures, texts and numbers of one request: who fetches from all of a cluster's partitions, each
-    /// of a topic of its own, names 400,000.
+    /// Array elements in one request; a fetch from the most single-partition topics has 400,000.
     static let elementsOfRequestMax = 1 << 19
 
-    /// Partitions of one page of DescribeTopicPartitions, Kafka's
-    /// `max.request.partition.size.limit`.
+    /// Partitions in one page of DescribeTopicPartitions, Kafka's `max.request.partition.size.limit`.
     static let partitionsOfPageMax = 2_000
 
-    /// Between two looks at what topics let go.
-    static let retentionCheckNanoseconds: UInt64 = 5_000_000_000
-
-    /// The same where there are many partitions: thousands of times what it takes to look at one.
+    /// The retention check interval per partition, thousands of times what checking one takes.
     static let retentionCheckNanosecondsPerPartition: UInt64 = 2_500_000
 
-    /// The longest that this makes it: Kafka's `log.retention.check.interval.ms`, five minutes.
+    /// The longest retention check interval, Kafka's `log.retention.check.interval.ms`.
     static let retentionCheckNanosecondsMax: UInt64 = 300_000_000_000
 
-    /// How long a connection is kept that says nothing and waits for nothing: Kafka's
-    /// `connections.max.idle.ms`, after which its clients connect again by themselves.
+    /// How long an idle connection stays open, Kafka's `connections.max.idle.ms`.
     public static let idleNanosecondsMax: UInt64 = 600_000_000_000
 
-    /// How long a client that is told no more may go on sending before its connection is closed.
-    static let leavingNanosecondsMax: UInt64 = 30_000_000_000
+    /// How long a client may keep its connection open after the server has shut down its side.
+    static let lingerNanosecondsMax: UInt64 = 30_000_000_000
 
-    /// Bytes of an answer that are handed to the socket at a time: what stays in a processor's cache.
+    /// Bytes of a response that are copied to the socket at a time, few enough to stay in the CPU cache.
     static let bytesPerBufferMax = 256 * 1024
 
-    /// Answers that the clients of a shard have not taken before fetches are told that there is nothing
-    /// yet.
-    public static let unsentBytesOfAllMax = 512 << 20
+    /// One fetch may take this fraction of the free response budget: 16 MiB of the default.
+    static let responseBudgetShares = 32
 
-    /// So many parts the room that is left of it has; records for one fetch take one: 16 MiB at first.
-    static let answersSharingRoom = 32
-
-    /// How long a client may leave an answer lying while others need that room.
+    /// How long a client may leave a response unread while the response budget is short.
     static let slowReaderNanoseconds: UInt64 = 5_000_000_000
 
-    /// How long a client waits here for the end of its last transaction before it is told
-    /// CONCURRENT_TRANSACTIONS, and asks again by itself.
-    static let transactionPatienceNanoseconds: UInt64 = 500_000_000
-
-    /// Who may wait so at a time; others are told at once.
-    public static let consultationsDelayedMax = 100_000
-
-    /// Producers of one coordinator of whose connections it knows.
-    static let endingProducersMax = 100_000
-
-    /// Bytes of batches that wait until their transaction knows of the partition; beyond, producers are
-    /// told to try again.
-    public static let gateBytesMax = 256 << 20
-
-    /// Bytes of batches that wait until their records have been looked at; beyond, producers are told to try
-    /// again.
-    static let inspectedBytesMax = 256 << 20
-
-    /// How long another node's answer about a transaction is waited for.
-    static let questionNanoseconds: UInt64 = 2_000_000_000
-
-    /// What other nodes are asked at a time.
-    public static let questionsMax = 100_000
-
-    /// After what time those hear of a decision again whom it did not reach.
-    static let markerRepetitionNanoseconds: UInt64 = 100_000_000
-
-    /// Producer IDs of one coordinator's share.
-    static let producersPerCoordinator: Int64 = 1 << 40
-
-    /// Producers that are idempotent only have IDs from here on.
+    /// The first ID of idempotent producers, above those that transaction coordinators assign.
     static let idempotentProducersFirst: Int64 = 1 << 61
 
-    /// How long a client may wait for partitions to be led by others.
+    /// The upper bound of an ElectLeaders request's timeout.
     static let electionNanosecondsMax: UInt64 = 10_000_000_000
 
-    /// Bytes of a request before its client has logged in, where that is demanded.
-    static let strangerRequestBytesMax = 64 * 1024
+    /// Bytes of a request from a client that has yet to authenticate.
+    static let unauthenticatedRequestBytesMax = 64 * 1024
 
-    /// How long a client may take to log in, where that is demanded.
+    /// How long a client may take to authenticate on a listener that requires it.
     static let loginNanosecondsMax: UInt64 = 30_000_000_000
 
-    /// Logins for one user from one address that may fail within a second; more are not
-    /// looked at, and their connections closed.
+    /// Failed logins per second for one user from one address; further attempts are disconnected.
     public static let failedLoginsPerSecond = 5
 
-    /// Users and addresses whose failed logins are counted within a second.
+    /// Pairs of user and address whose failed logins are counted in one second.
     static let failedLoginsRemembered = 100_000
 
-    /// How long a client waits to hear that its login failed: Kafka's
-    /// `connection.failed.authentication.delay.ms`.
+    /// The delay of a failed login's response, Kafka's `connection.failed.authentication.delay.ms`.
     static let failedLoginNanoseconds: UInt64 = 100_000_000
 
-    /// Users that one request names to be changed.
+    /// Users that one request can alter.
     static let usersAlteredAtOnceMax = 1_000
 
-    /// How long those wait who ask for brokers or coordinators before there are any.
-    static let patienceNanoseconds: UInt64 = 10_000_000_000
+    /// How long a request waits for an election before it is answered with what is known.
+    static let deferralNanoseconds: UInt64 = 10_000_000_000
 
-    /// So many questions wait, and those for coordinators with so many keys; others are answered at once.
-    ///
-    /// Each that waits is looked at with every tick.
-    static let earlyQuestionsMax = 10_000
+    /// Deferred requests of one shard, each checked on every tick; further ones are answered at once.
+    static let deferredRequestsMax = 10_000
+
+    /// Keys in a FindCoordinator request that can be deferred.
     static let coordinatorsAwaitedMax = 10
 }

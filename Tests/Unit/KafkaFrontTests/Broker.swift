@@ -1,35 +1,27 @@
 import Bytes
 import Controller
 import Environment
-import Foundation
 import Groups
-import KafkaFront
 import KafkaWire
 import Model
-import NIOCore
-import NIOEmbedded
-import RaftCore
+import NodeRuntime
+import Sessions
 import Testing
 
-/// A cluster of one: the shard and its front as they run, with a disk that is always at once done.
+@testable import KafkaFront
+
+/// A node with a Kafka front on each shard, and a disk that completes every write at once.
 ///
 /// Several of them make a `BrokerCluster`.
 final class Broker {
-    let shard: Shard
-    let front: KafkaFront
-    let workers = TestWorkers()
-    private(set) var now = Instant(1_000_000_000)
-    private var effects = ShardEffects()
-    private var isTurning = false
+    let node: InMemoryNode
 
-    /// What it has to say to others goes here.
-    var send: (OutgoingFrame) -> Void = { _ in }
+    /// The shard of the next connection; like a real listener, the broker takes them in turn.
+    private var nextShard = 0
 
     static let wallTime: Int64 = 1_700_000_000_000
 
-    /// Where records go that memory lets go of; without it, nothing is saved.
-    private let disk: BrokerDisk?
-
+    /// Without a `disk`, no segments are written and all records stay in memory.
     init(
         _ id: NodeID,
         of nodes: [NodeID],
@@ -37,26 +29,45 @@ final class Broker {
         recordMemoryBytes: Int = 256 << 20,
         disk: BrokerDisk? = nil
     ) {
-        self.disk = disk
         var shardSettings = ShardSettings()
         shardSettings.recordMemoryBytes = recordMemoryBytes
-        let configuration = GroupConfiguration(voters: nodes.map { ReplicaID($0.number) })
-        shard = Shard(
-            node: id,
-            peers: nodes,
-            boots: 1,
-            settings: shardSettings,
-            recovered: GroupSeed.ofNewCluster(configuration).map { RecoveredReplica(new: $0) },
-            seed: id.number
-        )
-        front = KafkaFront(
-            shard: shard,
-            cluster: ClusterID(0xc1),
+        var runtime = RuntimeSettings.inMemory(id, of: nodes)
+        runtime.registersNode = false
+        node = InMemoryNode(
+            runtime,
+            shardCount: ShardCounts.current,
+            shardSettings: shardSettings,
             random: CountingRandom(),
-            wallClock: FixedWallClock(),
-            settings: settings,
-            workers: workers
+            fronts: [KafkaFront.factory(settings: settings)]
         )
+        node.clock.milliseconds = Self.wallTime
+        for storage in node.storage { disk?.attach(to: storage) }
+    }
+
+    /// The home shard and its front.
+    var shard: Shard { node.home }
+    var front: KafkaFront { node.front(KafkaFront.self) }
+
+    var fronts: [KafkaFront] { node.shards.map { $0.front(KafkaFront.self) } }
+    var workers: ManualWorkers { node.workers }
+
+    /// The shard that holds a group.
+    func owner(of group: GroupID) -> Shard {
+        node.shards[front.context.router.owner(of: group).number].shard
+    }
+
+    /// The bytes of unsent responses on all shards.
+    var responseBytes: Int { fronts.reduce(0) { $0 + $1.context.sessions.responses.localBytes } }
+
+    /// The same together with buffered requests.
+    var bufferBytes: Int { fronts.reduce(0) { $0 + $1.context.sessions.buffers.localBytes } }
+
+    var requestCount: Int { fronts.reduce(0) { $0 + Int($1.context.counters.requests) } }
+
+    /// The front for a new connection.
+    func nextFront() -> KafkaFront {
+        nextShard = (nextShard + 1) % node.shards.count
+        return fronts[nextShard]
     }
 
     convenience init(
@@ -109,35 +120,14 @@ final class Broker {
         turn()
     }
 
-    /// Lets time pass, a tick at a time.
-    func pass(milliseconds: Int) {
-        for _ in 0..<max(1, milliseconds / 50) {
-            passTick()
-            turn()
-        }
-    }
+    func pass(milliseconds: Int) { node.advance(milliseconds: milliseconds) }
 
-    func passTick() {
-        now = now + 50_000_000
-        shard.advance(to: now)
-        front.advance(to: now)
-    }
+    func passTick() { node.tick() }
 
-    /// Takes turns until there is nothing left to do; who asks for one in a turn gets the next.
+    /// Runs at least one turn on each shard, and more until none has work.
     func turn() {
-        guard !isTurning else { return }
-        isTurning = true
-        defer { isTurning = false }
-        repeat {
-            shard.turn(into: &effects)
-            for job in effects.journalJobs {
-                if case .append = job { shard.completed(.appended(upTo: 0)) }
-            }
-            for frame in effects.frames { send(frame) }
-            front.hear(effects.notes)
-            disk?.carryOut(effects, for: shard)
-            front.deliver(effects.streamCompletions, advanced: effects.advancedGroups)
-        } while shard.hasWork
+        for shard in node.shards { shard.requestTurn() }
+        node.settle()
     }
 
     /// A topic whose partitions are led here.
@@ -182,17 +172,19 @@ extension ProduceRequest {
 /// A connection to a broker.
 final class Client {
     private let broker: Broker
-    let channel = EmbeddedChannel()
-    let system = SendingSystem()
+    let front: KafkaFront
+    let session: KafkaSession
+    let channel: MemoryChannel
     private var lastCorrelation: Int32 = 0
     private var received: [UInt8] = []
 
-    /// An address counts for one machine; without one it is nobody's.
+    /// Connects to the given shard, or to the broker's next one.
     init(
         _ broker: Broker,
         listener name: String = KafkaEndpoint.defaultName,
         isEncrypted: Bool = false,
-        from address: String? = nil
+        from address: String? = nil,
+        on shard: Int? = nil
     ) {
         let listener = KafkaListener(
             name: name,
@@ -200,28 +192,36 @@ final class Client {
             requiresPassword: broker.requiresPassword
         )
         self.broker = broker
-        channel.remoteAddress = address.flatMap { try? SocketAddress(ipAddress: $0, port: 50_000) }
-        try? channel.pipeline.syncOperations.addHandlers(
-            system,
-            KafkaConnection(broker.front, listener: listener)
-        )
-        try? channel.connect(to: SocketAddress(ipAddress: "127.0.0.1", port: 9092)).wait()
-        broker.front.requestTurn = { broker.turn() }
+        front = shard.map { broker.fronts[$0] } ?? broker.nextFront()
+        session = KafkaSession(front, listener: listener)
+        let peer = address.map { SessionPeer(host: $0, isLoopback: $0 == "127.0.0.1") }
+        channel = MemoryChannel(session, peer: peer)
     }
 
-    var isOpen: Bool { channel.isActive }
+    var isOpen: Bool { channel.isOpen && !channel.isOutputClosed }
 
-    /// Makes room in a socket that takes no more: once it has got so many bytes it is full again.
+    /// Lets the socket take `count` more bytes before it is full; it takes the last write whole.
     func reads(atMost count: Int) {
-        system.room = count
-        channel.isWritable = true
-        channel.pipeline.fireChannelWritabilityChanged()
-        channel.embeddedEventLoop.run()
+        channel.highWaterBytes = 0
+        received += channel.takeOutput()
+        channel.highWaterBytes = count
+        settle()
+    }
+
+    /// Runs the broker until it has read all that it wants to read from this client.
+    func settle() {
+        repeat { broker.node.settle() } while channel.poll()
     }
 
     /// Sends a request, and does not wait for the answer.
     @discardableResult
     func send(_ request: some KafkaMessage, version: Int16) throws -> Int32 {
+        try send(encode(request, version: version))
+        return lastCorrelation
+    }
+
+    /// The frame of the next request.
+    func encode(_ request: some KafkaMessage, version: Int16) -> [UInt8] {
         lastCorrelation += 1
         var writer = KafkaWriter()
         writer.request(
@@ -233,13 +233,12 @@ final class Client {
                 clientID: "test"
             )
         )
-        try send(writer.joined().array)
-        return lastCorrelation
+        return writer.joined().array
     }
 
     func send(_ bytes: [UInt8]) throws {
-        try channel.writeInbound(ByteBuffer(bytes: bytes))
-        channel.embeddedEventLoop.run()
+        channel.send(bytes)
+        settle()
     }
 
     /// The next answer, if it has come.
@@ -247,9 +246,8 @@ final class Client {
         version: Int16,
         correlation: Int32? = nil
     ) throws -> Response? {
-        while let buffer = try channel.readOutbound(as: ByteBuffer.self) {
-            received += buffer.readableBytesView
-        }
+        settle()
+        reads(atMost: max(0, channel.highWaterBytes - channel.outputByteCount))
         guard received.count >= 4 else { return nil }
         let length = received[..<4].reduce(0) { $0 << 8 | Int($1) }
         guard received.count >= 4 + length else { return nil }
@@ -286,49 +284,7 @@ final class Client {
 
     func runWorkers() {
         broker.workers.runAll()
-        channel.embeddedEventLoop.run()
-    }
-}
-
-/// Does what the system does of files that are to be sent.
-final class SendingSystem: ChannelOutboundHandler {
-    typealias OutboundIn = IOData
-    typealias OutboundOut = ByteBuffer
-
-    private(set) var bytesFromFiles = 0
-    private(set) var byteCount = 0
-
-    /// Bytes until the socket is full; it takes the last piece whole.
-    var room = Int.max
-
-    /// The client takes nothing.
-    var isStuck = false
-    private var unsent: [(IOData, EventLoopPromise<Void>?)] = []
-
-    /// As when the socket is closed.
-    func failAll() {
-        for (_, promise) in unsent { promise?.fail(ChannelError.ioOnClosedChannel) }
-        unsent = []
-    }
-
-    func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
-        guard !isStuck else { return unsent.append((unwrapOutboundIn(data), promise)) }
-        var buffer = ByteBuffer()
-        switch unwrapOutboundIn(data) {
-        case .byteBuffer(let bytes): buffer = bytes
-        case .fileRegion(let region):
-            buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: region.readableBytes) { room in
-                let count = try? region.fileHandle.withUnsafeFileDescriptor {
-                    pread($0, room.baseAddress, region.readableBytes, region.readerIndex)
-                }
-                return max(0, count ?? 0)
-            }
-            bytesFromFiles += buffer.readableBytes
-        }
-        byteCount += buffer.readableBytes
-        room -= min(room, buffer.readableBytes)
-        if room == 0 { (context.channel as? EmbeddedChannel)?.isWritable = false }
-        context.write(wrapOutboundOut(buffer), promise: promise)
+        settle()
     }
 }
 
@@ -340,8 +296,4 @@ final class CountingRandom: RandomSource {
         last += 1 << 32
         return last
     }
-}
-
-final class FixedWallClock: WallClock {
-    var milliseconds: Int64 { Broker.wallTime }
 }

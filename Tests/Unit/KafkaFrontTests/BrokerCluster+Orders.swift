@@ -1,5 +1,6 @@
 import Bytes
 import Controller
+import CoordinatorService
 import Groups
 import KafkaWire
 import Model
@@ -35,7 +36,7 @@ extension BrokerCluster {
     }
 
     func group(coordinating id: ByteSlice) throws -> GroupID {
-        try #require(brokers[0].front.coordinatorGroup(of: id))
+        try #require(brokers[0].front.context.coordinators.coordinator(for: id))
     }
 
     /// What is stable in a partition, as its leader tells it.

@@ -3,6 +3,7 @@ import Controller
 import KafkaFront
 import KafkaWire
 import Model
+import NodeRuntime
 import Testing
 
 @testable import Groups
@@ -15,17 +16,17 @@ final class BrokerCluster {
     }
 
     let brokers: [Broker]
-    private var frames: [(source: NodeID, frame: OutgoingFrame)] = []
+    private var frames: [(source: NodeID, target: NodeID, bytes: ByteSlice)] = []
     private var isolated: Set<NodeID> = []
     private var clogged: Set<Link> = []
-    private var heldFrames: [(source: NodeID, frame: OutgoingFrame)] = []
+    private var heldFrames: [(source: NodeID, target: NodeID, bytes: ByteSlice)] = []
 
     init() {
         let nodes = (1...3).map { NodeID($0) }
         brokers = nodes.map { Broker($0, of: nodes) }
         for broker in brokers {
             let node = broker.shard.node
-            broker.send = { [unowned self] in frames.append((node, $0)) }
+            broker.node.send = { [unowned self] in frames.append((node, $1, $0.joined)) }
         }
         while !brokers.contains(where: { $0.shard.status(.control)?.isLeader == true }) {
             pass(milliseconds: 50)
@@ -59,18 +60,18 @@ final class BrokerCluster {
     /// Delivers what is sent until there is nothing more, or it is to end before that.
     func settle(until isEnd: () -> Bool = { false }) {
         repeat {
-            for broker in brokers { broker.turn() }
+            for broker in brokers { broker.node.settle() }
             guard !isEnd() else { return }
             let sent = frames
             frames = []
-            for (source, frame) in sent where isolated.isDisjoint(with: [source, frame.target]) {
-                if clogged.contains(Link(source: source, target: frame.target)) {
-                    heldFrames.append((source, frame))
+            for frame in sent where isolated.isDisjoint(with: [frame.source, frame.target]) {
+                if clogged.contains(Link(source: frame.source, target: frame.target)) {
+                    heldFrames.append(frame)
                 } else {
-                    self[frame.target].shard.receive(frame.bytes.joined, from: source)
+                    self[frame.target].node.runtime.receive(frame.bytes, from: frame.source)
                 }
             }
-        } while !frames.isEmpty || brokers.contains { $0.shard.hasWork }
+        } while !frames.isEmpty || brokers.contains { $0.node.hasWork }
     }
 
     func pass(milliseconds: Int) {
@@ -88,7 +89,8 @@ final class BrokerCluster {
             for broker in brokers { broker.passTick() }
             settle {
                 elected = brokers.first {
-                    !isolated.contains($0.shard.node) && $0.shard.status(group)?.isLeader == true
+                    !isolated.contains($0.shard.node)
+                        && $0.owner(of: group).status(group)?.isLeader == true
                 }
                 return elected != nil
             }
@@ -100,14 +102,20 @@ final class BrokerCluster {
 
     /// Has the group's leader hand over, without any time passing.
     func appoint(_ successor: Broker, in group: GroupID) {
-        for broker in brokers where broker.shard.status(group)?.isLeader == true {
-            broker.shard.transferLeadership(of: group, to: successor.shard.node, for: .none)
+        for broker in brokers where broker.owner(of: group).status(group)?.isLeader == true {
+            broker.owner(of: group).transferLeadership(
+                of: group,
+                to: successor.shard.node,
+                for: .none
+            )
         }
         settle()
     }
 
     func leader(of group: GroupID) -> Broker? {
-        brokers.first { !isolated.contains($0.shard.node) && $0.shard.servingTerm(group) != nil }
+        brokers.first {
+            !isolated.contains($0.shard.node) && $0.owner(of: group).servingTerm(group) != nil
+        }
     }
 
     /// Asks a broker and lets time pass until it has answered.

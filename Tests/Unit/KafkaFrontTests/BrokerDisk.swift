@@ -2,6 +2,7 @@ import Environment
 import Foundation
 import Groups
 import Journal
+import NodeRuntime
 import SystemEnvironment
 
 /// A folder for a broker's snapshots and segments.
@@ -23,11 +24,11 @@ final class BrokerDisk {
 
     deinit { try? FileManager.default.removeItem(at: root) }
 
-    func carryOut(_ effects: ShardEffects, for shard: Shard) {
-        for job in effects.snapshotJobs { shard.completed(snapshots.run(job)) }
-        for read in effects.recordReads {
+    func attach(to storage: InMemoryStorage) {
+        storage.runSnapshotJob = { [self] in snapshots.run($0) }
+        storage.runRecordRead = { [self] in
             readCount += 1
-            shard.completed(records.run(read))
+            return records.run($0)
         }
     }
 

@@ -1,5 +1,6 @@
 import Bytes
 import Controller
+import CoordinatorService
 import Groups
 import KafkaWire
 import Model
@@ -143,7 +144,7 @@ import Testing
     @Test func aLoadingCoordinatorUsesErrorsThatConsumersKnow() throws {
         try createTopic()
         cluster.pass(milliseconds: 2_000)
-        let group = try #require(leader.front.coordinatorGroup(of: "g"))
+        let group = try #require(leader.front.context.coordinators.coordinator(for: "g"))
         let client = Client(try cluster.elect(group))
         let joined: JoinGroupResponse = try client.ask(JoinGroupRequest(groupID: "g"), version: 9)
         #expect(joined.errorCode == .coordinatorLoadInProgress)

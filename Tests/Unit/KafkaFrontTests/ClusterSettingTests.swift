@@ -79,7 +79,7 @@ import Testing
 
     private func logStart(of topic: String, on broker: Broker) throws -> Int64? {
         let group = try #require(broker.shard.metadata?.topic(named: topic)?.partitions[0].group)
-        return broker.shard.partition(group)?.logStartOffset.number
+        return broker.owner(of: group).partition(group)?.logStartOffset.number
     }
 
     @Test func topicCreationFollowsTheSettings() throws {

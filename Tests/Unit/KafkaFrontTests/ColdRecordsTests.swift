@@ -3,7 +3,7 @@ import Foundation
 import Groups
 import KafkaWire
 import Model
-import NIOCore
+import Sessions
 import Streams
 import Testing
 
@@ -97,13 +97,13 @@ import Testing
 
     @Test func theSystemSendsThemFromTheirFilesUnlessTheyAreEncrypted() throws {
         let plain = try fetched(from: 0, bytesMax: 20_000)
-        #expect(client.system.bytesFromFiles == plain.records?.count)
+        #expect(client.channel.fileByteCount == plain.records?.count)
         let secret = Client(broker, isEncrypted: true)
         #expect(try fetched(from: 0, bytesMax: 20_000, by: secret).records == plain.records)
-        #expect(secret.system.bytesFromFiles == 0)
+        #expect(secret.channel.fileByteCount == 0)
         // Few are copied.
         #expect(try offsets(try fetched(from: 0, bytesMax: 0)) == [0])
-        #expect(client.system.bytesFromFiles == plain.records?.count)
+        #expect(client.channel.fileByteCount == plain.records?.count)
     }
 
     @Test func answersKeepTheirOrderAroundFiles() throws {
@@ -129,12 +129,12 @@ import Testing
                     #expect(answer.topics.first?.partitions.first?.records == whole.records)
                     break
                 }
-                let count = slow.system.byteCount
+                let count = slow.channel.writtenByteCount
                 slow.reads(atMost: 1)
-                try #require(slow.system.byteCount > count)
+                try #require(slow.channel.writtenByteCount > count)
             }
         }
-        #expect(slow.system.bytesFromFiles == 2 * client.system.bytesFromFiles)
+        #expect(slow.channel.fileByteCount == 2 * client.channel.fileByteCount)
     }
 
     /// A file that nobody closes would keep the space of a segment that is deleted.
@@ -145,12 +145,11 @@ import Testing
         broker.turn()
         #expect(disk.openFileCount == count)
         let leaving = Client(broker)
-        leaving.system.isStuck = true
+        leaving.reads(atMost: 0)
         try leaving.send(fetch(from: 0, bytesMax: 20_000), version: 11)
         broker.turn()
         #expect(disk.openFileCount == count + 1)
-        try leaving.channel.close().wait()
-        leaving.system.failAll()
+        leaving.channel.disconnect()
         #expect(disk.openFileCount == count)
     }
 
@@ -196,7 +195,7 @@ import Testing
         #expect(try fetched(from: 0, bytesMax: 250_000).errorCode == .kafkaStorageError)
         let before = try fetched(from: 0, bytesMax: 100_000)
         #expect(try offsets(before).first == 0)
-        #expect(client.system.bytesFromFiles == before.records?.count)
+        #expect(client.channel.fileByteCount == before.records?.count)
     }
 
     /// Each has too little for a segment of its own; together they have three times the memory.

@@ -197,34 +197,3 @@ import Testing
         #expect(found.highWatermark == 1)
     }
 }
-
-@Suite struct TransactionNoteTests {
-    private static let notes: [TransactionNote] = [
-        .question(
-            7,
-            TransactionQuestion(
-                verb: .commit,
-                identity: .init(
-                    transactionalID: "x",
-                    producer: ProducerID(5),
-                    epoch: ProducerEpoch(3)
-                ),
-                raisesEpoch: true,
-                coordinatorEpoch: 9,
-                stamp: TransactionStamp(11),
-                partitions: [.init(topic: "t", partition: 1), .init(topic: "u", partition: 0)],
-                groups: ["g"]
-            )
-        ),
-        .answer(8, TransactionReply([.none, .notCoordinator], stamp: TransactionStamp(4))),
-    ]
-
-    @Test(arguments: notes) func notesComeBackAsTheyWere(note: TransactionNote) throws {
-        #expect(try TransactionNote(decoding: note.bytes) == note)
-        for end in 0..<note.bytes.count {
-            #expect(throws: DecodeError.self) {
-                try TransactionNote(decoding: note.bytes[0..<end])
-            }
-        }
-    }
-}

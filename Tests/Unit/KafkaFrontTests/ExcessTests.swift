@@ -1,5 +1,7 @@
 import Bytes
 import KafkaWire
+import Model
+import Sessions
 import Testing
 
 @testable import KafkaFront
@@ -51,25 +53,27 @@ import Testing
         let client = Client(broker)
         try client.send(MetadataRequest(topics: []), version: 9)
         let call = Call(
-            key: CallKey(connection: 0, request: 0),
-            api: .fetch,
+            client: try #require(client.session.client),
+            request: 0,
             version: 12,
             correlation: 1,
-            clientID: nil
+            clientID: nil,
+            context: try Admission().admit(.anonymous, at: .zero)
         )
         let batch = ByteSlice([UInt8](repeating: 0, count: 1 << 20))
         let records = RecordsPayload([ByteSlice](repeating: batch, count: 257))
         let partition = FetchResponse.Partition(index: 0, records: records)
         let topic = FetchResponse.Topic(name: "a", partitions: [partition])
-        broker.front.reply(FetchResponse(topics: [topic]), to: call)
-        broker.front.flushAll()
+        client.front.context.reply(FetchResponse(topics: [topic]), to: call)
+        client.front.flush()
         #expect(!client.isOpen)
     }
 
     /// A hundred connections of one machine announce large requests; another's comes slowly, and whole.
     @Test func whoHoldsMostOfWhatIsNotWholeMakesRoomForOthers() throws {
-        let broker = Broker()
-        broker.front.heldBytesMax = 4 << 20
+        var settings = KafkaFrontSettings()
+        settings.bufferBytesMax = 4 << 20
+        let broker = Broker(settings: settings)
         let other = Client(broker, from: "10.0.0.2")
         // ApiVersions of version 0, and something behind it.
         let body = [0, 18, 0, 0, 0, 0, 0, 1, 255, 255] + [UInt8](repeating: 0, count: 99_990)
@@ -77,7 +81,7 @@ import Testing
         let greedy = (0..<100).map { _ in Client(broker, from: "10.0.0.1") }
         for client in greedy {
             try client.send([6, 0, 0, 0] + [UInt8](repeating: 0, count: 100_000))
-            #expect(broker.front.gatheredBytes <= 4 << 20)
+            #expect(broker.bufferBytes <= 4 << 20)
         }
         broker.pass(milliseconds: 50)
         #expect(greedy.contains { !$0.isOpen })
@@ -94,10 +98,11 @@ import Testing
         for _ in 0..<2 * Limits.requestsInFlightMax {
             try client.send(APIVersionsRequest(), version: 0)
         }
-        #expect(broker.front.counters.requests == UInt64(Limits.requestsInFlightMax))
+        #expect(broker.requestCount == Limits.requestsInFlightMax)
         broker.register()
         broker.pass(milliseconds: 100)
-        #expect(broker.front.counters.requests == UInt64(2 * Limits.requestsInFlightMax + 1))
+        client.settle()
+        #expect(broker.requestCount == 2 * Limits.requestsInFlightMax + 1)
     }
 
     /// As many megabytes as a producer likes to have under way would fill what a partition takes.
@@ -110,10 +115,11 @@ import Testing
         let length = withUnsafeBytes(of: UInt32(megabyte.count).bigEndian) { Array($0) }
         let count = Limits.unansweredBytesMax >> 20
         for _ in 0..<count + 4 { try client.send(length + megabyte) }
-        #expect(broker.front.counters.requests == UInt64(count))
+        #expect(broker.requestCount == count)
         broker.register()
         broker.pass(milliseconds: 100)
-        #expect(broker.front.counters.requests == UInt64(count + 4))
+        client.settle()
+        #expect(broker.requestCount == count + 4)
         #expect(client.isOpen)
     }
 }

@@ -4,6 +4,7 @@ import Credentials
 import Groups
 import KafkaWire
 import Model
+import Sessions
 import Streams
 import Testing
 
@@ -90,7 +91,7 @@ import Testing
     }
 
     @Test func aSessionIsNeitherUsedNorEndedByAnotherUser() throws {
-        let thief = Client(broker)
+        let thief = Client(broker, on: consumer.front.context.router.shard.number)
         for (client, user) in [(consumer, "alice"), (thief, "eve")] {
             broker.put(user, "pencil")
             #expect(try client.logIn(user, "pencil", by: .sha256)?.errorCode == KafkaErrorCode.none)
@@ -110,7 +111,7 @@ import Testing
         // The consumer has not said that it read it.
         #expect(try told(fetch(request(session, 3))) == [7: true])
         #expect(try told(fetch(request(session, 4, [(7, 1)]))).isEmpty)
-        #expect(broker.front.fetchSessions[session, of: nil]?.due.isEmpty == true)
+        #expect(consumer.front.fetches.sessionCache[session, .anonymous]?.dirty.isEmpty == true)
     }
 
     @Test func aFetchOfASessionWaitsForAnyOfItsPartitions() throws {
@@ -163,7 +164,7 @@ import Testing
         try produce("a", to: 8)
         #expect(try told(fetch(request(session, 1, forgotten: [7]))) == [8: true])
         #expect(try told(fetch(request(session, 2, [(7, 0), (8, 1)]))) == [7: true])
-        #expect(broker.front.fetchSessions.partitionCount == 50)
+        #expect(consumer.front.fetches.sessionCache.partitionCount == 50)
     }
 
     @Test func errorsAreToldUntilTheyAreOver() throws {
@@ -190,63 +191,42 @@ import Testing
         // Its last fetch ends it.
         #expect(try fetch(request(session, -1, [(0, 0)])).sessionID == 0)
         #expect(try fetch(request(session, 2)).errorCode == .fetchSessionIDNotFound)
-        #expect(broker.front.fetchSessions.count == 0)
-        #expect(broker.front.fetchSessions.partitionCount == 0)
+        #expect(consumer.front.fetches.sessionCache.count == 0)
+        #expect(consumer.front.fetches.sessionCache.partitionCount == 0)
     }
 
     @Test func whoHasNoRoomForASessionSaysEverythingEachTime() throws {
-        var sessions = FetchSessions()
-        for id in 1...Int32(Limits.fetchSessionsMax) {
-            let session = sessions.open(
-                id,
-                of: nil,
-                namesTopicsByID: true,
-                partitions: 1,
-                now: .zero
-            )
-            #expect(session != nil)
+        let cache = FetchSessionCache(shardCount: 1)
+        func insert(_ id: Int32, partitions: Int = 1, at now: Instant) -> Bool {
+            let session = FetchSession(id, owner: .anonymous, usesTopicIDs: true, now: now)
+            return cache.insert(session, partitionCount: partitions)
         }
+        #expect(!insert(-1, at: .zero))
+        #expect(!insert(1, partitions: Limits.fetchSessionPartitionsMax + 1, at: .zero))
+        for id in 1...Int32(Limits.fetchSessionsMax) { #expect(insert(id, at: .zero)) }
         let soon = Instant(Limits.fetchSessionNanoseconds - 1)
-        #expect(sessions.open(-1, of: nil, namesTopicsByID: true, partitions: 1, now: soon) == nil)
-        #expect(
-            sessions.open(5_000, of: nil, namesTopicsByID: true, partitions: 1, now: soon) == nil
-        )
-        sessions[1, of: nil]?.usedAt = soon
-        let later = Instant(Limits.fetchSessionNanoseconds)
-        #expect(
-            sessions.open(5_000, of: nil, namesTopicsByID: true, partitions: 1, now: later) != nil
-        )
-        #expect(sessions[1, of: nil] != nil)
-        #expect(sessions[2, of: nil] == nil)
-        let tooMany = Limits.fetchSessionPartitionsMax + 1
-        #expect(
-            sessions.open(6_000, of: nil, namesTopicsByID: true, partitions: tooMany, now: .zero)
-                == nil
-        )
+        #expect(!insert(5_000, at: soon))
+        cache[1, .anonymous]?.lastUsed = soon
+        #expect(insert(5_000, at: Instant(Limits.fetchSessionNanoseconds)))
+        #expect(cache[1, .anonymous] != nil)
+        #expect(cache[2, .anonymous] == nil)
     }
 }
 
 @Suite struct WaitingFetchesTests {
-    private func pending(until milliseconds: UInt64) -> PendingFetch {
-        PendingFetch(
-            request: FetchRequest(),
-            session: nil,
-            deadline: Instant(milliseconds * 1_000_000)
-        )
-    }
-
-    @Test func theFirstWhoseTimeIsUpComesFirst() {
+    @Test func fetchesExpireOnceInDeadlineOrder() {
         var waiting = WaitingFetches()
-        let keys = (0..<4).map { CallKey(connection: 1, request: $0) }
-        for (key, time) in zip(keys, [300, 100, 200, 100] as [UInt64]) {
-            waiting.insert(key, pending(until: time))
+        for (id, milliseconds) in zip(UInt64(0)..., [300, 100, 200, 100] as [UInt64]) {
+            let deadline = Instant(milliseconds * 1_000_000)
+            waiting.insert(id, connection: 1, groups: [GroupID(9)], deadline: deadline)
         }
-        #expect(waiting.overdue(at: Instant(99_000_000)).isEmpty)
-        #expect(waiting.overdue(at: Instant(150_000_000)) == [keys[1], keys[3]])
-        waiting.remove(keys[1], pending(until: 100))
-        waiting.remove(keys[3], pending(until: 100))
-        #expect(waiting.overdue(at: Instant(10_000_000_000)) == [keys[2], keys[0]])
-        #expect(waiting.count == 2)
-        #expect(waiting.all == [keys[2], keys[0]])
+        #expect(waiting.takeOverdue(at: Instant(99_000_000)).isEmpty)
+        #expect(waiting.takeOverdue(at: Instant(150_000_000)) == [1, 3])
+        waiting.remove(1)
+        waiting.reschedule(3, to: Instant(250_000_000))
+        #expect(waiting.takeOverdue(at: Instant(10_000_000_000)) == [2, 3, 0])
+        #expect(waiting.takeOverdue(at: Instant(10_000_000_000)).isEmpty)
+        #expect(waiting.fetches(of: GroupID(9)) == [0, 2, 3])
+        #expect(waiting.fetches(ofConnection: 1) == [0, 2, 3])
     }
 }

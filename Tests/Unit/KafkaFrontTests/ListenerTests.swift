@@ -23,7 +23,9 @@ import Testing
     }
 
     private func id(_ index: Int) -> Int32 {
-        cluster.brokers[0].front.brokers.number(of: cluster.brokers[index].shard.node)
+        cluster.brokers[0].front.context.metadata.brokers.number(
+            of: cluster.brokers[index].shard.node
+        )
     }
 
     private func metadata(on listener: String, version: Int16 = 12) throws -> MetadataResponse {

@@ -4,9 +4,9 @@ import Credentials
 import Groups
 import KafkaFront
 import KafkaWire
-import NIOCore
-import NIOEmbedded
+import NodeRuntime
 import SASLWire
+import Sessions
 import Testing
 
 /// Who may ask what, and how a client shows who it is.
@@ -68,8 +68,7 @@ import Testing
         #expect(hello.mechanisms == ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"])
         let plain = PlainMessage(user: "alice", password: "pencil").encoded
         try client.send(SASLAuthenticateRequest(authBytes: plain), version: 1)
-        broker.workers.runAll()
-        client.channel.embeddedEventLoop.run()
+        client.runWorkers()
         let response: SASLAuthenticateResponse = try #require(try client.answer(version: 1))
         #expect(response.errorCode == .none)
         #expect(try Self.isServed(client))
@@ -105,10 +104,8 @@ import Testing
         )
         let plain = PlainMessage(user: "alice", password: "pencil").encoded
         try client.send([0, 0, 0, UInt8(plain.count)] + plain.array)
-        broker.workers.runAll()
-        client.channel.embeddedEventLoop.run()
-        let answer = try client.channel.readOutbound(as: ByteBuffer.self)
-        #expect(answer.map { Array($0.readableBytesView) } == [0, 0, 0, 0])
+        client.runWorkers()
+        #expect(client.channel.takeOutput() == [0, 0, 0, 0])
         #expect(try Self.isServed(client))
     }
 
@@ -146,8 +143,7 @@ import Testing
         try client.send(SASLAuthenticateRequest(authBytes: plain), version: 1)
         broker.shard.propose(.userDropped("alice"))
         broker.pass(milliseconds: 100)
-        broker.workers.runAll()
-        client.channel.embeddedEventLoop.run()
+        client.runWorkers()
         broker.pass(milliseconds: 200)
         let response: SASLAuthenticateResponse = try #require(try client.answer(version: 1))
         #expect(response.errorCode == .saslAuthenticationFailed)

@@ -3,6 +3,7 @@ import Compression
 import Groups
 import KafkaWire
 import Model
+import NodeRuntime
 import Streams
 import Testing
 

@@ -247,7 +247,9 @@ import Testing
 
     @Test(arguments: [(0, 5), (2_000, 5), (10_000, 25), (200_000, 300)] as [(Int, UInt64)])
     func manyPartitionsAreLookedAtLessOften(count: Int, seconds: UInt64) {
-        #expect(KafkaFront.retentionPause(partitionCount: count) == seconds * 1_000_000_000)
+        let minimum = KafkaFrontSettings().retentionCheckNanoseconds
+        let interval = RetentionScheduler.interval(partitionCount: count, minimum: minimum)
+        #expect(interval == seconds * 1_000_000_000)
     }
 
     @Test func recordsThatAreTooManyGo() throws {
@@ -274,12 +276,13 @@ import Testing
             ProduceRequest(batch(["a"]), to: "orders"),
             version: 9
         )
-        broker.front.unsentBytes = Limits.unsentBytesOfAllMax
+        let budget = KafkaFrontSettings().responseBytesMax
+        broker.front.context.sessions.addResponseBytes(budget)
         try client.send(fetch("orders", from: 0, wait: 500), version: 11)
         broker.pass(milliseconds: 600)
         let empty: FetchResponse = try #require(try client.answer(version: 11))
         #expect(try values(empty).isEmpty)
-        broker.front.unsentBytes = 0
+        broker.front.context.sessions.addResponseBytes(-budget)
         let fetched: FetchResponse = try client.ask(fetch("orders", from: 0), version: 11)
         #expect(try values(fetched) == ["0:a"])
     }
@@ -295,6 +298,6 @@ import Testing
         )
         let fetched: FetchResponse = try client.ask(fetch("orders", from: 0), version: 11)
         #expect(try values(fetched) == ["0:" + value])
-        #expect(broker.front.unsentBytes == 0)
+        #expect(broker.responseBytes == 0)
     }
 }

@@ -48,9 +48,9 @@ import Testing
     /// Another record, of which only the leader knows that it is committed.
     private func produceUnheard() throws {
         try Client(leader).send(Self.record, version: 9)
-        cluster.settle { leader.shard.partition(group)?.highWatermark == Offset(2) }
+        cluster.settle { leader.owner(of: group).partition(group)?.highWatermark == Offset(2) }
         for broker in cluster.brokers {
-            let end = broker.shard.partition(group)?.highWatermark
+            let end = broker.owner(of: group).partition(group)?.highWatermark
             try #require(end == Offset(broker === leader ? 2 : 1))
         }
     }
@@ -150,7 +150,7 @@ import Testing
     func whoHasJustBeenElectedIsReadFromOnceItServes(offset: Int64) throws {
         try produceUnheard()
         let elected = try cluster.elect(group)
-        #expect(elected.shard.partition(group)?.highWatermark == Offset(1))
+        #expect(elected.owner(of: group).partition(group)?.highWatermark == Offset(1))
         let client = Client(elected)
         try client.send(request(offset: offset), version: 11)
         for _ in 0..<3 {
@@ -172,7 +172,9 @@ import Testing
         let elected = try cluster.elect(group)
         let client = Client(elected)
         try client.send(request(offset: 0), version: 11)
-        while elected.shard.status(group)?.isLeader == true { elected.pass(milliseconds: 50) }
+        while elected.owner(of: group).status(group)?.isLeader == true {
+            elected.pass(milliseconds: 50)
+        }
         elected.pass(milliseconds: 200)
         let answer: FetchResponse? = try client.answer(version: 11)
         #expect(answer?.topics.first?.partitions.first?.errorCode == .notLeaderOrFollower)
@@ -204,7 +206,7 @@ import Testing
 
     /// By the epoch a client that has heard of the next leader knows these news for old (KIP-320).
     @Test func whoKnowsNoLeaderNamesTheEpochOfTheLast() throws {
-        let term = try #require(leader.shard.servingTerm(group))
+        let term = try #require(leader.owner(of: group).servingTerm(group))
         cluster.isolate(leader.shard.node)
         cluster.pass(milliseconds: 3_000)
         let answer: MetadataResponse = try cluster.ask(

@@ -1,7 +1,7 @@
 import Bytes
 import KafkaWire
-import NIOCore
 import Telemetry
+import Sessions
 import Testing
 
 @testable import KafkaFront
@@ -35,12 +35,12 @@ import Testing
         var frames = RequestFrames()
         let head: [UInt8] = [6, 0, 0, 0, 1]
         try head.withUnsafeBytes { try frames.receive($0) { _ in } }
-        #expect(frames.heldBytes <= 2 * Limits.promisedBytesMax)
+        #expect(frames.heldBytes <= 2 * Limits.reservedRequestBytesMax)
     }
 
     @Test func whoHasSentALongRequestGetsRoomForAnother() throws {
         var frames = RequestFrames()
-        let length = 4 * Limits.promisedBytesMax
+        let length = 4 * Limits.reservedRequestBytesMax
         let head = withUnsafeBytes(of: Int32(length).bigEndian) { Array($0) }
         let request = head + [UInt8](repeating: 7, count: length)
         var count = 0
@@ -54,12 +54,16 @@ import Testing
 
 @Suite struct ReplyQueueTests {
     private func takeNext(_ queue: inout ReplyQueue) -> String? {
-        queue.takePart(ByteBufferAllocator()).map { String(buffer: $0.buffer) }
+        guard let part = queue.takePart() else { return nil }
+        let channel = Client(Broker()).channel
+        part.write(to: channel)
+        channel.flush()
+        return String(decoding: channel.takeOutput(), as: UTF8.self)
     }
 
     @Test func answersGoOutInTheOrderOfTheirRequests() {
         var queue = ReplyQueue()
-        let requests = (0..<4).map { _ in queue.open() }
+        let requests = (0..<4).map { _ in queue.open(byteCount: 0, isProduce: false) }
         queue.answer(requests[2], Reply(pieces: ["c"]))
         queue.answer(requests[1], nil)
         #expect(takeNext(&queue) == nil)
@@ -68,13 +72,13 @@ import Testing
         #expect(takeNext(&queue) == "a")
         #expect(takeNext(&queue) == "c")
         #expect(takeNext(&queue) == nil)
-        #expect(queue.openRequests == [requests[3]])
+        #expect(queue.openCount == 1)
         #expect(queue.waitingBytes == 0)
     }
 
     @Test func requestsCountUntilTheyAreAnswered() {
         var queue = ReplyQueue()
-        let requests = [1, 2, 4].map { queue.open(byteCount: $0) }
+        let requests = [1, 2, 4].map { queue.open(byteCount: $0, isProduce: false) }
         queue.answer(requests[1], Reply(pieces: ["b"]))
         queue.answer(requests[1], Reply(pieces: ["again"]))
         #expect(queue.openBytes == 5)
@@ -139,7 +143,7 @@ import Testing
         let client = Client(broker)
         let _: APIVersionsResponse = try client.ask(APIVersionsRequest(), version: 0)
         var page = Exposition()
-        broker.front.write(into: &page)
+        broker.front.writeMetrics(into: &page)
         let text = String(decoding: page.bytes, as: UTF8.self)
         for metric in Metric.streams { #expect(text.contains("\n\(metric.name) ")) }
         #expect(text.contains("\nmartlet_kafka_requests_total 1\n"))
@@ -170,7 +174,7 @@ import Testing
     }
 }
 
-@Suite struct EarlyQuestionTests {
+@Suite struct DeferredRequestTests {
     @Test func whoAsksBeforeAnyBrokerIsKnownHearsOnceOneIs() throws {
         let broker = Broker(isRegistered: false)
         let client = Client(broker)

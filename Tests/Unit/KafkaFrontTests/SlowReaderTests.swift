@@ -1,6 +1,6 @@
 import Bytes
 import KafkaWire
-import NIOCore
+import Sessions
 import Streams
 import Testing
 
@@ -8,15 +8,28 @@ import Testing
 
 /// Clients that ask for much and do not read it.
 @Suite struct SlowReaderTests {
-    private let broker = Broker()
+    private var broker: Broker
 
     /// Of each batch.
     private static let valueBytes = 900_000
 
-    /// Three batches.
-    init() throws {
+    init() throws { try self.init(KafkaFrontSettings()) }
+
+    /// Starts a broker with three batches.
+    private init(_ settings: KafkaFrontSettings) throws {
+        broker = Broker(settings: settings)
         try broker.create("orders")
         for _ in 0..<3 { try produce() }
+    }
+
+    /// Replaces the broker by one with a limit changed.
+    private mutating func limit(
+        _ field: WritableKeyPath<KafkaFrontSettings, Int>,
+        to bytes: Int
+    ) throws {
+        var settings = KafkaFrontSettings()
+        settings[keyPath: field] = bytes
+        self = try Self(settings)
     }
 
     private func produce() throws {
@@ -60,29 +73,29 @@ import Testing
 
     @Test func onlyWhatTheSocketTakesIsCopied() throws {
         let client = try slowClient()
-        #expect(client.system.byteCount == Limits.bytesPerBufferMax)
-        #expect(broker.front.unsentBytes > 3 * Self.valueBytes)
+        #expect(client.channel.writtenByteCount == Limits.bytesPerBufferMax)
+        #expect(broker.responseBytes > 3 * Self.valueBytes)
         // Its next question waits, and is answered behind.
         try client.send(APIVersionsRequest(), version: 0)
         client.reads(atMost: 1)
-        #expect(client.system.byteCount == 2 * Limits.bytesPerBufferMax)
+        #expect(client.channel.writtenByteCount == 2 * Limits.bytesPerBufferMax)
         #expect(try batchCount(client) == nil)
         client.reads(atMost: .max)
         #expect(try batchCount(client) == 3)
         let versions: APIVersionsResponse? = try client.answer(version: 0)
         #expect(versions?.errorCode == KafkaErrorCode.none)
-        #expect(broker.front.unsentBytes == 0)
+        #expect(broker.responseBytes == 0)
     }
 
     @Test func whatIsLeftOfAnAnswerGoesWithItsClient() throws {
         let client = try slowClient()
-        #expect(broker.front.unsentBytes > 0)
-        try client.channel.close().wait()
-        #expect(broker.front.unsentBytes == 0)
+        #expect(broker.responseBytes > 0)
+        client.channel.disconnect()
+        #expect(broker.responseBytes == 0)
     }
 
-    @Test func anAnswerHasAShareOfTheRoom() throws {
-        broker.front.unsentBytesMax = 2_000_000 * Limits.answersSharingRoom
+    @Test mutating func anAnswerHasAShareOfTheRoom() throws {
+        try limit(\.responseBytesMax, to: 2_000_000 * Limits.responseBudgetShares)
         let client = Client(broker)
         // It is not waited for more than there is room for.
         try client.send(fetch(wait: 60_000, minBytes: 2_500_000), version: 11)
@@ -91,24 +104,26 @@ import Testing
 
     @Test func whoDoesNotReadOnGoesWhenOthersNeedTheRoom() throws {
         let slow = try (0..<4).map { _ in try slowClient() }
-        let slowBytes = broker.front.unsentBytes
+        let slowBytes = broker.responseBytes
         broker.pass(milliseconds: 60_000)
         #expect(slow.allSatisfy { $0.isOpen })
-        broker.front.unsentBytesMax = slowBytes
+        // Other responses fill the budget until two of the four have to go.
+        let others = KafkaFrontSettings().responseBytesMax / 2 - slowBytes / 2
+        broker.front.context.sessions.addResponseBytes(others)
         // Who has just taken something is waited for.
         slow[0].reads(atMost: 1)
         broker.pass(milliseconds: 1_000)
         #expect(slow.map(\.isOpen).filter { $0 }.count == 2)
         #expect(slow[0].isOpen)
-        #expect(broker.front.unsentBytes == slowBytes / 2)
+        #expect(broker.responseBytes == others + slowBytes / 2)
         let other = Client(broker)
         try other.send(fetch(), version: 11)
-        #expect(try batchCount(other) == 1)
+        #expect(try batchCount(other) == 3)
     }
 
     /// Together they get more than there is room for.
-    @Test func whatManyWaitForIsSentToAllAtOnce() throws {
-        broker.front.unsentBytesMax = Self.valueBytes
+    @Test mutating func whatManyWaitForIsSentToAllAtOnce() throws {
+        try limit(\.responseBytesMax, to: Self.valueBytes)
         let clients = (0..<5).map { _ in Client(broker) }
         for client in clients { try client.send(fetch(from: 3, wait: 60_000), version: 11) }
         try produce()
@@ -116,11 +131,13 @@ import Testing
     }
 
     /// Others are served, and nothing more is kept than all may hold together.
-    @Test func answersCountAmongWhatConnectionsShare() throws {
-        broker.front.heldBytesMax = 5 * Self.valueBytes
+    @Test mutating func answersCountAmongWhatConnectionsShare() throws {
+        try limit(\.bufferBytesMax, to: 5 * Self.valueBytes)
         let slow = try (0..<10).map { _ in
             let client = try slowClient()
-            #expect(broker.front.unsentBytes <= 5 * Self.valueBytes)
+            // A response from another shard is counted after the request has been read.
+            broker.pass(milliseconds: 50)
+            #expect(broker.responseBytes <= 5 * Self.valueBytes)
             return client
         }
         #expect(slow.contains { !$0.isOpen })

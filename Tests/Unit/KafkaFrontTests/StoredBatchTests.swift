@@ -20,10 +20,10 @@ import Testing
         init(onDisk: Bool, _ settings: [String: String]) throws {
             broker = Broker(recordMemoryBytes: onDisk ? 16 << 10 : 1 << 30, disk: try BrokerDisk())
             try broker.create("t", settings)
-            group = try #require(broker.front.topics["t"]?.group(of: 0)?.group)
+            group = try #require(broker.front.context.metadata.topics["t"]?.group(of: 0)?.group)
         }
 
-        var logStart: Int64? { broker.shard.partition(group)?.logStartOffset.number }
+        var logStart: Int64? { broker.owner(of: group).partition(group)?.logStartOffset.number }
 
         /// Stores two records, at `time` and 5 ms later, in a batch of about 10 kB.
         func store(at time: Int64, isUnset: Bool = false, isTruncated: Bool = false) throws {
@@ -37,11 +37,11 @@ import Testing
                 builder.batch(holding: isTruncated ? payload[0..<99] : payload)
             )
             .withMaxTimestamp(isUnset ? -1 : time + 5, type: .createTime)
-            broker.shard.propose(
+            broker.owner(of: group).propose(
                 .append,
                 body: batch.bytes,
                 to: group,
-                for: .ofStreams(KafkaFront.ownConnection, request: 0)
+                for: .ofStreams(0, request: 0)
             )
             broker.pass(milliseconds: 100)
         }
@@ -69,7 +69,10 @@ import Testing
         }
         topic.broker.pass(milliseconds: 11_000)
         #expect(topic.logStart == 0)
-        #expect(topic.broker.shard.partition(topic.group)?.isCold(.maxTimestamp) == onDisk)
+        #expect(
+            topic.broker.owner(of: topic.group).partition(topic.group)?.isCold(.maxTimestamp)
+                == onDisk
+        )
         for number in [1, 4, 12, 19] as [Int64] {
             #expect(try topic.offset(at: Self.recent + number * 10 + 1) == number * 2 + 1)
         }
@@ -99,9 +102,9 @@ import Testing
     @Test func anIdlePartitionDeletesExpiredFiles() throws {
         let topic = try Topic(onDisk: true, ["retention.ms": "1000"])
         for _ in 0..<5 { try topic.store(at: Self.recent) }
-        #expect(topic.broker.shard.recordBytes(of: topic.group) > 40_000)
+        #expect(topic.broker.owner(of: topic.group).recordBytes(of: topic.group) > 40_000)
         topic.broker.pass(milliseconds: 11_000)
-        #expect(topic.broker.shard.recordBytes(of: topic.group) == 0)
+        #expect(topic.broker.owner(of: topic.group).recordBytes(of: topic.group) == 0)
     }
 
     @Test func compactionPassesAnUndecodableBatch() throws {

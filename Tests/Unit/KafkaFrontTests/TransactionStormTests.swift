@@ -67,8 +67,10 @@ private struct TransactionStorm {
     }
 
     private func isStable(_ group: GroupID) -> Bool {
-        let end = cluster.leader(of: group)?.shard.partition(group)?.highWatermark
-        return cluster.brokers.allSatisfy { $0.shard.partition(group)?.lastStableOffset == end }
+        let end = cluster.leader(of: group)?.owner(of: group).partition(group)?.highWatermark
+        return cluster.brokers.allSatisfy {
+            $0.owner(of: group).partition(group)?.lastStableOffset == end
+        }
     }
 
     private mutating func passTick() throws {

@@ -45,12 +45,12 @@ import Testing
         let request = ProduceRequest(try batch(.none, bytes: 16 << 20), to: "t")
         let clients = [Client(broker), Client(broker)]
         for client in clients {
-            #expect(!broker.front.shouldPauseProducers)
+            #expect(!broker.front.appender.shouldPauseProducers)
             try client.send(request, version: 9)
         }
-        #expect(broker.front.shouldPauseProducers)
+        #expect(broker.front.appender.shouldPauseProducers)
         for client in clients { client.runWorkers() }
-        #expect(!broker.front.shouldPauseProducers)
+        #expect(!broker.front.appender.shouldPauseProducers)
     }
 
     @Test func recompressionWaitsUntilAllNodesAreUpgraded() {
@@ -60,8 +60,9 @@ import Testing
         broker.shard.propose(.nodeRegistered(node))
         broker.turn()
         let settings = [TopicSetting(name: "compression.type", value: "lz4")]
-        #expect(broker.front.objection(to: settings, on: 1)?.code == .invalidConfig)
+        let validator = TopicSettingValidator(context: broker.front.context)
+        #expect(validator.conflict(in: settings, replicas: 1)?.code == .invalidConfig)
         broker.register()
-        #expect(broker.front.objection(to: settings, on: 1) == nil)
+        #expect(validator.conflict(in: settings, replicas: 1) == nil)
     }
 }

@@ -1,7 +1,9 @@
+internal import Bytes
 internal import Credentials
 internal import Environment
 internal import Model
 internal import SASLWire
+internal import Sessions
 
 /// By what a client logs in.
 enum LoginMechanism: Sendable, Equatable {
@@ -42,6 +44,7 @@ struct Login {
     }
 
     private(set) var session: Session?
+    private var authenticated = Principal.anonymous
     var step = Step.none
 
     /// Tokens come without a request around them, as SaslHandshake 0 has it.
@@ -53,6 +56,9 @@ struct Login {
         return session.end.map { now < $0 } ?? true
     }
 
+    /// The user, or `anonymous` without a valid login.
+    func principal(at now: Instant) -> Principal { isValid(at: now) ? authenticated : .anonymous }
+
     /// False if the client was somebody else before, or came by another way: who logs in again stays
     /// who it is (KIP-368).
     mutating func begin(_ new: Session) -> Bool {
@@ -62,6 +68,7 @@ struct Login {
             return false
         }
         session = new
+        authenticated = .user(ByteSlice(new.user))
         return true
     }
 }

@@ -7,6 +7,8 @@ import NIOPosix
 import NIOSSL
 import Model
 import NodeRuntime
+import Sessions
+import SessionsNIO
 import SystemEnvironment
 import Telemetry
 import Transport
@@ -83,9 +85,8 @@ struct Listeners: Sendable {
                 isEncrypted: tls != nil,
                 requiresPassword: listener.requiresPassword
             )
-            try pipeline.addHandler(
-                KafkaConnection(shard.front(HostedKafkaFront.self).front, listener: kafka)
-            )
+            let session = KafkaSession(shard.front(KafkaFront.self), listener: kafka)
+            try pipeline.addHandler(SessionHandler(session))
         case .http:
             try pipeline.addHandler(
                 EtcdPortHandler(shard.front(EtcdFront.self), isProbesOnly: true)

@@ -1,0 +1,101 @@
+internal import Bytes
+internal import Controller
+internal import Groups
+internal import KafkaWire
+internal import Model
+
+/// Serves the partition reassignment APIs (KIP-455) on the home shard.
+///
+/// A reassignment is only recorded here; the partition's leader carries it out.
+struct ReassignmentHandler: RequestHandler {
+    unowned let context: HandlerContext
+
+    func alterReassignments(_ request: AlterPartitionReassignmentsRequest, _ call: Call) {
+        let wanted = request.topics.flatMap { topic in topic.partitions.map { (topic.name, $0) } }
+        let changes = wanted.map { name, partition in
+            move(name, partition, mayChangeCount: request.allowReplicationFactorChange)
+        }
+        MetadataProposer(context: context).propose(changes) { errors in
+            var left = errors[...]
+            let topics = request.topics.map { topic in
+                AlterPartitionReassignmentsResponse.Topic(
+                    name: topic.name,
+                    partitions: topic.partitions.map { partition in
+                        let error = left.popFirst() ?? nil
+                        return AlterPartitionReassignmentsResponse.Partition(
+                            index: partition.index,
+                            errorCode: error?.code ?? .none,
+                            errorMessage: error?.message
+                        )
+                    }
+                )
+            }
+            reply(
+                AlterPartitionReassignmentsResponse(
+                    allowReplicationFactorChange: request.allowReplicationFactorChange,
+                    errorMessage: nil,
+                    topics: topics
+                ),
+                to: call
+            )
+        }
+    }
+
+    private func move(
+        _ name: ByteSlice,
+        _ partition: AlterPartitionReassignmentsRequest.Partition,
+        mayChangeCount: Bool
+    ) -> MetadataProposer.Change {
+        guard let group = topics[name]?.group(of: partition.index) else {
+            return .failure(
+                AdminError(
+                    .partitionNotFound(topic: name.text, partition: Int(partition.index))
+                )
+            )
+        }
+        // A null list cancels the reassignment; an empty one is invalid.
+        guard let nodes = brokers.nodes(of: partition.replicas ?? []),
+            partition.replicas?.isEmpty != true
+        else { return .failure(AdminError(.placementUnsound)) }
+        guard mayChangeCount || nodes.isEmpty || nodes.count == group.replicas.count else {
+            return .failure(
+                AdminError(
+                    .invalidReplicationFactor,
+                    "the request does not allow changing the replication factor of \(group.replicas.count)"
+                )
+            )
+        }
+        return .success(
+            .partitionMoved(topic: name.text, partition: Int(partition.index), to: nodes)
+        )
+    }
+
+    func listReassignments(_ request: ListPartitionReassignmentsRequest, _ call: Call) {
+        let wanted = request.topics.map { topics in
+            topics.compactMap { topic in self.topics[topic.name].map { ($0, topic.partitions) } }
+        }
+        let all = wanted ?? topics.entries.map { ($0, $0.topic.partitions.indices.map(Int32.init)) }
+        let moving = all.compactMap { entry, partitions in
+            let moves = partitions.compactMap { index in
+                entry.group(of: index).flatMap { describeMove(of: $0, index) }
+            }
+            return moves.isEmpty
+                ? nil
+                : ListPartitionReassignmentsResponse.Topic(name: entry.name, partitions: moves)
+        }
+        reply(ListPartitionReassignmentsResponse(errorMessage: nil, topics: moving), to: call)
+    }
+
+    private func describeMove(
+        of group: ReplicatedGroup,
+        _ index: Int32
+    ) -> ListPartitionReassignmentsResponse.Partition? {
+        guard group.moves.areUnderWay else { return nil }
+        return ListPartitionReassignmentsResponse.Partition(
+            index: index,
+            replicas: brokers.numbers(of: group.holders),
+            addingReplicas: brokers.numbers(of: group.arriving),
+            removingReplicas: brokers.numbers(of: group.moves.leaving)
+        )
+    }
+}

@@ -1,0 +1,141 @@
+internal import Bytes
+internal import Controller
+internal import Credentials
+internal import Environment
+internal import Groups
+internal import KafkaWire
+internal import Model
+
+/// Serves the SCRAM credential APIs (KIP-554) on the home shard.
+///
+/// Clients send salted passwords, never the passwords themselves.
+struct UserHandler: RequestHandler {
+    unowned let context: HandlerContext
+
+    func describeUsers(_ request: DescribeUserSCRAMCredentialsRequest, _ call: Call) {
+        let table = shard.metadata?.users ?? UserTable()
+        // No list and an empty one mean all.
+        let wanted = (request.users ?? []).map(\.name)
+        let repeated = wanted.repeated
+        var response = DescribeUserSCRAMCredentialsResponse(errorMessage: nil)
+        response.users =
+            wanted.isEmpty
+            ? table.users.map { describe($0) }
+            : wanted.once.map { name in
+                guard !repeated.contains(name) else {
+                    return failed(name, .duplicateResource, "'\(name)' is named more than once")
+                }
+                guard let user = table[name] else {
+                    return failed(name, .resourceNotFound, "user '\(name)' does not exist")
+                }
+                return describe(user)
+            }
+        reply(response, to: call)
+    }
+
+    private func describe(
+        _ user: UserRecord
+    ) -> DescribeUserSCRAMCredentialsResponse.User {
+        DescribeUserSCRAMCredentialsResponse.User(
+            name: user.name,
+            errorMessage: nil,
+            credentials: user.credentials.map {
+                DescribeUserSCRAMCredentialsResponse.Credential(
+                    mechanism: Int8($0.mechanism.rawValue),
+                    iterations: Int32($0.iterations)
+                )
+            }
+        )
+    }
+
+    private func failed(
+        _ name: String,
+        _ code: KafkaErrorCode,
+        _ message: String
+    ) -> DescribeUserSCRAMCredentialsResponse.User {
+        DescribeUserSCRAMCredentialsResponse.User(
+            name: name,
+            errorCode: code,
+            errorMessage: message
+        )
+    }
+
+    func alterUsers(_ request: AlterUserSCRAMCredentialsRequest, _ call: Call) {
+        let named = request.deletions.map(\.name) + request.upsertions.map(\.name)
+        let names = named.once
+        guard named.count <= Limits.usersAlteredAtOnceMax else {
+            return reply(AlterUserSCRAMCredentialsResponse(users: names.map(tooMany)), to: call)
+        }
+        MetadataProposer(context: context).propose(names.map { change(of: $0, in: request) }) {
+            errors in
+            let users = zip(names, errors).map { name, error in
+                AlterUserSCRAMCredentialsResponse.User(
+                    name: name,
+                    errorCode: error?.code ?? .none,
+                    errorMessage: error?.message
+                )
+            }
+            reply(AlterUserSCRAMCredentialsResponse(users: users), to: call)
+        }
+    }
+
+    private func tooMany(_ name: String) -> AlterUserSCRAMCredentialsResponse.User {
+        AlterUserSCRAMCredentialsResponse.User(
+            name: name,
+            errorCode: .policyViolation,
+            errorMessage: "a request can change at most \(Limits.usersAlteredAtOnceMax) users"
+        )
+    }
+
+    private func change(
+        of name: String,
+        in request: AlterUserSCRAMCredentialsRequest
+    ) -> MetadataProposer.Change {
+        let deletions = request.deletions.filter { $0.name == name }
+        let upsertions = request.upsertions.filter { $0.name == name }
+        let numbers = deletions.map(\.mechanism) + upsertions.map(\.mechanism)
+        guard numbers.allSatisfy({ SCRAMMechanism($0) != nil }) else {
+            return .failure(
+                AdminError(
+                    .unsupportedSASLMechanism,
+                    "unsupported mechanism: expected SCRAM-SHA-256 (1) or SCRAM-SHA-512 (2)"
+                )
+            )
+        }
+        guard Set(numbers).count == numbers.count else {
+            return .failure(
+                AdminError(.duplicateResource, "a mechanism of '\(name)' is named more than once")
+            )
+        }
+        return .success(
+            .userChanged(
+                UserChange(
+                    name: name,
+                    credentials: upsertions.compactMap(credential),
+                    removed: deletions.compactMap { SCRAMMechanism($0.mechanism) },
+                    seed: random.bytes(32)
+                )
+            )
+        )
+    }
+
+    private func credential(
+        _ upsertion: AlterUserSCRAMCredentialsRequest.Upsertion
+    ) -> SCRAMCredential? {
+        SCRAMMechanism(upsertion.mechanism).map { mechanism in
+            SCRAMCredential(
+                mechanism: mechanism,
+                iterations: Int(upsertion.iterations),
+                salt: upsertion.salt,
+                saltedPassword: upsertion.saltedPassword
+            )
+        }
+    }
+}
+
+extension SCRAMMechanism {
+    fileprivate init?(_ number: Int8) {
+        guard let number = UInt8(exactly: number) else { return nil }
+        self.init(rawValue: number)
+    }
+}

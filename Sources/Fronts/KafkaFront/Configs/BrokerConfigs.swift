@@ -1,0 +1,186 @@
+internal import Controller
+internal import Coordinators
+internal import Groups
+internal import KafkaWire
+internal import Model
+internal import Streams
+
+/// The broker resources of the config APIs.
+///
+/// The empty name holds the cluster settings, and a broker ID shows the values in effect on that broker.
+struct BrokerConfigs: RequestHandler {
+    unowned let context: HandlerContext
+
+    func describe(
+        _ wanted: DescribeConfigsRequest.Resource,
+        _ request: DescribeConfigsRequest,
+        _ answer: inout DescribeConfigsResponse.Resource
+    ) {
+        let (name, own) = (wanted.resourceName, brokers.number(of: node))
+        guard name.isEmpty || name == "\(own)" else {
+            answer.errorCode = .invalidRequest
+            answer.errorMessage = "this is broker \(own): send the request to broker '\(name)'"
+            return
+        }
+        answer.configs = (name.isEmpty ? storedClusterEntries : brokerEntries)
+            .filter { wanted.includes($0.name) }
+            .sorted { $0.name < $1.name }
+            .map { $0.response(to: request) }
+    }
+
+    /// As in Kafka, the cluster resource lists only what was set.
+    private var storedClusterEntries: [ConfigEntry] {
+        let stored = ClusterSetting.all.filter { clusterSettings.storedValue(of: $0) != nil }
+        return stored.map { clusterSettings.describe($0, voters: voterCount) }
+            + [copyRate(of: NodeID(0))].filter { $0.source == .cluster }
+    }
+
+    private var brokerEntries: [ConfigEntry] {
+        let number = "\(brokers.number(of: node))"
+        let own = [
+            ConfigEntry("broker.id", .int, number, .node),
+            ConfigEntry("broker.rack", .string, brokers.broker(of: node)?.rack, .node),
+            ConfigEntry("log.dirs", .string, settings.dataDirectory, .node),
+            ConfigEntry("node.id", .int, number, .node), copyRate(of: node),
+        ]
+        let voters = voterCount
+        let shared = ClusterSetting.all.map { clusterSettings.describe($0, voters: voters) }
+        return own + shared + FixedBrokerSettings.all
+    }
+
+    /// The replication throttle of a node in bytes per second; node 0 stands for the cluster default.
+    private func copyRate(of node: NodeID) -> ConfigEntry {
+        let throttles = shard.metadata?.throttles ?? []
+        let own = throttles.contains { $0.node == node && node != NodeID(0) }
+        let rate = shard.metadata?.throttle(of: node)
+        return ConfigEntry(
+            BrokerThrottle.leaders.rawValue,
+            .long,
+            "\(rate ?? UInt64(shard.copyBytesPerSecond))",
+            rate == nil ? .byDefault : own ? .broker : .cluster
+        )
+    }
+
+    /// The control record for an alteration of a broker resource, or nil if nothing is stored.
+    func record(for alteration: ConfigAlteration) throws(AdminError) -> ClusterRecord? {
+        let broker = alteration.resource.name
+        let node =
+            broker.isEmpty
+            ? NodeID(0) : brokers.brokers.first { "\($0.id.number)" == broker }?.node
+        guard let node else {
+            throw AdminError(.brokerIDNotRegistered, "broker '\(broker)' does not exist")
+        }
+        var change = ClusterConfigChange()
+        if alteration.replacesAll {
+            change.throttle = CopyThrottle(node: node, bytesPerSecond: nil)
+            if broker.isEmpty { change.removed = clusterSettings.stored.map(\.name) }
+        }
+        for (name, operation) in try alteration.operations() {
+            if let throttle = BrokerThrottle(rawValue: name) {
+                let rate = try throttle.rate(after: operation)
+                guard throttle == .leaders else { continue }
+                change.throttle = CopyThrottle(node: node, bytesPerSecond: rate)
+            } else if broker.isEmpty, let setting = ClusterSetting.named(name) {
+                try clusterSettings.add(operation, on: setting, to: &change)
+            } else {
+                throw rejection(ofBrokerSetting: name)
+            }
+        }
+        // A throttle alone keeps its own record, which nodes below feature level 6 can apply.
+        guard !change.settings.isEmpty || !change.removed.isEmpty else {
+            return change.throttle.map { .copiesThrottled($0) }
+        }
+        if let level = shard.metadata?.level, level < .lifecycle { throw AdminError.olderNodes }
+        try clusterSettings.validate(change, voters: voterCount)
+        return .clusterConfigured(change)
+    }
+
+    private func rejection(ofBrokerSetting name: String) -> AdminError {
+        let reason =
+            if ClusterSetting.named(name) != nil {
+                "'\(name)' cannot be set for a single broker: use an empty broker name "
+                    + "(--entity-default) or 'martlet cluster config set'"
+            } else if let setting = ClusterSetting.defaults(of: name).first {
+                "'\(name)' is a topic setting: its cluster default is '\(setting.name)'"
+            } else {
+                "'\(name)' is not a cluster setting: see 'martlet cluster config list'"
+            }
+        return AdminError(.invalidRequest, reason)
+    }
+}
+
+/// Kafka's broker settings that have a fixed value in Martlet.
+private enum FixedBrokerSettings {
+    static let all = limits + ofGroups + [ConfigEntry("delete.topic.enable", .boolean, "true")]
+
+    private static let limits = [
+        ConfigEntry(
+            "connections.max.idle.ms",
+            .long,
+            "\(Limits.idleNanosecondsMax / 1_000_000)"
+        ),
+        ConfigEntry("fetch.max.bytes", .int, "\(Limits.fetchBytesMax)"),
+        ConfigEntry(
+            "group.max.session.timeout.ms",
+            .int,
+            "\(Coordinators.Limits.sessionTimeoutMax)"
+        ),
+        ConfigEntry(
+            "group.min.session.timeout.ms",
+            .int,
+            "\(Coordinators.Limits.sessionTimeoutMin)"
+        ),
+        ConfigEntry(
+            "offset.metadata.max.bytes",
+            .int,
+            "\(Coordinators.Limits.offsetMetadataBytesMax)"
+        ),
+        ConfigEntry(
+            "producer.id.expiration.ms",
+            .int,
+            "\(Streams.Limits.producerExpirationMillisecondsDefault)"
+        ),
+        ConfigEntry("socket.request.max.bytes", .int, "\(Limits.requestBytesMax)"),
+        ConfigEntry(
+            "transaction.max.timeout.ms",
+            .int,
+            "\(Coordinators.Limits.transactionTimeoutMax)"
+        ),
+    ]
+
+    private static var ofGroups: [ConfigEntry] {
+        let defaults = GroupSettings()
+        return GroupSetting.allCases.map { ConfigEntry($0.brokerName, $0.kind, $0.defaultValue) }
+            + [
+                ConfigEntry(
+                    "group.initial.rebalance.delay.ms",
+                    .int,
+                    "\(defaults.initialRebalanceDelay)"
+                ),
+                ConfigEntry(
+                    "offsets.retention.minutes",
+                    .int,
+                    "\(defaults.offsetsRetention / 60_000)"
+                ),
+            ]
+    }
+}
+
+/// What Kafka's tool for moves sets of brokers, and deletes when a move is done.
+///
+/// Copies are throttled where they are sent from. The others are taken so that the tool goes on, and have
+/// no effect.
+enum BrokerThrottle: String {
+    case leaders = "leader.replication.throttled.rate"
+    case followers = "follower.replication.throttled.rate"
+    case directories = "replica.alter.log.dirs.io.max.bytes.per.second"
+
+    /// The rate in bytes per second that an operation sets, or nil if it removes the throttle.
+    func rate(after operation: ConfigAlteration.Operation) throws(AdminError) -> UInt64? {
+        guard let value = try operation.scalarValue(of: rawValue) else { return nil }
+        if let reason = TopicSettingDefinition.number(0...Int64.max)(value) {
+            throw AdminError.invalid(rawValue, value, reason)
+        }
+        return UInt64(value)
+    }
+}

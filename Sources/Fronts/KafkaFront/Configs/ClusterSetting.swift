@@ -1,0 +1,155 @@
+internal import Controller
+internal import KafkaWire
+
+/// The definition of a cluster setting: one of Kafka's broker settings, stored by the control group.
+struct ClusterSetting: Sendable {
+    let name: String
+    let kind: TopicSettingDefinition.Kind
+
+    /// The built-in default; nil if there is none, or if it depends on the cluster.
+    let defaultValue: String?
+    let documentation: String
+
+    /// The topic setting whose default this sets.
+    var topicSetting: String?
+
+    /// For a duration in minutes or hours, the factor that converts it to the topic setting's unit.
+    var millisecondsPerUnit: Int64?
+
+    /// Returns the reason why a canonical value is invalid, or nil if it is valid.
+    let objection: @Sendable (String) -> String?
+
+    static let partitionCount = ClusterSetting(
+        name: "num.partitions",
+        kind: .int,
+        defaultValue: "\(Limits.partitionsByDefault)",
+        documentation: "The partition count of a topic that is created without one.",
+        objection: TopicSettingDefinition.number(1...Int64(Controller.partitionsOfTopicMax))
+    )
+
+    static let replicationFactor = ClusterSetting(
+        name: "default.replication.factor",
+        kind: .int,
+        defaultValue: nil,
+        documentation:
+            "The replication factor of a topic that is created without one. If not set: 3, or the "
+            + "number of voting members if that is lower.",
+        objection: TopicSettingDefinition.number(1...Int64(Controller.nodesMax))
+    )
+
+    static let autoCreation = ClusterSetting(
+        name: "auto.create.topics.enable",
+        kind: .boolean,
+        defaultValue: "true",
+        documentation: "Whether a Metadata request can create a missing topic.",
+        objection: TopicSettingDefinition.oneOf("false", "true")
+    )
+
+    /// All settings; those for the same topic setting are in order of precedence.
+    static let all: [ClusterSetting] =
+        [partitionCount, replicationFactor, autoCreation]
+        + TopicSettingDefinition.all.compactMap(ClusterSetting.init(defaultOf:)) + durations
+
+    private static let durations = [
+        duration("log.retention.minutes", of: "retention.ms", unit: 60_000, nil, retention),
+        duration("log.retention.hours", of: "retention.ms", unit: 3_600_000, "168", retention),
+        duration(
+            "log.roll.hours",
+            of: "segment.ms",
+            unit: 3_600_000,
+            "168",
+            TopicSettingDefinition.number(1...Int64.max)
+        ),
+    ]
+
+    static func named(_ name: String) -> ClusterSetting? { all.first { $0.name == name } }
+
+    /// The settings that set a topic setting's default, highest precedence first.
+    static func defaults(of topicSetting: String) -> [ClusterSetting] {
+        byTopicSetting[topicSetting] ?? []
+    }
+
+    private static let byTopicSetting = Dictionary(grouping: all, by: \.topicSetting)
+
+    /// Returns the setting to store, or throws INVALID_CONFIG.
+    func validated(_ text: String) throws(AdminError) -> TopicSetting {
+        let value = kind.canonical(text)
+        guard value.utf8.count <= Limits.clusterSettingBytesMax else {
+            let limit = Limits.clusterSettingBytesMax
+            throw AdminError(.invalidConfig, "the value of \(name) is longer than \(limit) bytes")
+        }
+        if let reason = objection(value) { throw AdminError.invalid(name, value, reason) }
+        return TopicSetting(name: name, value: value)
+    }
+
+    /// Converts a valid value to the unit of the topic setting.
+    func topicValue(_ value: String) -> String {
+        guard let millisecondsPerUnit, let count = Int64(value) else { return value }
+        return count < 0 ? "-1" : "\(count * millisecondsPerUnit)"
+    }
+
+    /// Kafka rejects a default retention of 0, which would empty every topic.
+    private static let retention: @Sendable (String) -> String? = { text in
+        let isValid = Int64(text).map { $0 == -1 || $0 > 0 } ?? false
+        return isValid ? nil : "expected a positive integer, or -1 for no limit"
+    }
+
+    private static func duration(
+        _ name: String,
+        of topicSetting: String,
+        unit: Int64,
+        _ defaultValue: String?,
+        _ objection: @escaping @Sendable (String) -> String?
+    ) -> ClusterSetting {
+        ClusterSetting(
+            name: name,
+            kind: .int,
+            defaultValue: defaultValue,
+            documentation: "The default \(topicSetting), unless it is also set in a finer unit.",
+            topicSetting: topicSetting,
+            millisecondsPerUnit: unit,
+            objection: { text in
+                objection(text) ?? (Int32(text) == nil ? "expected at most \(Int32.max)" : nil)
+            }
+        )
+    }
+
+    /// The broker setting that holds a topic setting's default in Kafka (`ServerTopicConfigSynonyms`).
+    private static func name(ofTopicSetting name: String) -> String? {
+        switch name {
+        case "compression.type", "compression.gzip.level", "compression.lz4.level",
+            "compression.zstd.level", "min.insync.replicas", "unclean.leader.election.enable":
+            name
+        case "cleanup.policy", "index.interval.bytes", "message.timestamp.after.max.ms",
+            "message.timestamp.before.max.ms", "message.timestamp.type", "preallocate",
+            "retention.bytes", "retention.ms", "segment.bytes":
+            "log." + name
+        case "delete.retention.ms", "max.compaction.lag.ms", "min.compaction.lag.ms":
+            "log.cleaner." + name
+        case "max.message.bytes": "message.max.bytes"
+        case "min.cleanable.dirty.ratio": "log.cleaner.min.cleanable.ratio"
+        case "segment.jitter.ms": "log.roll.jitter.ms"
+        case "segment.ms": "log.roll.ms"
+        default: nil
+        }
+    }
+}
+
+extension ClusterSetting {
+    fileprivate init?(defaultOf topic: TopicSettingDefinition) {
+        guard let name = Self.name(ofTopicSetting: topic.name) else { return nil }
+        self.init(
+            name: name,
+            kind: topic.kind,
+            defaultValue: topic.initial,
+            documentation: "The default \(topic.name). " + topic.documentation,
+            topicSetting: topic.name,
+            objection: topic.name == "retention.ms" ? Self.retention : topic.objection
+        )
+    }
+}
+
+extension Limits {
+    /// Bytes in the value of a cluster setting; every control snapshot contains all values.
+    static let clusterSettingBytesMax = 256
+}

@@ -1,0 +1,132 @@
+internal import Controller
+internal import KafkaWire
+
+/// The cluster settings in effect: the stored values on top of the built-in defaults.
+struct ClusterSettings {
+    /// The values that were set, sorted by name.
+    let stored: [TopicSetting]
+
+    /// The topic settings whose default was changed, with topic names and units.
+    private let topicOverrides: [TopicSetting]
+
+    /// The settings of a topic that overrides nothing.
+    let topicDefaults: TopicSettings
+
+    init(_ stored: [TopicSetting] = []) {
+        var overrides: [TopicSetting] = []
+        for setting in ClusterSetting.all {
+            guard let name = setting.topicSetting, !overrides.contains(where: { $0.name == name }),
+                let value = stored.first(where: { $0.name == setting.name })?.value
+            else { continue }
+            overrides.append(TopicSetting(name: name, value: setting.topicValue(value)))
+        }
+        self.stored = stored
+        topicOverrides = overrides
+        topicDefaults = TopicSettings(overrides, defaults: TopicSettings())
+    }
+
+    var partitionCount: Int {
+        storedValue(of: .partitionCount).flatMap { Int($0) } ?? Limits.partitionsByDefault
+    }
+
+    var createsTopicsAutomatically: Bool { storedValue(of: .autoCreation) != "false" }
+
+    /// Only the built-in default adapts to a small cluster; a stored factor is never lowered.
+    func replicationFactor(voters: Int) -> Int {
+        storedValue(of: .replicationFactor).flatMap { Int($0) }
+            ?? min(Limits.replicasByDefault, voters)
+    }
+
+    func storedValue(of setting: ClusterSetting) -> String? {
+        stored.first { $0.name == setting.name }?.value
+    }
+
+    /// Describes a topic setting, given the topic's own value if it has one.
+    func describe(_ definition: TopicSettingDefinition, override: String?) -> ConfigEntry {
+        let settings = ClusterSetting.defaults(of: definition.name)
+        var synonyms = storedSynonyms(settings)
+        if let override {
+            synonyms.insert(.init(name: definition.name, value: override, source: .topic), at: 0)
+        }
+        let defaultName = settings.first?.name ?? definition.name
+        synonyms.append(.init(name: defaultName, value: definition.initial, source: .byDefault))
+        return ConfigEntry(
+            name: definition.name,
+            kind: definition.kind,
+            value: override ?? topicOverride(definition.name) ?? definition.initial,
+            source: synonyms[0].source,
+            synonyms: synonyms,
+            documentation: definition.documentation
+        )
+    }
+
+    /// Describes a cluster setting; `voters` determines the default replication factor.
+    ///
+    /// A duration in milliseconds shows the effective value, even if that was set in another unit. One in
+    /// minutes or hours has no value if only another unit was set.
+    func describe(_ setting: ClusterSetting, voters: Int) -> ConfigEntry {
+        var defaultValue = setting.defaultValue
+        var value = storedValue(of: setting)
+        var synonyms = storedSynonyms([setting])
+        if setting.name == ClusterSetting.replicationFactor.name {
+            defaultValue = "\(min(Limits.replicasByDefault, voters))"
+        } else if let name = setting.topicSetting, let effective = topicOverride(name) {
+            if setting.millisecondsPerUnit == nil {
+                value = effective
+                synonyms = storedSynonyms(ClusterSetting.defaults(of: name))
+            } else {
+                defaultValue = nil
+            }
+        }
+        if let defaultValue {
+            synonyms.append(.init(name: setting.name, value: defaultValue, source: .byDefault))
+        }
+        return ConfigEntry(
+            name: setting.name,
+            kind: setting.kind,
+            value: value ?? defaultValue,
+            source: synonyms.first?.source ?? .byDefault,
+            synonyms: synonyms,
+            documentation: setting.documentation
+        )
+    }
+
+    /// Adds one operation of an alteration to `change`; throws INVALID_CONFIG for an invalid result.
+    func add(
+        _ operation: ConfigAlteration.Operation,
+        on setting: ClusterSetting,
+        to change: inout ClusterConfigChange
+    ) throws(AdminError) {
+        let current = storedValue(of: setting) ?? setting.defaultValue ?? ""
+        if let value = try operation.result(for: setting.name, setting.kind, current: current) {
+            change.settings.append(try setting.validated(value))
+        } else {
+            change.removed.append(setting.name)
+        }
+    }
+
+    /// Checks the rules that depend on the cluster or on several settings.
+    func validate(_ change: ClusterConfigChange, voters: Int) throws(AdminError) {
+        let result = ClusterSettings(change.applied(to: stored))
+        let name = ClusterSetting.replicationFactor.name
+        let factor = result.replicationFactor(voters: voters)
+        if factor > voters, change.settings.contains(where: { $0.name == name }) {
+            let reason = "expected at most \(voters), the number of voting members"
+            throw AdminError.invalid(name, "\(factor)", reason)
+        }
+        let rules = result.topicDefaults
+        if let conflict = rules.compactionLagConflict(prefix: "log.cleaner.") { throw conflict }
+    }
+
+    private func topicOverride(_ name: String) -> String? {
+        topicOverrides.first { $0.name == name }?.value
+    }
+
+    private func storedSynonyms(_ settings: [ClusterSetting]) -> [ConfigEntry.Synonym] {
+        settings.compactMap { setting in
+            storedValue(of: setting).map {
+                ConfigEntry.Synonym(name: setting.name, value: $0, source: .cluster)
+            }
+        }
+    }
+}

@@ -1,0 +1,104 @@
+internal import KafkaWire
+
+/// One resource of an AlterConfigs or IncrementalAlterConfigs (KIP-339) request.
+struct ConfigAlteration {
+    struct Resource: Hashable {
+        let type: Int8
+        let name: String
+    }
+
+    enum Operation {
+        case set(String)
+        case delete
+        case append(String)
+        case subtract(String)
+
+        /// The new value of a setting whose effective value is `current`, or nil to restore its default.
+        func result(
+            for name: String,
+            _ kind: TopicSettingDefinition.Kind,
+            current: String
+        ) throws(AdminError) -> String? {
+            let present = current.split(separator: ",")
+            switch self {
+            case .append(let value) where kind == .list:
+                let given = kind.canonical(value).split(separator: ",")
+                return (present + given).once.joined(separator: ",")
+            case .subtract(let value) where kind == .list:
+                let given = kind.canonical(value).split(separator: ",")
+                return present.filter { !given.contains($0) }.joined(separator: ",")
+            default: return try scalarValue(of: name)
+            }
+        }
+
+        /// The new value of a setting that is not a list, or nil to restore its default.
+        func scalarValue(of name: String) throws(AdminError) -> String? {
+            switch self {
+            case .set(let value): return value
+            case .delete: return nil
+            case .append, .subtract:
+                throw AdminError(.invalidConfig, "'\(name)' is not a list: set it or delete it")
+            }
+        }
+    }
+
+    let resource: Resource
+
+    /// Whether settings that are not named return to their defaults, as with AlterConfigs.
+    let replacesAll: Bool
+    private let configs: [IncrementalAlterConfigsRequest.Config]
+
+    init(_ request: AlterConfigsRequest.Resource) {
+        resource = Resource(type: request.resourceType, name: request.resourceName)
+        replacesAll = true
+        configs = request.configs.map {
+            IncrementalAlterConfigsRequest.Config(
+                name: $0.name,
+                configOperation: 0,
+                value: $0.value
+            )
+        }
+    }
+
+    init(_ request: IncrementalAlterConfigsRequest.Resource) {
+        resource = Resource(type: request.resourceType, name: request.resourceName)
+        replacesAll = false
+        configs = request.configs
+    }
+
+    /// The requested operations; throws INVALID_REQUEST for a duplicate name or a missing value.
+    func operations() throws(AdminError) -> [(name: String, operation: Operation)] {
+        if let name = configs.map(\.name).repeated.min() { throw AdminError.duplicate(name) }
+        var operations: [(name: String, operation: Operation)] = []
+        for config in configs { operations.append((config.name, try Self.operation(config))) }
+        return operations
+    }
+
+    private static func operation(
+        _ config: IncrementalAlterConfigsRequest.Config
+    ) throws(AdminError) -> Operation {
+        switch (config.configOperation, config.value) {
+        case (0, let value?): return .set(value)
+        case (1, _): return .delete
+        case (2, let value?): return .append(value)
+        case (3, let value?): return .subtract(value)
+        case (0...3, nil):
+            throw AdminError(.invalidRequest, "the value of '\(config.name)' must not be null")
+        default:
+            throw AdminError(
+                .invalidRequest,
+                "invalid operation \(config.configOperation): expected SET (0), DELETE (1), APPEND (2) or SUBTRACT (3)"
+            )
+        }
+    }
+}
+
+extension AdminError {
+    static func invalid(_ name: String, _ value: String, _ reason: String) -> AdminError {
+        AdminError(.invalidConfig, "invalid value '\(value)' for \(name): \(reason)")
+    }
+
+    static func duplicate(_ name: String) -> AdminError {
+        AdminError(.invalidRequest, "'\(name)' is named more than once")
+    }
+}

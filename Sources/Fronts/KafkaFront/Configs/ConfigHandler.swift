@@ -1,0 +1,231 @@
+internal import Bytes
+internal import Controller
+internal import Groups
+internal import KafkaWire
+internal import Model
+
+/// Kafka's resource types in the config APIs.
+enum ConfigResource: Int8 {
+    case topic = 2
+    case broker = 4
+    case brokerLogger = 8
+    case clientMetrics = 16
+    case group = 32
+}
+
+extension DescribeConfigsRequest.Resource {
+    /// Whether the setting was asked for; both a null and an empty key list mean all settings.
+    func includes(_ name: String) -> Bool {
+        configurationKeys.map { $0.isEmpty || $0.contains(name) } ?? true
+    }
+}
+
+/// Serves the APIs that describe, alter and list the settings of topics, groups and brokers.
+///
+/// It runs on the home shard.
+struct ConfigHandler: RequestHandler {
+    unowned let context: HandlerContext
+
+    func describeConfigs(_ request: DescribeConfigsRequest, _ call: Call) {
+        let resources = request.resources.once { "\($0.resourceType) \($0.resourceName)" }
+            .map { describe($0, request) }
+        reply(DescribeConfigsResponse(resources: resources), to: call)
+    }
+
+    private func describe(
+        _ wanted: DescribeConfigsRequest.Resource,
+        _ request: DescribeConfigsRequest
+    ) -> DescribeConfigsResponse.Resource {
+        var answer = DescribeConfigsResponse.Resource(
+            errorMessage: nil,
+            resourceType: wanted.resourceType,
+            resourceName: wanted.resourceName
+        )
+        switch ConfigResource(rawValue: wanted.resourceType) {
+        case .topic:
+            guard let entry = topics[ByteSlice(wanted.resourceName)] else {
+                answer.errorCode = topics.errorCode(forMissing: ByteSlice(wanted.resourceName))
+                answer.errorMessage = "topic '\(wanted.resourceName)' does not exist"
+                break
+            }
+            answer.configs = TopicSettingDefinition.all
+                .filter { wanted.includes($0.name) }
+                .map { clusterSettings.describe($0, override: entry.topic.setting($0.name)) }
+                .map { $0.response(to: request) }
+        case .broker: BrokerConfigs(context: context).describe(wanted, request, &answer)
+        case .group:
+            do throws(AdminError) {
+                let group = try GroupSetting.groupID(wanted.resourceName)
+                let overrides = shard.metadata?.settings(ofGroup: group) ?? []
+                answer.configs = GroupSetting.allCases.filter { wanted.includes($0.rawValue) }
+                    .map { describe($0, overrides).response(to: request) }
+            } catch {
+                answer.errorCode = error.code
+                answer.errorMessage = error.message
+            }
+        case .brokerLogger, .clientMetrics, nil:
+            answer.errorCode = Self.unsupportedResource.code
+            answer.errorMessage = Self.unsupportedResource.message
+        }
+        return answer
+    }
+
+    private static let unsupportedResource = AdminError(
+        .invalidRequest,
+        "unsupported resource type: expected topic (2), broker (4) or group (32)"
+    )
+
+    private func describe(_ setting: GroupSetting, _ overrides: [TopicSetting]) -> ConfigEntry {
+        var synonyms = overrides.filter { $0.name == setting.rawValue }.map {
+            ConfigEntry.Synonym(name: $0.name, value: $0.value, source: .group)
+        }
+        synonyms.append(
+            .init(name: setting.brokerName, value: setting.defaultValue, source: .byDefault)
+        )
+        return ConfigEntry(
+            name: setting.rawValue,
+            kind: setting.kind,
+            value: synonyms[0].value,
+            source: synonyms[0].source,
+            synonyms: synonyms,
+            documentation: setting.documentation
+        )
+    }
+
+    /// Replaces all settings of each resource; those that are not named return to their defaults.
+    func alterConfigs(_ request: AlterConfigsRequest, _ call: Call) {
+        let changes = records(
+            for: request.resources.map { ConfigAlteration($0) },
+            isDryRun: request.validateOnly
+        )
+        MetadataProposer(context: context).propose(changes) { errors in
+            let resources = zip(request.resources, errors).map { resource, error in
+                AlterConfigsResponse.Resource(
+                    errorCode: error?.code ?? .none,
+                    errorMessage: error?.message,
+                    resourceType: resource.resourceType,
+                    resourceName: resource.resourceName
+                )
+            }
+            reply(AlterConfigsResponse(resources: resources), to: call)
+        }
+    }
+
+    /// Changes only the named settings (KIP-339).
+    func alterIncrementally(_ request: IncrementalAlterConfigsRequest, _ call: Call) {
+        let changes = records(
+            for: request.resources.map { ConfigAlteration($0) },
+            isDryRun: request.validateOnly
+        )
+        MetadataProposer(context: context).propose(changes) { errors in
+            let resources = zip(request.resources, errors).map { resource, error in
+                IncrementalAlterConfigsResponse.Resource(
+                    errorCode: error?.code ?? .none,
+                    errorMessage: error?.message,
+                    resourceType: resource.resourceType,
+                    resourceName: resource.resourceName
+                )
+            }
+            reply(IncrementalAlterConfigsResponse(resources: resources), to: call)
+        }
+    }
+
+    /// Lists the resources with settings (KIP-1142); version 0 lists only client metrics, of which there are none.
+    func listConfigResources(_ request: ListConfigResourcesRequest, _ call: Call) {
+        guard request.resourceTypes.allSatisfy({ ConfigResource(rawValue: $0) != nil }) else {
+            return reply(ListConfigResourcesResponse(errorCode: .unsupportedVersion), to: call)
+        }
+        func isWanted(_ resource: ConfigResource) -> Bool {
+            call.version >= 1
+                && (request.resourceTypes.isEmpty
+                    || request.resourceTypes.contains(resource.rawValue))
+        }
+        var response = ListConfigResourcesResponse()
+        if isWanted(.topic) {
+            response.configResources += topics.entries.map {
+                ListConfigResourcesResponse.ConfigResource(
+                    resourceName: $0.topic.name,
+                    resourceType: ConfigResource.topic.rawValue
+                )
+            }
+        }
+        if isWanted(.group) {
+            response.configResources += (shard.metadata?.groupConfigs ?? []).map {
+                ListConfigResourcesResponse.ConfigResource(
+                    resourceName: $0.group.text,
+                    resourceType: ConfigResource.group.rawValue
+                )
+            }
+        }
+        if isWanted(.broker) {
+            response.configResources += brokers.brokers.map {
+                ListConfigResourcesResponse.ConfigResource(
+                    resourceName: "\($0.id.number)",
+                    resourceType: ConfigResource.broker.rawValue
+                )
+            }
+        }
+        reply(response, to: call)
+    }
+
+    private func records(
+        for alterations: [ConfigAlteration],
+        isDryRun: Bool
+    ) -> [MetadataProposer.Change] {
+        let repeated = alterations.map(\.resource).repeated
+        return alterations.map { alteration -> MetadataProposer.Change in
+            guard !repeated.contains(alteration.resource) else {
+                return .failure(.duplicate(alteration.resource.name))
+            }
+            do throws(AdminError) {
+                let change = try record(for: alteration)
+                return .success(isDryRun ? nil : change)
+            } catch {
+                return .failure(error)
+            }
+        }
+    }
+
+    private func record(for alteration: ConfigAlteration) throws(AdminError) -> ClusterRecord? {
+        switch ConfigResource(rawValue: alteration.resource.type) {
+        case .topic: return try topicRecord(for: alteration)
+        case .broker: return try BrokerConfigs(context: context).record(for: alteration)
+        case .group: return try GroupSetting.record(for: alteration)
+        case .brokerLogger, .clientMetrics, nil: throw Self.unsupportedResource
+        }
+    }
+
+    private func topicRecord(for alteration: ConfigAlteration) throws(AdminError) -> ClusterRecord {
+        let operations = try alteration.operations()
+        guard let topic = topics[ByteSlice(alteration.resource.name)]?.topic else {
+            throw AdminError(.topicNotFound(alteration.resource.name))
+        }
+        let validator = TopicSettingValidator(context: context)
+        var settings: [TopicSetting] = []
+        var removed = alteration.replacesAll ? topic.settings.map(\.name) : []
+        for (name, operation) in operations {
+            let newValue = try value(of: name, in: topic, after: operation)
+            let setting = try validator.validate(name, newValue).get()
+            if newValue == nil { removed.append(name) } else { settings.append(setting) }
+        }
+        let replicas = topic.partitions.map(\.replicas.count).min() ?? 1
+        let kept = topic.settings.filter { !removed.contains($0.name) }
+        if let error = validator.conflict(in: settings, replicas: replicas, keeping: kept) {
+            throw error
+        }
+        return .topicConfigured(topic: topic.name, settings: settings, removed: removed)
+    }
+
+    /// The new value of a topic setting, or nil to restore its default.
+    private func value(
+        of name: String,
+        in topic: TopicRecord,
+        after operation: ConfigAlteration.Operation
+    ) throws(AdminError) -> String? {
+        guard let definition = TopicSettingDefinition.named(name) else {
+            return try operation.scalarValue(of: name)
+        }
+        let current = clusterSettings.describe(definition, override: topic.setting(name)).value
+        return try operation.result(for: name, definition.kind, current: current ?? "")
+    }
+}

@@ -1,0 +1,80 @@
+internal import Controller
+internal import Groups
+internal import KafkaWire
+internal import Model
+internal import Streams
+
+/// Checks the topic settings in a request.
+struct TopicSettingValidator: RequestHandler {
+    unowned let context: HandlerContext
+
+    /// Returns a setting in its stored form, or the reason why it is invalid.
+    func validate(_ name: String, _ value: String?) -> Result<TopicSetting, AdminError> {
+        guard let definition = TopicSettingDefinition.named(name) else {
+            return .failure(
+                AdminError(
+                    .invalidConfig,
+                    "'\(name)' is not a topic setting: expected one of "
+                        + TopicSettingDefinition.all.map(\.name).joined(separator: ", ")
+                )
+            )
+        }
+        let value = definition.kind.canonical(value ?? definition.initial)
+        guard value.utf8.count <= Limits.settingBytesMax else {
+            let limit = Limits.settingBytesMax
+            return .failure(
+                AdminError(.invalidConfig, "the value of \(name) is longer than \(limit) bytes")
+            )
+        }
+        if let objection = definition.objection(value) {
+            return .failure(.invalid(name, value, objection))
+        }
+        return .success(TopicSetting(name: name, value: value))
+    }
+
+    /// Checks what depends on more than one value; `kept` are the topic's settings that are not removed.
+    func conflict(
+        in settings: [TopicSetting],
+        replicas: Int,
+        keeping kept: [TopicSetting] = []
+    ) -> AdminError? {
+        let result = TopicSettings(kept + settings, defaults: clusterSettings.topicDefaults)
+        // A conflict that is already stored must not block unrelated changes.
+        if settings.contains(where: { $0.name.hasSuffix(".compaction.lag.ms") }),
+            let conflict = result.compactionLagConflict()
+        {
+            return conflict
+        }
+        guard let level = shard.metadata?.level, level < .lifecycle,
+            let setting = settings.first(where: { $0.isIgnoredByOlderNodes(replicas: replicas) })
+        else { return nil }
+        return AdminError(
+            .invalidConfig,
+            "\(setting.name)=\(setting.value) is not supported by every node: upgrade all nodes first"
+        )
+    }
+}
+
+extension TopicSettings {
+    /// The error if the minimum compaction lag exceeds the maximum; `prefix` precedes both names in it.
+    func compactionLagConflict(prefix: String = "") -> AdminError? {
+        guard compaction.lagMillisecondsMin > compaction.lagMillisecondsMax else { return nil }
+        return AdminError(
+            .invalidConfig,
+            "\(prefix)min.compaction.lag.ms (\(compaction.lagMillisecondsMin)) must not be greater "
+                + "than \(prefix)max.compaction.lag.ms (\(compaction.lagMillisecondsMax))"
+        )
+    }
+}
+
+extension TopicSetting {
+    /// Whether a leader below feature level 6 would store this setting without enforcing it.
+    fileprivate func isIgnoredByOlderNodes(replicas: Int) -> Bool {
+        switch name {
+        case "compression.type": value != "producer"
+        case "min.insync.replicas": Int(value) ?? 1 > replicas / 2 + 1
+        case TopicSettings.timestampDifference: Int64(value) != .max
+        default: false
+        }
+    }
+}

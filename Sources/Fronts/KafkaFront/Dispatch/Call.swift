@@ -1,0 +1,50 @@
+internal import Bytes
+internal import Model
+internal import Sessions
+internal import Synchronization
+
+/// A client connection as handlers on any shard see it.
+final class ClientConnection: Sendable {
+    /// Unique within the process, and higher for later connections.
+    let id: UInt64
+
+    /// The shard of its session, and the session's slot there.
+    let shard: ShardID
+    let slot: UInt32
+
+    /// The client's address in Kafka's notation, such as `/127.0.0.1`.
+    let host: ByteSlice
+    let listener: KafkaListener
+    private let closed = Atomic(false)
+
+    init(id: UInt64, shard: ShardID, slot: UInt32, host: ByteSlice, listener: KafkaListener) {
+        self.id = id
+        self.shard = shard
+        self.slot = slot
+        self.host = host
+        self.listener = listener
+    }
+
+    /// Whether its session has ended, so that long work for it can be abandoned.
+    var isClosed: Bool { closed.load(ordering: .relaxed) }
+
+    func markClosed() { closed.store(true, ordering: .relaxed) }
+}
+
+/// A request that is being served: its header, its context, and where its response goes.
+struct Call: Sendable {
+    let client: ClientConnection
+
+    /// Its position in the connection's response order.
+    let request: UInt64
+    let version: Int16
+    let correlation: Int32
+    let clientID: ByteSlice?
+    let context: RequestContext
+
+    /// Whether an earlier request of the connection was still pending when this one started.
+    var isPipelined = false
+
+    /// The listener whose broker addresses the response must contain.
+    var listener: String { client.listener.name }
+}

@@ -1,0 +1,167 @@
+internal import Bytes
+internal import Controller
+internal import CoordinatorService
+internal import Coordinators
+internal import Environment
+internal import Groups
+internal import KafkaWire
+internal import Model
+internal import Sessions
+internal import Streams
+internal import Synchronization
+
+/// The services that all handlers and components of one shard's front share.
+///
+/// The front owns it and outlives all its pending closures, so those may refer to it as `unowned`.
+final class HandlerContext {
+    let environment: FrontContext
+    let shard: Shard
+    let shared: KafkaNodeState
+    let router: ShardRouter
+    let sessions: SessionRegistry
+    let metadata: MetadataCache
+    let deferred = DeferredRequests()
+    var counters = KafkaCounters()
+    private(set) var admission = Admission()
+
+    /// The time of the latest tick.
+    private(set) var now: Instant
+
+    private lazy var coordinatorService = CoordinatorService(shard: shard, host: self)
+
+    /// The completions of pending proposals and reads, by their waiter's request number.
+    private var completions: [UInt64: (CompletionResult) -> Void] = [:]
+    private var lastWaiter: UInt64 = 0
+    private var publishedVersion: UInt64 = 0
+
+    init(_ environment: FrontContext, shared: KafkaNodeState) {
+        self.environment = environment
+        self.shared = shared
+        shard = environment.shard
+        now = environment.clock.now
+        router = ShardRouter(environment.routes, shard: shard)
+        sessions = SessionRegistry(shared: shared, router: router)
+        metadata = MetadataCache(shard: shard, groupDefaults: shared.settings.groups)
+    }
+
+    var isHome: Bool { router.shard == .home }
+
+    var coordinators: CoordinatorService {
+        precondition(isHome, "coordinators run on the home shard")
+        return coordinatorService
+    }
+
+    func advance(to now: Instant) {
+        self.now = max(self.now, now)
+        deferred.runReady(at: self.now)
+    }
+
+    func beginShutdown() { admission.beginShutdown() }
+
+    /// Passes the result of a proposal or read to the closure of its waiter.
+    func complete(_ completion: Completion) {
+        completions.removeValue(forKey: completion.waiter.request)?(completion.result)
+    }
+
+    /// Calls `completion` once this shard's metadata has every committed change, or with false on failure.
+    func syncMetadata(_ completion: @escaping (_ isCurrent: Bool) -> Void) {
+        shard.read(.control, for: waiter { completion($0.isReadable) })
+    }
+
+    /// On the home shard, makes its metadata version visible to ``catchUpWithHome(_:)``.
+    func publishMetadataVersion() {
+        guard router.shardCount > 1, isHome, shard.metadataVersion != publishedVersion else {
+            return
+        }
+        publishedVersion = shard.metadataVersion
+        shared.metadataVersion.store(publishedVersion, ordering: .sequentiallyConsistent)
+    }
+
+    /// Calls `completion` once this shard's metadata is as recent as the home shard's; usually at once.
+    func catchUpWithHome(_ completion: @escaping () -> Void) {
+        let version = shared.metadataVersion.load(ordering: .sequentiallyConsistent)
+        guard !isHome, shard.metadataVersion < version else { return completion() }
+        syncMetadata { _ in completion() }
+    }
+
+    /// Encodes a response here and queues it on the connection's shard.
+    ///
+    /// `files` are the regions for which the response's records contain placeholders, in order.
+    func reply(_ response: some KafkaMessage, to call: Call, files: [FileBytes] = []) {
+        guard !call.client.isClosed else { return }
+        var writer = KafkaWriter()
+        writer.response(response, correlationID: call.correlation, version: call.version)
+        guard !writer.isOverfull else { return disconnect(call) }
+        finish(call, with: Reply(pieces: writer.take(), files: files))
+    }
+
+    /// Ends the connection without a response to `call`, after the responses to earlier requests.
+    func disconnect(_ call: Call) { finish(call, with: nil, closing: true) }
+
+    /// Completes a request with an encoded response, or with none.
+    func finish(_ call: Call, with reply: Reply?, closing: Bool = false) {
+        guard call.client.shard == router.shard else {
+            return router.send(to: call.client.shard) {
+                $0.context.finish(call, with: reply, closing: closing)
+            }
+        }
+        guard let session = sessions[call.client] else { return }
+        session.complete(call.request, with: reply)
+        if closing { session.closeAfterResponses() }
+    }
+}
+
+extension HandlerContext: CoordinatorHost {
+    var wallTime: Int64 { environment.wallClock.milliseconds }
+    var nextConnectionID: UInt64 { shared.nextConnectionID }
+    var groupSettings: GroupSettings { metadata.groupSettings }
+    var transactionSettings: TransactionSettings { shared.settings.transactions }
+
+    func requestTurn() { environment.host.requestTurn() }
+
+    func waiter(_ completion: @escaping (CompletionResult) -> Void) -> Waiter {
+        lastWaiter += 1
+        completions[lastWaiter] = completion
+        requestTurn()
+        return .ofStreams(0, request: lastWaiter)
+    }
+
+    func group(of partition: TopicPartition) -> GroupID? {
+        metadata.topics[partition.topic]?.groupID(of: partition.partition)
+    }
+
+    func write(
+        _ marker: TransactionMarker,
+        to partitions: [TopicPartition],
+        completion: @escaping ([KafkaErrorCode]) -> Void
+    ) {
+        let writes = partitions.map { MarkerWrite(marker: marker, group: group(of: $0)) }
+        MarkerWriter(context: self).write(writes, completion: completion)
+    }
+}
+
+extension CompletionResult {
+    var isReadable: Bool { if case .readable = self { true } else { false } }
+}
+
+/// A type that serves a family of Kafka APIs or is a component of one.
+protocol RequestHandler {
+    var context: HandlerContext { get }
+}
+
+extension RequestHandler {
+    var shard: Shard { context.shard }
+    var node: NodeID { context.shard.node }
+    var now: Instant { context.now }
+    var random: any RandomSource { context.environment.random }
+    var settings: KafkaFrontSettings { context.shared.settings }
+    var topics: TopicIndex { context.metadata.topics }
+    var brokers: BrokerIndex { context.metadata.brokers }
+    var clusterSettings: ClusterSettings { context.metadata.clusterSettings }
+    var coordinators: CoordinatorService { context.coordinators }
+
+    /// The number of members that can receive new replicas.
+    var voterCount: Int { shard.metadata?.stayingVoters.count ?? 1 }
+
+    func reply(_ response: some KafkaMessage, to call: Call) { context.reply(response, to: call) }
+}

@@ -1,0 +1,245 @@
+internal import Bytes
+internal import Groups
+internal import KafkaWire
+internal import Model
+internal import Sessions
+
+/// Decodes and admits a session's requests, and starts each on the shard where its handler runs.
+///
+/// Decoding happens on the connection's shard, so an invalid request ends the connection before any later
+/// one starts.
+struct RequestDispatcher {
+    /// A request whose header has been read.
+    private struct Incoming {
+        var body: KafkaReader
+        let header: KafkaRequestHeader
+        let api: KafkaAPI
+        let number: UInt64
+    }
+
+    /// The protocol has no response for the request.
+    private struct Rejection: Error {}
+
+    private typealias HomeHandler<Request> = @Sendable (HandlerContext, Request, Call) -> Void
+
+    let front: KafkaFront
+    let session: KafkaSession
+    let client: ClientConnection
+
+    private var context: HandlerContext { front.context }
+
+    /// Returns nil if the bytes do not start with the header of a known API.
+    static func api(of request: ByteSlice) -> KafkaAPI? {
+        var reader = KafkaReader(request, elementsMax: Limits.elementsOfRequestMax)
+        return (try? KafkaRequestHeader(decoding: &reader))?.api
+    }
+
+    func dispatch(_ bytes: ByteSlice) {
+        context.counters.requests &+= 1
+        if session.login.isRaw { return dispatchToken(bytes) }
+        var reader = KafkaReader(bytes, elementsMax: Limits.elementsOfRequestMax)
+        guard let header = try? KafkaRequestHeader(decoding: &reader), let api = header.api else {
+            return session.rejectRequest()
+        }
+        let number = session.beginRequest(api, byteCount: bytes.count)
+        let incoming = Incoming(body: reader, header: header, api: api, number: number)
+        do throws(Rejection) {
+            guard api.versions.contains(header.version) else {
+                guard api == .apiVersions else { throw Rejection() }
+                // The error is in version 0, which every client can read (KIP-511).
+                let call = try admit(incoming, version: 0)
+                return VersionsHandler(context: context).rejectVersion(call)
+            }
+            // A response queued behind a waiting fetch would be delayed until records arrive.
+            if api != .fetch { front.fetches.expire(client) }
+            try route(incoming)
+        } catch {
+            session.complete(number, with: nil)
+            session.rejectRequest()
+        }
+    }
+
+    /// After SaslHandshake version 0, SASL tokens arrive without a request header.
+    private func dispatchToken(_ token: ByteSlice) {
+        guard let admitted = try? context.admission.admit(.anonymous, at: context.now) else {
+            return session.rejectRequest()
+        }
+        let call = Call(
+            client: client,
+            request: session.beginRequest(.saslAuthenticate, byteCount: 0),
+            version: 0,
+            correlation: 0,
+            clientID: nil,
+            context: admitted
+        )
+        front.login.authenticate(SASLAuthenticateRequest(authBytes: token), call)
+    }
+
+    /// Starts the requests whose handlers run on the connection's shard.
+    private func route(_ incoming: Incoming) throws(Rejection) {
+        switch incoming.api {
+        case .produce:
+            try local(incoming, timeout: { $0.timeoutMs }, ProduceHandler(context: context).produce)
+        case .fetch: try local(incoming, timeout: { $0.maxWaitMs }, front.fetches.fetch)
+        case .listOffsets: try local(incoming, OffsetHandler(context: context).listOffsets)
+        case .offsetForLeaderEpoch:
+            try local(incoming, OffsetHandler(context: context).offsetForLeaderEpoch)
+        case .deleteRecords:
+            try local(
+                incoming,
+                timeout: { $0.timeoutMs },
+                OffsetHandler(context: context).deleteRecords
+            )
+        case .describeProducers:
+            try local(incoming, TransactionAdminHandler(context: context).describeProducers)
+        case .writeTxnMarkers:
+            try local(incoming, TransactionAdminHandler(context: context).writeMarkers)
+        case .describeLogDirs: try local(incoming, LogDirHandler(context: context).describeLogDirs)
+        case .apiVersions: try local(incoming, VersionsHandler(context: context).apiVersions)
+        case .saslHandshake: try local(incoming, front.login.handshake)
+        case .saslAuthenticate: try local(incoming, front.login.authenticate)
+        default: try routeToCoordinators(incoming)
+        }
+    }
+
+    private func routeToCoordinators(_ incoming: Incoming) throws(Rejection) {
+        switch incoming.api {
+        case .joinGroup: try home(incoming) { GroupHandler(context: $0).joinGroup($1, $2) }
+        case .syncGroup: try home(incoming) { GroupHandler(context: $0).syncGroup($1, $2) }
+        case .heartbeat: try home(incoming) { GroupHandler(context: $0).heartbeat($1, $2) }
+        case .leaveGroup: try home(incoming) { GroupHandler(context: $0).leaveGroup($1, $2) }
+        case .consumerGroupHeartbeat:
+            try home(incoming) { ConsumerGroupHandler(context: $0).heartbeat($1, $2) }
+        case .consumerGroupDescribe:
+            try home(incoming) { ConsumerGroupHandler(context: $0).describeGroups($1, $2) }
+        case .offsetCommit:
+            try home(incoming) { GroupOffsetHandler(context: $0).commitOffsets($1, $2) }
+        case .offsetFetch:
+            try home(incoming) { GroupOffsetHandler(context: $0).fetchOffsets($1, $2) }
+        case .offsetDelete:
+            try home(incoming) { GroupOffsetHandler(context: $0).deleteOffsets($1, $2) }
+        case .describeGroups:
+            try home(incoming) { GroupAdminHandler(context: $0).describeGroups($1, $2) }
+        case .listGroups: try home(incoming) { GroupAdminHandler(context: $0).listGroups($1, $2) }
+        case .deleteGroups:
+            try home(incoming) { GroupAdminHandler(context: $0).deleteGroups($1, $2) }
+        case .initProducerID:
+            try home(incoming) { TransactionHandler(context: $0).initProducerID($1, $2) }
+        case .addPartitionsToTxn:
+            try home(incoming) { TransactionHandler(context: $0).addPartitions($1, $2) }
+        case .addOffsetsToTxn:
+            try home(incoming) { TransactionHandler(context: $0).addOffsets($1, $2) }
+        case .endTxn: try home(incoming) { TransactionHandler(context: $0).endTransaction($1, $2) }
+        case .txnOffsetCommit:
+            try home(incoming) { TransactionHandler(context: $0).commitOffsets($1, $2) }
+        case .describeTransactions:
+            try home(incoming) { TransactionAdminHandler(context: $0).describeTransactions($1, $2) }
+        case .listTransactions:
+            try home(incoming) { TransactionAdminHandler(context: $0).listTransactions($1, $2) }
+        default: try routeToControlPlane(incoming)
+        }
+    }
+
+    private func routeToControlPlane(_ incoming: Incoming) throws(Rejection) {
+        switch incoming.api {
+        case .metadata: try home(incoming) { MetadataHandler(context: $0).metadata($1, $2) }
+        case .findCoordinator:
+            try home(incoming) { MetadataHandler(context: $0).findCoordinator($1, $2) }
+        case .describeCluster:
+            try home(incoming) { MetadataHandler(context: $0).describeCluster($1, $2) }
+        case .describeTopicPartitions:
+            try admin(incoming) { MetadataHandler(context: $0).describeTopicPartitions($1, $2) }
+        case .describeQuorum:
+            try home(incoming) { QuorumHandler(context: $0).describeQuorum($1, $2) }
+        case .createTopics: try home(incoming) { TopicHandler(context: $0).createTopics($1, $2) }
+        case .deleteTopics: try admin(incoming) { TopicHandler(context: $0).deleteTopics($1, $2) }
+        case .createPartitions:
+            try admin(incoming) { TopicHandler(context: $0).createPartitions($1, $2) }
+        case .describeConfigs:
+            try admin(incoming) { ConfigHandler(context: $0).describeConfigs($1, $2) }
+        case .alterConfigs: try admin(incoming) { ConfigHandler(context: $0).alterConfigs($1, $2) }
+        case .incrementalAlterConfigs:
+            try admin(incoming) { ConfigHandler(context: $0).alterIncrementally($1, $2) }
+        case .listConfigResources:
+            try admin(incoming) { ConfigHandler(context: $0).listConfigResources($1, $2) }
+        case .alterPartitionReassignments:
+            try admin(incoming) { ReassignmentHandler(context: $0).alterReassignments($1, $2) }
+        case .listPartitionReassignments:
+            try admin(incoming) { ReassignmentHandler(context: $0).listReassignments($1, $2) }
+        case .electLeaders:
+            try admin(incoming) { ElectionHandler(context: $0).electLeaders($1, $2) }
+        case .describeUserSCRAMCredentials:
+            try admin(incoming) { UserHandler(context: $0).describeUsers($1, $2) }
+        case .alterUserSCRAMCredentials:
+            try admin(incoming) { UserHandler(context: $0).alterUsers($1, $2) }
+        default: throw Rejection()
+        }
+    }
+
+    /// Runs a handler on this shard; `timeout` returns the request's own timeout in milliseconds.
+    private func local<Request: KafkaMessage>(
+        _ incoming: Incoming,
+        timeout: (Request) -> Int32? = { _ in nil },
+        _ handler: (Request, Call) -> Void
+    ) throws(Rejection) {
+        var body = incoming.body
+        let version = incoming.header.version
+        // Like Kafka, this ignores trailing bytes: librdkafka 2.16 leaves three when it asks for all topics.
+        guard let request = try? Request(decoding: &body, version: version) else {
+            throw Rejection()
+        }
+        handler(request, try admit(incoming, version: version, timeout: timeout(request)))
+    }
+
+    private func home<Request: KafkaMessage>(
+        _ incoming: Incoming,
+        _ handler: @escaping HomeHandler<Request>
+    ) throws(Rejection) {
+        try local(incoming) { (request: Request, call) in
+            context.router.send(to: .home) { handler($0.context, request, call) }
+        }
+    }
+
+    /// Runs a handler on the home shard once that has applied all committed metadata changes.
+    ///
+    /// Kafka forwards changes to its controller, so clients expect any broker to know a topic that was just
+    /// created through another. Without a control leader the handler runs on the local metadata.
+    private func admin<Request: KafkaMessage>(
+        _ incoming: Incoming,
+        _ handler: @escaping HomeHandler<Request>
+    ) throws(Rejection) {
+        try home(incoming) { (context, request: Request, call) in
+            // A pipelined request must not overtake an earlier one that is still waiting.
+            if context.shard.status(.control)?.leader == nil, !call.isPipelined {
+                return handler(context, request, call)
+            }
+            context.syncMetadata { [unowned context] _ in handler(context, request, call) }
+        }
+    }
+
+    private func admit(
+        _ incoming: Incoming,
+        version: Int16,
+        timeout milliseconds: Int32? = nil
+    ) throws(Rejection) -> Call {
+        let api = incoming.api
+        let precedesLogin = api == .apiVersions || api == .saslHandshake || api == .saslAuthenticate
+        guard
+            let admitted = try? context.admission.admit(
+                session.login.principal(at: context.now),
+                requiresAuthentication: session.listener.requiresPassword && !precedesLogin,
+                timeoutNanoseconds: milliseconds.map { UInt64(max(0, $0)) * 1_000_000 },
+                at: context.now
+            )
+        else { throw Rejection() }
+        return Call(
+            client: client,
+            request: incoming.number,
+            version: version,
+            correlation: incoming.header.correlationID,
+            clientID: incoming.header.clientID,
+            context: admitted,
+            isPipelined: session.pendingRequestCount > 1
+        )
+    }
+}

@@ -1,0 +1,176 @@
+internal import Bytes
+internal import Environment
+internal import Groups
+internal import KafkaWire
+internal import Model
+internal import Sessions
+
+/// The fetch sessions of one shard's connections; it has an even share of the node's limits.
+///
+/// A consumer that reconnects to another shard gets FETCH_SESSION_ID_NOT_FOUND and opens a new session, as
+/// it does after an eviction.
+final class FetchSessionCache {
+    private struct Watcher {
+        let session: FetchSession
+        let key: FetchSession.Key
+    }
+
+    private let sessionsMax: Int
+    private let partitionsMax: Int
+    private var sessionsByID: [Int32: FetchSession] = [:]
+    private var watchers: [GroupID: [Watcher]] = [:]
+
+    /// The number of partitions in all sessions.
+    private(set) var partitionCount = 0
+
+    init(shardCount: Int) {
+        sessionsMax = Limits.fetchSessionsMax / shardCount
+        partitionsMax = Limits.fetchSessionPartitionsMax / shardCount
+    }
+
+    var count: Int { sessionsByID.count }
+
+    subscript(id: Int32, owner: Principal) -> FetchSession? {
+        sessionsByID[id].flatMap { $0.owner == owner ? $0 : nil }
+    }
+
+    /// Opens, updates or closes the session that a request names; returns nil for a sessionless fetch.
+    func session(
+        for request: FetchRequest,
+        _ call: Call,
+        _ context: HandlerContext
+    ) throws(PartitionError) -> FetchSession? {
+        let usesTopicIDs = call.version >= 13
+        let existing = self[request.sessionID, call.context.principal]
+        guard request.sessionEpoch > 0 else {
+            if let existing { close(existing) }
+            guard request.sessionEpoch == 0 else { return nil }
+            let session = FetchSession(
+                Int32(context.environment.random.next() >> 33),
+                owner: call.context.principal,
+                usesTopicIDs: usesTopicIDs,
+                now: context.now
+            )
+            let count = request.topics.reduce(0) { $0 + $1.partitions.count }
+            guard insert(session, partitionCount: count) else { return nil }
+            update(session, from: request, context)
+            return session
+        }
+        guard let session = existing else { throw PartitionError(.fetchSessionIDNotFound) }
+        guard session.nextEpoch == request.sessionEpoch else {
+            throw PartitionError(.invalidFetchSessionEpoch)
+        }
+        guard session.usesTopicIDs == usesTopicIDs else {
+            throw PartitionError(.fetchSessionTopicIDError)
+        }
+        session.advanceEpoch()
+        update(session, from: request, context)
+        guard partitionCount <= partitionsMax else {
+            close(session)
+            throw PartitionError(.fetchSessionIDNotFound)
+        }
+        return session
+    }
+
+    /// Adds a new session if there is room for it and its partitions, evicting one that is unused.
+    func insert(_ session: FetchSession, partitionCount added: Int) -> Bool {
+        if count >= sessionsMax,
+            let oldest = sessionsByID.values.min(by: { ($0.lastUsed, $0.id) < ($1.lastUsed, $1.id) }
+            ),
+            oldest.lastUsed + Limits.fetchSessionNanoseconds <= session.lastUsed
+        {
+            close(oldest)
+        }
+        guard session.id > 0, sessionsByID[session.id] == nil, added > 0, count < sessionsMax,
+            partitionCount + added <= partitionsMax
+        else { return false }
+        sessionsByID[session.id] = session
+        return true
+    }
+
+    /// Marks a partition dirty in all sessions, and reports their waiting fetches.
+    func markChanged(_ group: GroupID, waitingFetch report: (UInt64) -> Void) {
+        for watcher in watchers[group] ?? [] {
+            watcher.session.markDirty(watcher.key)
+            if let id = watcher.session.waitingFetch { report(id) }
+        }
+    }
+
+    /// Marks all of a session's partitions dirty if the metadata has changed or its rescan is due.
+    func rescanIfDue(_ session: FetchSession, _ context: HandlerContext) {
+        let version = context.shard.metadataVersion
+        let isOutdated = session.metadataVersion != version
+        guard isOutdated || context.now >= session.nextRescan else { return }
+        session.metadataVersion = version
+        session.nextRescan = context.now + Limits.fetchSessionRescanNanoseconds
+        for key in session.keys {
+            if isOutdated { resolve(key, in: session, context) }
+            session.markDirty(key)
+        }
+    }
+
+    private func update(
+        _ session: FetchSession,
+        from request: FetchRequest,
+        _ context: HandlerContext
+    ) {
+        session.lastUsed = context.now
+        for topic in request.topics {
+            let name = topic.name.compacted
+            for partition in topic.partitions {
+                let key = FetchSession.Key(
+                    topic: name,
+                    topicID: topic.topicID,
+                    index: partition.index
+                )
+                let isNew = !session.contains(key)
+                session.put(partition, as: key)
+                guard isNew else { continue }
+                partitionCount += 1
+                resolve(key, in: session, context)
+            }
+        }
+        let forgotten = request.forgottenTopics.flatMap { topic in
+            topic.partitions.map {
+                FetchSession.Key(topic: topic.name, topicID: topic.topicID, index: $0)
+            }
+        }
+        if !forgotten.isEmpty { remove(forgotten.once, from: session) }
+    }
+
+    /// Looks up a partition's group, and watches it.
+    private func resolve(
+        _ key: FetchSession.Key,
+        in session: FetchSession,
+        _ context: HandlerContext
+    ) {
+        let topic = context.metadata.topics.entry(
+            key.topic,
+            key.topicID,
+            byID: session.usesTopicIDs
+        )
+        let (old, new) = (session.group(of: key), topic?.groupID(of: key.index))
+        guard old != new else { return }
+        session.setGroup(new, of: key)
+        if let old { unwatch(old, session) }
+        if let new { watchers[new, default: []].append(Watcher(session: session, key: key)) }
+    }
+
+    private func close(_ session: FetchSession) {
+        sessionsByID[session.id] = nil
+        remove(session.keys, from: session)
+    }
+
+    private func remove(_ keys: [FetchSession.Key], from session: FetchSession) {
+        for key in keys where session.contains(key) {
+            partitionCount -= 1
+            if let group = session.group(of: key) { unwatch(group, session) }
+        }
+        session.remove(keys)
+    }
+
+    private func unwatch(_ group: GroupID, _ session: FetchSession) {
+        watchers[group]?.removeAll { $0.session === session }
+        if watchers[group]?.isEmpty == true { watchers[group] = nil }
+    }
+}

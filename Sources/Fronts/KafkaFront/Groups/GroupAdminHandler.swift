@@ -1,0 +1,113 @@
+internal import Bytes
+internal import Controller
+internal import CoordinatorService
+internal import Coordinators
+internal import Groups
+internal import KafkaWire
+internal import Model
+internal import Sessions
+
+/// Serves DescribeGroups, ListGroups and DeleteGroups on the home shard.
+struct GroupAdminHandler: RequestHandler {
+    unowned let context: HandlerContext
+
+    func describeGroups(_ request: DescribeGroupsRequest, _ call: Call) {
+        var groups = request.groups.once.map { describe($0, call) }
+        for index in groups.indices
+        where request.includeAuthorizedOperations && groups[index].errorCode == .none {
+            groups[index].authorizedOperations = AuthorizedOperations.group
+        }
+        reply(DescribeGroupsResponse(groups: groups), to: call)
+    }
+
+    private func describe(_ group: ByteSlice, _ call: Call) -> DescribeGroupsResponse.Group {
+        var found: GroupDescription?
+        let error = coordinators.submit(.describe(group: group), forGroup: group) { answer in
+            if case .describe(let description) = answer { found = description }
+        }
+        var answer = DescribeGroupsResponse.Group(groupID: group)
+        guard let found, error == nil else {
+            answer.errorCode = error?.code ?? .unknownServerError
+            return answer
+        }
+        // From version 6 on a group that is not there is an error, and before a dead one (KIP-1043).
+        if let error = found.error, call.version >= 6 {
+            answer.errorCode = error.code
+            answer.errorMessage = "group '\(group)' does not exist"
+        }
+        answer.groupState = found.phase.rawValue
+        answer.protocolType = found.protocolType
+        answer.protocolData = found.protocolName
+        answer.members = found.members.map {
+            DescribeGroupsResponse.Member(
+                memberID: $0.member,
+                groupInstanceID: $0.instance,
+                clientID: $0.clientID,
+                clientHost: $0.clientHost.text,
+                memberMetadata: $0.metadata,
+                memberAssignment: $0.assignment
+            )
+        }
+        return answer
+    }
+
+    /// Lists the groups that this node coordinates; clients ask every broker.
+    func listGroups(_ request: ListGroupsRequest, _ call: Call) {
+        var response = ListGroupsResponse()
+        for coordinator in coordinators.coordinators {
+            let error = coordinators.submit(.list, to: coordinator) { answer in
+                guard case .list(let groups) = answer else { return }
+                response.groups += groups.map { ListGroupsResponse.Group($0) }
+            }
+            if error == .coordinatorLoadInProgress { response.errorCode = error.code }
+        }
+        let (states, types) = (request.statesFilter.lowercased, request.typesFilter.lowercased)
+        response.groups.removeAll { group in
+            !(states.isEmpty || states.contains(group.groupState.lowercased()))
+                || !(types.isEmpty || types.contains(group.groupType.lowercased()))
+        }
+        reply(response, to: call)
+    }
+
+    func deleteGroups(_ request: DeleteGroupsRequest, _ call: Call) {
+        let collector = ResultCollector<KafkaErrorCode>(count: request.groups.count) { codes in
+            let groups = zip(request.groups, codes).map {
+                DeleteGroupsResponse.Group(groupID: $0, errorCode: $1)
+            }
+            reply(DeleteGroupsResponse(groups: groups), to: call)
+        }
+        for (slot, group) in request.groups.enumerated() {
+            let error = coordinators.submit(.deleteGroups([group]), forGroup: group) { answer in
+                guard case .deleteGroups(let results) = answer else { return }
+                collector.set(results.first?.error.code ?? .none, at: slot)
+            }
+            if let error { collector.set(error.code, at: slot) }
+        }
+    }
+}
+
+extension [String] {
+    /// Clients write states and types as they like.
+    fileprivate var lowercased: Set<String> { Set(map { $0.lowercased() }) }
+}
+
+extension ListGroupsResponse.Group {
+    fileprivate init(_ group: ListedGroup) {
+        self.init(
+            groupID: group.group,
+            protocolType: group.protocolType,
+            groupState: group.phase.rawValue,
+            groupType: group.phase.protocolName
+        )
+    }
+}
+
+extension ListedPhase {
+    /// Kafka's name for the protocol (KIP-848).
+    fileprivate var protocolName: String {
+        switch self {
+        case .classic: "classic"
+        case .consumer: "consumer"
+        }
+    }
+}

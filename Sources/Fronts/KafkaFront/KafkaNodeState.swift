@@ -1,0 +1,44 @@
+internal import Sessions
+internal import Synchronization
+
+/// The state that the Kafka fronts of one node share across their threads.
+public final class KafkaNodeState: Sendable {
+    let settings: KafkaFrontSettings
+
+    /// Buffered requests and unsent responses together.
+    let bufferBudget: ByteBudget
+    let responseBudget: ByteBudget
+    let validationBudget: ByteBudget
+    let verificationBudget: ByteBudget
+    let loginThrottle = LoginThrottle()
+
+    /// The number of shards that need producers to pause.
+    let congestedShards = Atomic(0)
+
+    /// The home shard's metadata version, which the other shards reach a moment later.
+    let metadataVersion = Atomic<UInt64>(0)
+
+    private let connectionCount = Atomic(0)
+    private let lastConnectionID = Atomic<UInt64>(0)
+
+    public init(settings: KafkaFrontSettings) {
+        self.settings = settings
+        bufferBudget = ByteBudget(limitBytes: settings.bufferBytesMax)
+        responseBudget = ByteBudget(limitBytes: settings.responseBytesMax)
+        validationBudget = ByteBudget(limitBytes: settings.pendingBatchBytesMax)
+        verificationBudget = ByteBudget(limitBytes: settings.pendingBatchBytesMax)
+    }
+
+    var nextConnectionID: UInt64 { lastConnectionID.load(ordering: .sequentiallyConsistent) + 1 }
+
+    /// Counts a new connection and returns its ID, or nil if the node has reached its limit.
+    func openConnection() -> UInt64? {
+        guard connectionCount.add(1, ordering: .relaxed).newValue <= settings.connectionsMax else {
+            closeConnection()
+            return nil
+        }
+        return lastConnectionID.add(1, ordering: .sequentiallyConsistent).newValue
+    }
+
+    func closeConnection() { connectionCount.subtract(1, ordering: .relaxed) }
+}

@@ -1,0 +1,38 @@
+internal import Bytes
+internal import Model
+internal import Synchronization
+
+/// Limits the failed logins per second for each user and client address, across all shards of a node.
+///
+/// Other users and addresses are not affected, and the user's own clients at that address succeed on a retry.
+final class LoginThrottle: Sendable {
+    private struct Source: Hashable {
+        let user: String
+        let host: ByteSlice
+    }
+
+    /// The failures of the current second.
+    private struct Window {
+        var failureCounts: [Source: Int] = [:]
+        var end = Instant.zero
+    }
+
+    private let window = Mutex(Window())
+
+    func isThrottled(_ user: String, from host: ByteSlice) -> Bool {
+        let count = window.withLock { $0.failureCounts[Source(user: user, host: host)] }
+        return count ?? 0 >= Limits.failedLoginsPerSecond
+    }
+
+    func recordFailure(_ user: String, from host: ByteSlice) {
+        window.withLock {
+            guard $0.failureCounts.count < Limits.failedLoginsRemembered else { return }
+            $0.failureCounts[Source(user: user, host: host), default: 0] += 1
+        }
+    }
+
+    /// Starts a new window once the current one has ended.
+    func advance(to now: Instant) {
+        window.withLock { if now >= $0.end { $0 = Window(end: now + 1_000_000_000) } }
+    }
+}

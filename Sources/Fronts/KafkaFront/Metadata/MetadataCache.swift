@@ -1,0 +1,61 @@
+internal import Controller
+internal import Coordinators
+internal import Groups
+
+/// Views of one shard's copy of the cluster metadata; each is current whenever it is read.
+///
+/// A view is rebuilt only if its own part of the metadata has changed.
+final class MetadataCache {
+    private let shard: Shard
+    private let groupDefaults: GroupSettings
+    private var version: UInt64?
+
+    private let topicIndex = TopicIndex()
+    private var brokerIndex = (source: [NodeRecord](), value: BrokerIndex())
+    private var settings = ClusterSettings()
+    private var groups: (source: [GroupConfig], value: GroupSettings)
+
+    init(shard: Shard, groupDefaults: GroupSettings) {
+        self.shard = shard
+        self.groupDefaults = groupDefaults
+        groups = ([], groupDefaults)
+    }
+
+    var topics: TopicIndex {
+        refresh()
+        return topicIndex
+    }
+
+    var brokers: BrokerIndex {
+        refresh()
+        return brokerIndex.value
+    }
+
+    var clusterSettings: ClusterSettings {
+        refresh()
+        return settings
+    }
+
+    var groupSettings: GroupSettings {
+        let configs = shard.metadata?.groupConfigs ?? []
+        if configs != groups.source {
+            groups.value = GroupSetting.coordinatorSettings(configs, defaults: groupDefaults)
+        }
+        // Sharing the array's storage makes the next comparison O(1).
+        groups.source = configs
+        return groups.value
+    }
+
+    private func refresh() {
+        let current = shard.metadataVersion
+        guard current != version, let image = shard.metadata else { return }
+        version = current
+        if image.clusterSettings != settings.stored {
+            settings = ClusterSettings(image.clusterSettings)
+        }
+        if image.nodes != brokerIndex.source {
+            brokerIndex = (image.nodes, BrokerIndex(image.nodes))
+        }
+        topicIndex.update(image.topics, defaults: settings.topicDefaults)
+    }
+}

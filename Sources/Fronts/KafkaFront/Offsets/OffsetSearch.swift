@@ -1,0 +1,98 @@
+internal import DequeModule
+internal import Environment
+internal import Groups
+internal import KafkaWire
+internal import Model
+internal import Sessions
+internal import Streams
+
+/// The offset lookups of one ListOffsets request on one shard.
+///
+/// A timestamp is searched on disk first, batch by batch, and then in memory. Compressed batches are searched
+/// by workers, one at a time, so that a request for thousands of partitions leaves workers for others.
+final class OffsetSearch: RequestHandler {
+    typealias Outcome = Result<TimestampedOffset?, PartitionError>
+
+    private struct Search {
+        let group: GroupID
+        let query: OffsetQuery
+        let completion: (Outcome) -> Void
+    }
+
+    unowned let context: HandlerContext
+    private let isolation: Isolation
+    private let client: ClientConnection
+
+    /// The lookups that need a worker, which is running the first.
+    private var queue: Deque<(search: Search, lookup: TimestampLookup)> = []
+
+    init(context: HandlerContext, isolation: Isolation, client: ClientConnection) {
+        self.context = context
+        self.isolation = isolation
+        self.client = client
+    }
+
+    /// Finds an offset; `completion` is called at once unless that needs the disk or a worker.
+    func find(
+        _ query: OffsetQuery,
+        in replica: LocalReplica,
+        completion: @escaping (Outcome) -> Void
+    ) {
+        let search = Search(group: replica.group, query: query, completion: completion)
+        if replica.partition.isCold(query) {
+            readBatch(from: replica.partition.logStartOffset, for: search)
+        } else {
+            run(TimestampLookup(replica.partition, query, isolation), for: search)
+        }
+    }
+
+    private func readBatch(from offset: Offset, for search: Search) {
+        let query: RecordQuery =
+            switch search.query {
+            case .timestamp(let timestamp): .notBefore(timestamp: timestamp, from: offset)
+            case .maxTimestamp, .earliest, .latest: .latest(from: offset)
+            }
+        shard.read(query, of: search.group, for: context.waiter { self.didRead($0, for: search) })
+    }
+
+    private func didRead(_ result: CompletionResult, for search: Search) {
+        guard let partition = shard.partition(search.group), shard.servingTerm(search.group) != nil
+        else { return search.completion(.failure(PartitionError(.notLeaderOrFollower))) }
+        guard case .streams(.records(let found)) = result, !client.isClosed else {
+            return search.completion(.failure(PartitionError(.kafkaStorageError)))
+        }
+        let batch: StoredBatch? = if case .batch(let batch) = found { batch } else { nil }
+        run(TimestampLookup(partition, search.query, isolation, inCold: batch), for: search)
+    }
+
+    private func run(_ lookup: TimestampLookup, for search: Search) {
+        guard lookup.needsDecompression else { return finish(lookup, lookup.result, for: search) }
+        queue.append((search, lookup))
+        if queue.count == 1 { startWorker(.fresh) }
+    }
+
+    private func startWorker(_ standing: WorkStanding) {
+        guard let (search, lookup) = queue.first else { return }
+        let isAccepted =
+            !client.isClosed
+            && context.router.offload(to: context.environment.workers, as: standing) {
+                lookup.result
+            } completion: { [self] found in
+                queue.removeFirst()
+                startWorker(.continuation)
+                finish(lookup, found, for: search)
+            }
+        while !isAccepted, let rejected = queue.popFirst() {
+            rejected.search.completion(.failure(PartitionError(.kafkaStorageError)))
+        }
+    }
+
+    /// A record that is not in a batch from disk can only be after it.
+    private func finish(_ lookup: TimestampLookup, _ found: TimestampedOffset?, for search: Search)
+    {
+        guard found == nil, let batch = lookup.coldBatch else {
+            return search.completion(.success(found))
+        }
+        readBatch(from: batch.lastOffset.next, for: search)
+    }
+}

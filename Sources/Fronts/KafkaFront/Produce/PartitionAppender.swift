@@ -1,0 +1,190 @@
+internal import Bytes
+internal import Compression
+internal import Controller
+internal import Environment
+internal import Groups
+internal import KafkaWire
+internal import Model
+internal import Sessions
+internal import Streams
+internal import Synchronization
+
+/// Appends produced batches to the partitions of one shard.
+///
+/// A batch is checked, validated (on a worker if that needs a codec), verified if it is transactional, and
+/// proposed. Each stage keeps the order of a partition's batches. Both acks=1 and acks=all are answered
+/// once a majority has the batch; acks=all waits for more if `min.insync.replicas` is above a majority.
+final class PartitionAppender: RequestHandler {
+    unowned let context: HandlerContext
+    private var validations: ValidationQueue
+    private let verifier: TransactionVerifier
+
+    /// Whether this shard is counted in `KafkaNodeState.congestedShards`.
+    private var isCongestionPublished = false
+
+    init(context: HandlerContext) {
+        self.context = context
+        validations = ValidationQueue(budget: context.shared.validationBudget)
+        verifier = TransactionVerifier(context: context)
+    }
+
+    /// Appends one request's batches, and reports a result for each, in order.
+    func append(
+        _ appends: [PartitionAppend],
+        _ options: AppendOptions,
+        completion: @escaping ([AppendResult]) -> Void
+    ) {
+        let request = AppendRequest(options, count: appends.count, completion: completion)
+        for (slot, append) in appends.enumerated() {
+            do throws(ProduceError) {
+                try validate(append.records, for: admit(append, as: slot, of: request))
+            } catch {
+                request.fail(slot, index: append.index, error, context)
+            }
+        }
+        verifier.sendVerification(for: request)
+        startValidations()
+    }
+
+    /// Whether any shard of the node gets records faster than it can validate or write them.
+    var shouldPauseProducers: Bool {
+        let congested = context.shared.congestedShards.load(ordering: .relaxed)
+        return congested > (isCongestionPublished ? 1 : 0) || isCongested
+    }
+
+    /// Tells the other shards whether their producers must pause for this one.
+    func publishCongestion() {
+        guard context.router.shardCount > 1, isCongested != isCongestionPublished else { return }
+        isCongestionPublished.toggle()
+        context.shared.congestedShards.add(isCongestionPublished ? 1 : -1, ordering: .relaxed)
+    }
+
+    /// Resumes validations that waited for record memory.
+    func tick() { startValidations() }
+
+    private var isCongested: Bool { shard.isRecordMemoryShort || validations.isBacklogged }
+
+    /// Checks that the partition can take a batch now.
+    private func admit(
+        _ append: PartitionAppend,
+        as slot: Int,
+        of request: AppendRequest
+    ) throws(ProduceError) -> PendingAppend {
+        guard let topic = append.topic, let record = topic.group(of: append.index) else {
+            let isUnknownID = request.options.call.version >= 13 && append.topic == nil
+            throw .code(isUnknownID ? .unknownTopicID : .unknownTopicOrPartition)
+        }
+        let group = record.group
+        guard shard.status(group)?.isLeader == true else { throw .notLeader(group) }
+        let required =
+            request.options.requiresAllReplicas
+            ? topic.settings.replicasAboveMajority(of: record) : nil
+        if let required, shard.inSyncReplicas(of: record).count < required {
+            throw .code(.notEnoughReplicas)
+        }
+        if let full = shard.nodeLackingDiskSpace(for: group) { throw .lowDiskSpace(full) }
+        guard !shard.isRecordMemoryFull else { throw .code(.kafkaStorageError) }
+        return PendingAppend(
+            context: context,
+            request: request,
+            slot: slot,
+            topic: topic,
+            index: append.index,
+            group: group,
+            requiredReplicas: required
+        )
+    }
+
+    private func validate(
+        _ records: RecordsPayload?,
+        for append: PendingAppend
+    ) throws(ProduceError) {
+        guard let bytes = records?.joined else { throw .code(.invalidRecord) }
+        let rules = append.topic.settings.produceRules(version: append.version)
+        let produced: ProducedBatch
+        do throws(BatchError) {
+            let batch = try RecordBatch.produced(bytes, under: rules)
+            produced = ProducedBatch(batch: batch, rules: rules, receivedAt: context.wallTime)
+        } catch {
+            throw .batch(error)
+        }
+        // An uncompressed batch must not overtake compressed ones of its partition.
+        if produced.batch.needsCodec(under: rules) || validations.hasBatches(for: append.group) {
+            guard !validations.isFull else { throw .code(.kafkaStorageError) }
+            return validations.append(ValidationQueue.Entry(append: append, produced: produced))
+        }
+        let outcome = ProducedBatch.Outcome { () throws(BatchError) in
+            try produced.batch.normalized(under: rules, now: produced.receivedAt)
+        }
+        try propose(outcome, of: produced, for: append)
+    }
+
+    private func propose(
+        _ outcome: ProducedBatch.Outcome,
+        of produced: ProducedBatch,
+        for append: PendingAppend
+    ) throws(ProduceError) {
+        let batch = try outcome.mapError { ProduceError.batch($0) }.get()
+        context.counters.producedBytes &+= UInt64(produced.batch.bytes.count)
+        context.counters.storedRecordBytes += batch.bytes.count
+        if batch.header.attributes.isTransactional {
+            return try verifier.submit(batch, for: append)
+        }
+        append.propose(.append, batch.bytes, once: append.topic.settings.durability)
+    }
+
+    /// Hands waiting batches to workers, unless memory is full: decompression may enlarge them.
+    private func startValidations() {
+        while validations.canStartJob, !shard.isRecordMemoryFull {
+            let job = validations.startJob()
+            let batches = job.entries.map(\.produced)
+            let workers = context.environment.codecWorkers
+            let isAccepted = context.router.offload(to: workers, as: .continuation) {
+                ProducedBatch.validate(batches)
+            } completion: { [self] in
+                finish(job, $0)
+            }
+            guard !isAccepted else { continue }
+            validations.finish(job, count: job.entries.count)
+            for entry in job.entries { entry.append.fail(.code(.kafkaStorageError)) }
+        }
+    }
+
+    private func finish(_ job: ValidationQueue.Job, _ outcomes: [ProducedBatch.Outcome]) {
+        for (entry, outcome) in zip(job.entries, outcomes) {
+            let group = entry.append.group
+            do throws(ProduceError) {
+                guard shard.status(group)?.isLeader == true else { throw .notLeader(group) }
+                try propose(outcome, of: entry.produced, for: entry.append)
+            } catch {
+                entry.append.fail(error)
+            }
+        }
+        validations.finish(job, count: outcomes.count)
+        for entry in job.entries { verifier.sendVerification(for: entry.append.request) }
+        startValidations()
+    }
+}
+
+extension TopicSettings {
+    /// `min.insync.replicas`, capped at the replication factor; nil if a commit already satisfies it.
+    fileprivate func replicasAboveMajority(of group: ReplicatedGroup) -> Int? {
+        guard minInSyncReplicas > 2 else { return nil }
+        let factor = min(group.replicas.count, group.establishedReplicas.count)
+        let required = min(minInSyncReplicas, factor)
+        return required > factor / 2 + 1 ? required : nil
+    }
+
+    fileprivate func produceRules(version: Int16) -> ProduceRules {
+        ProduceRules(
+            batchBytesMax: batchBytesMax,
+            timestampAfterMillisecondsMax: timestampAfterMax,
+            timestampBeforeMillisecondsMax: timestampBeforeMax,
+            timestampType: stampsAppendTime ? .logAppendTime : .createTime,
+            isCompacted: isCompacted,
+            allowsZstd: version >= 7,
+            codec: codec,
+            compressionLevel: codec.flatMap { compressionLevels[$0] }
+        )
+    }
+}

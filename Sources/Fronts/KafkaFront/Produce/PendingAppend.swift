@@ -1,0 +1,108 @@
+internal import Bytes
+internal import Coordinators
+internal import Groups
+internal import KafkaWire
+internal import Model
+internal import Sessions
+internal import Streams
+
+/// The reason why a batch was not appended.
+enum ProduceError: Error {
+    case code(KafkaErrorCode)
+    case batch(BatchError)
+    case notLeader(GroupID)
+    case lowDiskSpace(NodeID)
+}
+
+/// The batches of one Produce request that belong to one shard.
+final class AppendRequest {
+    let options: AppendOptions
+    private let results: ResultCollector<AppendResult>
+
+    /// The producer of the request's transactional batches, which must all have the same.
+    var producer: ProducerIdentity?
+
+    /// The partitions about which the transaction coordinator has yet to be asked.
+    var unverified: [(key: TransactionVerifier.Key, partition: TopicPartition)] = []
+
+    init(_ options: AppendOptions, count: Int, completion: @escaping ([AppendResult]) -> Void) {
+        self.options = options
+        results = ResultCollector(count: count, completion: completion)
+    }
+
+    func complete(_ slot: Int, with response: ProduceResponse.Partition) {
+        results.set(AppendResult(response: response), at: slot)
+    }
+
+    func fail(_ slot: Int, index: Int32, _ error: ProduceError, _ context: HandlerContext) {
+        var result = AppendResult(response: ProduceResponse.Partition(index: index, baseOffset: -1))
+        switch error {
+        case .code(let code): result.response.errorCode = code
+        case .batch(let error):
+            result.response.errorCode = error.code
+            result.response.errorMessage = error.sentence
+            guard case .recordsInvalid(let records) = error else { break }
+            result.response.recordErrors = records.map {
+                ProduceResponse.RecordError(batchIndex: $0.index, errorMessage: $0.fault.sentence)
+            }
+        case .lowDiskSpace(let node):
+            result.response.errorCode = .kafkaStorageError
+            result.response.errorMessage =
+                "broker \(context.metadata.brokers.number(of: node)) is low on disk space: "
+                + "delete topics, shorten their retention or add space"
+        case .notLeader(let group):
+            result.response.errorCode = .notLeaderOrFollower
+            result.leader = LeaderHint(of: group, listener: options.call.listener, context: context)
+        }
+        results.set(result, at: slot)
+    }
+}
+
+/// A batch for an existing partition, from its first checks until its result is known.
+///
+/// Exactly one of ``propose(_:_:once:)`` and ``fail(_:)`` must be called.
+struct PendingAppend {
+    unowned let context: HandlerContext
+    let request: AppendRequest
+    let slot: Int
+    let topic: TopicIndex.Entry
+    let index: Int32
+    let group: GroupID
+
+    /// The number of replicas that must sync the batch, if a majority is not enough.
+    let requiredReplicas: Int?
+
+    var version: Int16 { request.options.call.version }
+
+    func fail(_ error: ProduceError) { request.fail(slot, index: index, error, context) }
+
+    /// Proposes the command that appends the batch, and completes the partition with its outcome.
+    func propose(_ kind: CommandKind, _ body: ByteSlice, once durability: Durability = .synced) {
+        let waiter = context.waiter { complete($0) }
+        context.shard.propose(kind, body: body, to: group, for: waiter, once: durability)
+    }
+
+    private func complete(_ result: CompletionResult) {
+        var response = ProduceResponse.Partition(index: index, baseOffset: -1)
+        response.logStartOffset = context.shard.partition(group)?.logStartOffset.number ?? -1
+        switch result.partitionResponse {
+        case .success(.appended(let appended)):
+            response.baseOffset = appended.baseOffset.number
+            if topic.settings.stampsAppendTime { response.logAppendTimeMs = appended.maxTimestamp }
+            if let requiredReplicas { return awaitReplication(on: requiredReplicas, response) }
+        case .success: response.errorCode = .unknownServerError
+        case .failure(let error): response.errorCode = error.code
+        }
+        request.complete(slot, with: response)
+    }
+
+    private func awaitReplication(on count: Int, _ appended: ProduceResponse.Partition) {
+        let waiter = context.waiter { result in
+            guard case .streams(.replicated) = result else {
+                return fail(.code(.notEnoughReplicasAfterAppend))
+            }
+            request.complete(slot, with: appended)
+        }
+        context.shard.awaitReplication(of: group, on: count, for: waiter)
+    }
+}

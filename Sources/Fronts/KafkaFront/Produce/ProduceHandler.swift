@@ -1,0 +1,91 @@
+internal import Bytes
+internal import KafkaWire
+internal import Model
+
+/// One partition's batch in a Produce request.
+struct PartitionAppend: PartitionWork {
+    let topic: TopicIndex.Entry?
+    let index: Int32
+    let group: GroupID?
+    let records: RecordsPayload?
+}
+
+/// The fields of a Produce request that apply to all its partitions.
+struct AppendOptions: Sendable {
+    let call: Call
+    let transactionalID: ByteSlice?
+
+    /// Whether `acks` is -1, which enforces `min.insync.replicas`.
+    let requiresAllReplicas: Bool
+}
+
+struct AppendResult: Sendable {
+    var response: ProduceResponse.Partition
+    var leader: LeaderHint?
+}
+
+/// Serves Produce on the connection's shard: it sends each batch to its partition's ``PartitionAppender``.
+///
+/// Calls between two shards keep their order, so a connection's batches reach a partition in order.
+struct ProduceHandler: RequestHandler {
+    unowned let context: HandlerContext
+
+    func produce(_ request: ProduceRequest, _ call: Call) {
+        let layout = request.topics.map { ($0.name, $0.topicID, $0.partitions.count) }
+        let appends = request.topics.flatMap { topic in
+            let entry = topics.entry(topic.name, topic.topicID, byID: call.version >= 13)
+            return topic.partitions.map {
+                let group = entry?.groupID(of: $0.index)
+                return PartitionAppend(
+                    topic: entry,
+                    index: $0.index,
+                    group: group,
+                    records: $0.records
+                )
+            }
+        }
+        guard (-1...1).contains(request.acks) else {
+            let results = appends.map {
+                AppendResult(
+                    response: .init(
+                        index: $0.index,
+                        errorCode: .invalidRequiredAcks,
+                        baseOffset: -1
+                    )
+                )
+            }
+            return respond(results, layout, to: call)
+        }
+        let options = AppendOptions(
+            call: call,
+            transactionalID: request.transactionalID,
+            requiresAllReplicas: request.acks == -1
+        )
+        let expectsResponse = request.acks != 0
+        context.router.scatter(appends) { front, appends, completion in
+            front.appender.append(appends, options, completion: completion)
+        } completion: { (results: [AppendResult]) in
+            guard !expectsResponse else { return respond(results, layout, to: call) }
+            // With acks=0, closing the connection is the only way to report an error.
+            let hasFailed = results.contains { $0.response.errorCode != .none }
+            context.finish(call, with: nil, closing: hasFailed)
+        }
+    }
+
+    private func respond(
+        _ results: [AppendResult],
+        _ layout: [(name: ByteSlice, id: KafkaUUID, partitionCount: Int)],
+        to call: Call
+    ) {
+        var response = ProduceResponse()
+        let partitions = results.map { result in
+            var partition = result.response
+            result.leader?.apply(to: &partition.currentLeader, &response.nodeEndpoints)
+            return partition
+        }
+        response.topics = partitions.grouped(by: layout, count: { $0.partitionCount }) {
+            ProduceResponse.Topic(name: $0.name, topicID: $0.id, partitions: $1)
+        }
+        reply(response, to: call)
+    }
+}

@@ -1,0 +1,168 @@
+internal import Controller
+internal import DequeModule
+internal import Groups
+internal import Model
+internal import Streams
+
+/// Applies the topics' retention and compaction settings to the partitions of one shard.
+///
+/// Each leader periodically proposes a new log start offset or compaction point. These are commands, so all
+/// replicas delete the same records.
+final class RetentionScheduler: RequestHandler {
+    private typealias Scan = (group: GroupID, topic: TopicID)
+
+    /// The retention and compaction work that a partition needs.
+    private struct Cleanup {
+        var commands: [PartitionCommand] = []
+        var advancesLogStart = false
+
+        /// Whether only a scan of the oldest segment can tell if more records have expired.
+        var needsScan = false
+    }
+
+    unowned let context: HandlerContext
+    private var nextCheck = Instant.zero
+
+    /// Partitions whose oldest segment needs a scan, each once; one scan runs at a time.
+    private var scans: Deque<Scan> = []
+    private var scannedGroups: Set<GroupID> = []
+    private var runningScan: Scan?
+
+    /// Partitions that need cleaning according to this node's metadata, which may be stale.
+    private var dueCleanups: [GroupID: TopicID] = [:]
+
+    /// Whether a read of the control group is under way for partitions taken from `dueCleanups`.
+    private var isConfirming = false
+
+    /// The metadata version and the number of groups when roll policies were last handed to the shard.
+    private var configured: (version: UInt64, groupCount: Int) = (0, 0)
+
+    init(context: HandlerContext) { self.context = context }
+
+    /// The time between two checks, which grows with the partition count so that idle ones cost little.
+    static func interval(partitionCount: Int, minimum: UInt64) -> UInt64 {
+        let interval = UInt64(partitionCount) * Limits.retentionCheckNanosecondsPerPartition
+        return max(minimum, min(interval, Limits.retentionCheckNanosecondsMax))
+    }
+
+    func tick() {
+        configureNewReplicas()
+        advanceScans()
+        if now >= nextCheck { checkAllPartitions() }
+        confirmDueCleanups()
+    }
+
+    /// The groups of a topic that belong to this shard.
+    private func ownGroups(of topic: TopicRecord) -> [GroupID] {
+        topic.partitions.map(\.group).filter {
+            context.router.owner(of: $0) == context.router.shard
+        }
+    }
+
+    private func checkAllPartitions() {
+        let wallTime = context.wallTime
+        var (partitionCount, storedBytes) = (0, 0)
+        for entry in topics.entries {
+            partitionCount += entry.topic.partitions.count
+            for group in ownGroups(of: entry.topic) {
+                check(group, of: entry, wallTime)
+                storedBytes += shard.recordBytes(of: group)
+            }
+        }
+        context.counters.storedRecordBytes = storedBytes
+        let minimum = settings.retentionCheckNanoseconds
+        nextCheck = now + Self.interval(partitionCount: partitionCount, minimum: minimum)
+    }
+
+    /// Replicas need their roll policy before their first flush, so that all of them end their segments at
+    /// the same offsets and a lagging one can be sent only what it lacks.
+    private func configureNewReplicas() {
+        guard configured != (shard.metadataVersion, shard.groupCount) else { return }
+        configured = (shard.metadataVersion, shard.groupCount)
+        for entry in topics.entries where entry.settings.rollPolicy != RollPolicy() {
+            for group in ownGroups(of: entry.topic) {
+                shard.setRollPolicy(entry.settings.rollPolicy, of: group)
+            }
+        }
+    }
+
+    private func check(_ group: GroupID, of entry: TopicIndex.Entry, _ wallTime: Int64) {
+        shard.setRollPolicy(entry.settings.rollPolicy, of: group)
+        shard.maintainRecords(of: group, now: wallTime)
+        let cleanup = cleanup(of: group, entry.settings, wallTime)
+        if !cleanup.commands.isEmpty { dueCleanups[group] = entry.topic.id }
+        if cleanup.needsScan { enqueue((group, entry.topic.id)) }
+    }
+
+    /// What the settings call for in a partition; nothing unless this node leads it.
+    private func cleanup(of group: GroupID, _ settings: TopicSettings, _ wallTime: Int64) -> Cleanup
+    {
+        var cleanup = Cleanup()
+        guard shard.servingTerm(group) != nil else { return cleanup }
+        if settings.isCompacted,
+            let end = shard.compactionEnd(of: group, settings.compaction, now: wallTime)
+        {
+            let milliseconds = settings.compaction.tombstoneMilliseconds
+            cleanup.commands.append(.compact(before: end, tombstoneMilliseconds: milliseconds))
+        }
+        guard settings.isTrimmed else { return cleanup }
+        let rules = RetentionRules(
+            oldest: settings.retentionMilliseconds.map { wallTime - $0 },
+            bytesMax: settings.retentionBytes.map { Int(clamping: $0) }
+        )
+        let decision = shard.retention(of: group, rules)
+        if let start = decision.logStart { cleanup.commands.append(.deleteRecords(before: start)) }
+        cleanup.needsScan = decision.needsScan
+        cleanup.advancesLogStart = decision.logStart != nil
+        return cleanup
+    }
+
+    /// Cleans the due partitions after a linearizable read of the cluster metadata.
+    ///
+    /// A node can lead a partition while its metadata is behind, after a restart for example, and must not
+    /// delete by settings that have been changed since. If the read fails, the next check tries again.
+    private func confirmDueCleanups() {
+        guard !dueCleanups.isEmpty, !isConfirming else { return }
+        let due = dueCleanups.sorted { $0.key < $1.key }
+        // Taken before the read, so that a delayed result deletes only what had already expired.
+        let wallTime = context.wallTime
+        dueCleanups = [:]
+        isConfirming = true
+        context.syncMetadata { [self] isCurrent in
+            isConfirming = false
+            guard isCurrent else { return }
+            for (group, topic) in due { clean(group, of: topic, wallTime) }
+        }
+    }
+
+    private func clean(_ group: GroupID, of topic: TopicID, _ wallTime: Int64) {
+        guard let settings = topics[topic]?.settings else { return }
+        shard.setRollPolicy(settings.rollPolicy, of: group)
+        let cleanup = cleanup(of: group, settings, wallTime)
+        for command in cleanup.commands {
+            let waiter = context.waiter { _ in }
+            shard.propose(.changePartition, body: command.encoded, to: group, for: waiter)
+        }
+        if cleanup.needsScan, cleanup.advancesLogStart { enqueue((group, topic)) }
+    }
+
+    private func enqueue(_ scan: Scan) {
+        if scannedGroups.insert(scan.group).inserted { scans.append(scan) }
+    }
+
+    /// Finishes or starts one scan per tick; a partition that makes progress is cleaned again at once.
+    private func advanceScans() {
+        guard let scan = runningScan else {
+            runningScan = scans.popFirst()
+            if let runningScan { shard.scanForRetention(runningScan.group) }
+            return
+        }
+        guard !shard.isScanningForRetention(scan.group) else { return }
+        runningScan = nil
+        scannedGroups.remove(scan.group)
+        guard let entry = topics[scan.topic] else { return }
+        if cleanup(of: scan.group, entry.settings, context.wallTime).advancesLogStart {
+            dueCleanups[scan.group] = scan.topic
+        }
+    }
+}

@@ -1,0 +1,127 @@
+internal import Bytes
+internal import Compression
+internal import DequeModule
+internal import Model
+internal import Sessions
+internal import Streams
+
+extension Limits {
+    /// Bytes waiting for validation on a node above which no more requests are read from producers.
+    static let validationBacklogBytes = 32 << 20
+
+    /// Validation jobs in flight per shard; each holds one decompressed batch at a time.
+    static let validationJobsMax = 2
+
+    /// Batches in one job: enough to amortize the thread handoff when they are small.
+    static let batchesPerValidationJobMax = 256
+
+    /// Uncompressed bytes after which a job yields to other partitions.
+    static let bytesPerValidationJob = 1 << 20
+}
+
+/// A producer's batch with a valid header, and the rules for its records.
+struct ProducedBatch: Sendable {
+    typealias Outcome = Result<RecordBatch, BatchError>
+
+    let batch: RecordBatch
+    let rules: ProduceRules
+
+    /// When the request was read, in milliseconds since 1970.
+    let receivedAt: Int64
+
+    /// Returns the outcomes of a prefix of `batches`, at least one.
+    static func validate(_ batches: [ProducedBatch]) -> [Outcome] {
+        var outcomes: [Outcome] = []
+        var decodedBytes = 0
+        for produced in batches where decodedBytes < Limits.bytesPerValidationJob {
+            do throws(BatchError) {
+                let batch = try produced.batch.normalized(
+                    under: produced.rules,
+                    now: produced.receivedAt,
+                    decodedBytes: &decodedBytes
+                )
+                outcomes.append(.success(batch))
+            } catch {
+                outcomes.append(.failure(error))
+            }
+        }
+        return outcomes
+    }
+}
+
+/// Batches that wait for a worker, in one FIFO queue per partition.
+///
+/// A partition is in at most one job at a time, which keeps its batches in order. Partitions take turns.
+struct ValidationQueue {
+    struct Entry {
+        let append: PendingAppend
+        let produced: ProducedBatch
+    }
+
+    /// Batches that one worker validates in order.
+    struct Job {
+        fileprivate(set) var entries: [Entry] = []
+        fileprivate var groups: [GroupID] = []
+    }
+
+    /// A batch stays here until its outcome is known, and no queue is empty.
+    private var queues: [GroupID: Deque<Entry>] = [:]
+
+    /// Partitions with waiting batches that are in no job, next turn first.
+    private var ready: Deque<GroupID> = []
+    private var jobCount = 0
+    private var account: BudgetAccount
+
+    init(budget: ByteBudget) { account = BudgetAccount(budget) }
+
+    var isBacklogged: Bool {
+        account.usedBytes >= min(Limits.validationBacklogBytes, account.limitBytes / 2)
+    }
+
+    var isFull: Bool { account.availableBytes == 0 }
+
+    var canStartJob: Bool { jobCount < Limits.validationJobsMax && !ready.isEmpty }
+
+    func hasBatches(for group: GroupID) -> Bool { queues[group] != nil }
+
+    mutating func append(_ entry: Entry) {
+        let group = entry.append.group
+        if !hasBatches(for: group) { ready.append(group) }
+        queues[group, default: []].append(entry)
+        account.add(entry.produced.batch.bytes.count)
+    }
+
+    /// Returns the next job, which must be passed to `finish` later.
+    mutating func startJob() -> Job {
+        precondition(canStartJob, "no validation job can start")
+        jobCount += 1
+        var job = Job()
+        var bytes = 0
+        while job.entries.count < Limits.batchesPerValidationJobMax,
+            bytes < Limits.bytesPerValidationJob, let group = ready.popFirst()
+        {
+            let room = Limits.batchesPerValidationJobMax - job.entries.count
+            let entries = queues[group, default: []].prefix(room)
+            job.groups.append(group)
+            job.entries += entries
+            for entry in entries { bytes += entry.produced.batch.bytes.count }
+        }
+        return job
+    }
+
+    /// Removes the first `count` batches of a job; the others wait for a later job.
+    mutating func finish(_ job: Job, count: Int) {
+        jobCount -= 1
+        var done: [GroupID: Int] = [:]
+        for entry in job.entries.prefix(count) {
+            done[entry.append.group, default: 0] += 1
+            account.add(-entry.produced.batch.bytes.count)
+        }
+        ready.prepend(contentsOf: job.groups.filter { done[$0] == nil })
+        for group in job.groups {
+            guard let count = done[group] else { continue }
+            queues[group]?.removeFirst(count)
+            if queues[group]?.isEmpty == true { queues[group] = nil } else { ready.append(group) }
+        }
+    }
+}

@@ -1,0 +1,308 @@
+internal import Bytes
+internal import Environment
+internal import KafkaWire
+internal import Model
+public import Sessions
+
+/// One client connection: it frames requests, dispatches them, and writes responses in request order.
+///
+/// Requests are read only while the client reads its responses. The session outlives its channel until
+/// every completely received request has been processed, like Kafka's `Selector.closingChannels`, because
+/// a producer with acks=0 closes without waiting for anything.
+public final class KafkaSession: ProtocolSession, FlushableSession {
+    private enum Phase {
+        case serving
+
+        /// Input is discarded, and the output is shut down once all responses are written.
+        case closing
+
+        /// The output is shut down, and the client is expected to close.
+        case lingering
+    }
+
+    private let front: KafkaFront
+    private let context: HandlerContext
+    let listener: KafkaListener
+
+    /// Non-nil while the session is in the ``SessionRegistry``.
+    private(set) var client: ClientConnection?
+
+    /// Non-nil until the client disconnects.
+    private var channel: (any SessionChannel)?
+    private var phase = Phase.serving
+    var login = Login()
+
+    /// Whether the connection is encrypted or stays on this machine.
+    private(set) var isPrivate: Bool
+
+    private var frames = RequestFrames()
+    private var backlog = RequestBacklog()
+    private var replies = ReplyQueue()
+
+    private var loginDeadline = Instant.zero
+    private var idleDeadline = Instant.zero
+    private var lastWrite = Instant.zero
+
+    /// Whether the client has sent records, which subjects it to producer backpressure.
+    private var isProducer = false
+    private var isReadPaused = false
+
+    /// Whether `writeReplies` is running; the channel may call back during it.
+    private var isWriting = false
+    public var isFlushScheduled = false
+
+    /// Bytes of partial and backlogged requests.
+    private(set) var requestBytes = 0 {
+        didSet { context.sessions.addRequestBytes(requestBytes - oldValue) }
+    }
+
+    /// Bytes of queued responses, including ``reservedBytes``.
+    private(set) var responseBytes = 0 {
+        didSet { context.sessions.addResponseBytes(responseBytes - oldValue) }
+    }
+
+    /// An upper bound of the records that are being read from disk for this connection.
+    private var reservedBytes = 0
+
+    public init(_ front: KafkaFront, listener: KafkaListener) {
+        self.front = front
+        context = front.context
+        self.listener = listener
+        isPrivate = listener.isEncrypted
+    }
+
+    public func channelOpened(_ channel: any SessionChannel) {
+        guard !context.admission.isShuttingDown,
+            let client = context.sessions.add(self, host: channel.peer?.host ?? "")
+        else { return channel.close() }
+        self.client = client
+        self.channel = channel
+        isPrivate = isPrivate || channel.peer?.isLoopback == true
+        idleDeadline = context.now + Limits.idleNanosecondsMax
+        loginDeadline = context.now + Limits.loginNanosecondsMax
+    }
+
+    public var acceptsInput: Bool {
+        isReadPaused =
+            !(isWriting || phase != .serving || channel?.isWritable == true && canStartRequest)
+        return !isReadPaused
+    }
+
+    public func receive(_ bytes: UnsafeRawBufferPointer) {
+        guard client != nil, phase == .serving else { return }
+        idleDeadline = context.now + Limits.idleNanosecondsMax
+        context.counters.receivedBytes &+= UInt64(bytes.count)
+        // Dispatching a request can close the session, which resets `frames`.
+        var frames = RequestFrames()
+        swap(&frames, &self.frames)
+        frames.bytesMax =
+            needsLogin ? Limits.unauthenticatedRequestBytesMax : Limits.requestBytesMax
+        do throws(RequestFrames.BadLength) {
+            try frames.receive(bytes) { request in
+                if backlog.isEmpty, canStartRequest {
+                    start(request)
+                } else {
+                    backlog.append(request)
+                }
+            }
+        } catch {
+            rejectRequest()
+        }
+        if channel != nil { self.frames = frames }
+        countBytes()
+        context.sessions.enforceBufferBudget()
+    }
+
+    public func readCompleted() {
+        scheduleFlush()
+        front.flush()
+    }
+
+    public func channelBecameWritable() {
+        flush()
+        front.flush()
+    }
+
+    public func channelClosed() {
+        guard let client, channel != nil else { return }
+        guard hasUnprocessedRequests else { return release() }
+        channel = nil
+        frames = RequestFrames()
+        // A long poll would hold up the requests behind it.
+        front.fetches.cancel(client)
+        scheduleFlush()
+    }
+
+    public func flush() {
+        guard !isWriting, client != nil else { return }
+        guard let channel else { return drain() }
+        writeReplies(to: channel)
+        guard self.channel != nil else { return }
+        countBytes()
+        if phase == .closing, replies.isEmpty {
+            phase = .lingering
+            idleDeadline = context.now + Limits.lingerNanosecondsMax
+            channel.closeOutput()
+        }
+        if isReadPaused { channel.resumeReading() }
+    }
+
+    /// Whether the listener requires a login and the client has no valid one.
+    var needsLogin: Bool { listener.requiresPassword && !login.isValid(at: context.now) }
+
+    /// The number of requests that have started and have no response yet.
+    var pendingRequestCount: Int { replies.openCount }
+
+    /// Reserves the next position in the response order, and returns its number.
+    func beginRequest(_ api: KafkaAPI, byteCount: Int) -> UInt64 {
+        if api == .produce { isProducer = true }
+        return replies.open(byteCount: byteCount, isProduce: api == .produce)
+    }
+
+    /// Completes a request, with nil if the client gets no response.
+    func complete(_ request: UInt64, with reply: Reply?) {
+        replies.answer(request, reply)
+        responseBytes = replies.waitingBytes + reservedBytes
+        scheduleFlush()
+    }
+
+    /// Counts bytes that will become part of a response, or releases them if `byteCount` is negative.
+    func reserve(_ byteCount: Int) {
+        reservedBytes += byteCount
+        responseBytes = replies.waitingBytes + reservedBytes
+    }
+
+    /// Ends the connection after a request for which the protocol has no error response.
+    func rejectRequest() {
+        context.counters.badRequests &+= 1
+        closeAfterResponses()
+    }
+
+    /// Starts no more requests, and ends the connection once the pending ones are answered.
+    func closeAfterResponses() {
+        if phase == .serving { phase = .closing }
+        backlog = RequestBacklog()
+        scheduleFlush()
+    }
+
+    /// Closes the channel and drops the backlog; records that have been dispatched are still written.
+    func close() {
+        guard let channel else { return release() }
+        backlog = RequestBacklog()
+        channel.close()
+    }
+
+    /// Closes the channel and frees all buffers at once, even in the middle of a response.
+    func abort() {
+        let channel = channel
+        release()
+        channel?.close()
+    }
+
+    /// Frees the session's buffers for other clients, gracefully if it has no unsent responses.
+    func evict() {
+        guard responseBytes == 0 else { return abort() }
+        frames = RequestFrames()
+        closeAfterResponses()
+        countBytes()
+    }
+
+    /// Whether the client has left its socket full for at least this long.
+    func isStalled(for nanoseconds: UInt64) -> Bool {
+        channel?.isWritable == false && context.now >= lastWrite + nanoseconds
+    }
+
+    /// Enforces the login and idle timeouts, and resumes a connection that backpressure has paused.
+    func tick() {
+        let now = context.now
+        if now >= loginDeadline, login.session == nil, needsLogin { return close() }
+        if isReadPaused || !backlog.isEmpty || channel == nil { scheduleFlush() }
+        guard now >= idleDeadline, replies.openCount == 0 else { return }
+        // A client that reads slowly is not idle.
+        if phase == .lingering || now >= lastWrite + Limits.idleNanosecondsMax { close() }
+    }
+
+    private var canStartRequest: Bool {
+        replies.owedCount < Limits.requestsInFlightMax
+            && replies.openBytes < Limits.unansweredBytesMax
+            && replies.waitingBytes + reservedBytes < Limits.queuedBytesMax
+            && !(isProducer && front.appender.shouldPauseProducers)
+    }
+
+    private var hasUnprocessedRequests: Bool { !backlog.isEmpty || replies.openProduceCount > 0 }
+
+    private func start(_ request: ByteSlice) {
+        guard phase == .serving, let client else { return }
+        RequestDispatcher(front: front, session: self, client: client).dispatch(request)
+    }
+
+    /// Returns whether a request was taken from the backlog.
+    private func startBackloggedRequest() -> Bool {
+        guard !backlog.isEmpty, canStartRequest, let request = backlog.popFirst() else {
+            return false
+        }
+        if channel != nil || RequestDispatcher.api(of: request) != .fetch { start(request) }
+        return true
+    }
+
+    private func scheduleFlush() { context.sessions.scheduleFlush(self) }
+
+    private func countBytes() {
+        requestBytes = frames.heldBytes + backlog.byteCount
+        responseBytes = replies.waitingBytes + reservedBytes
+    }
+
+    /// Writes as much as the channel takes.
+    ///
+    /// Each buffer is flushed before the next is filled, so its memory is reused while it is in the cache.
+    private func writeReplies(to channel: any SessionChannel) {
+        isWriting = true
+        var isCorked = false
+        defer {
+            isWriting = false
+            if isCorked { channel.setCorked(false) }
+        }
+        while channel.isWritable {
+            var byteCount = 0
+            repeat {
+                while byteCount < Limits.bytesPerBufferMax, channel.isWritable,
+                    let part = replies.takePart()
+                {
+                    // The headers between file regions would otherwise be packets of their own.
+                    if part.file != nil, !isCorked {
+                        isCorked = true
+                        channel.setCorked(true)
+                    }
+                    part.write(to: channel)
+                    byteCount += part.byteCount
+                }
+            } while byteCount < Limits.bytesPerBufferMax && channel.isWritable
+                && startBackloggedRequest()
+            guard byteCount > 0 else { return }
+            context.counters.sentBytes &+= UInt64(byteCount)
+            lastWrite = context.now
+            channel.flush()
+        }
+    }
+
+    /// Processes a closed connection's backlog under the usual backpressure, and discards the responses.
+    private func drain() {
+        repeat { replies.discardAnswered() } while startBackloggedRequest()
+        countBytes()
+        if !hasUnprocessedRequests { release() }
+    }
+
+    private func release() {
+        guard let client else { return }
+        front.fetches.cancel(client)
+        context.sessions.remove(client)
+        self.client = nil
+        channel = nil
+        phase = .lingering
+        frames = RequestFrames()
+        backlog = RequestBacklog()
+        replies = ReplyQueue()
+        reservedBytes = 0
+        countBytes()
+    }
+}

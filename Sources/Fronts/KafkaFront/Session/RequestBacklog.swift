@@ -1,0 +1,24 @@
+internal import Bytes
+internal import DequeModule
+
+/// Requests that a connection has received completely but cannot start yet, oldest first.
+///
+/// When a client closes, the whole socket buffer is read regardless of backpressure, so the backlog
+/// can hold tens of thousands of small requests.
+struct RequestBacklog {
+    private var requests: Deque<ByteSlice> = []
+    private(set) var byteCount = 0
+
+    var isEmpty: Bool { requests.isEmpty }
+
+    mutating func append(_ request: ByteSlice) {
+        requests.append(request)
+        byteCount += request.count
+    }
+
+    mutating func popFirst() -> ByteSlice? {
+        guard let request = requests.popFirst() else { return nil }
+        byteCount -= request.count
+        return request
+    }
+}

@@ -1,0 +1,207 @@
+internal import Bytes
+internal import Controller
+internal import CoordinatorService
+internal import Coordinators
+internal import Groups
+internal import KafkaWire
+internal import Model
+internal import Streams
+
+/// Serves the APIs that find and abort hanging transactions (KIP-664).
+///
+/// Transactions are described on the home shard, and producers on the shards of their partitions.
+struct TransactionAdminHandler: RequestHandler {
+    private typealias ProducerQuery = RequestedPartition<
+        (index: Int32, topicError: KafkaErrorCode?)
+    >
+
+    unowned let context: HandlerContext
+
+    func describeTransactions(_ request: DescribeTransactionsRequest, _ call: Call) {
+        let ids = request.transactionalIDs.once
+        coordinators.confirmLeadership(for: ids) { isConfirmed in
+            let transactions = ids.map { describe(transaction: $0, isConfirmed: isConfirmed) }
+            reply(DescribeTransactionsResponse(transactions: transactions), to: call)
+        }
+    }
+
+    /// Unless `isConfirmed`, this node may have been replaced as its coordinator.
+    private func describe(
+        transaction id: ByteSlice,
+        isConfirmed: Bool
+    ) -> DescribeTransactionsResponse.Transaction {
+        var answer = DescribeTransactionsResponse.Transaction(
+            errorCode: isConfirmed ? .coordinatorNotAvailable : .notCoordinator,
+            transactionalID: id
+        )
+        guard isConfirmed, let group = coordinators.coordinator(for: id) else { return answer }
+        coordinators.submitUnconfirmed(.describe(transactionalID: id), to: group) { outcome in
+            answer.errorCode = outcome.error.code
+            if case .success(.describe(nil, let record?)) = outcome { answer.show(record) }
+        }
+        return answer
+    }
+
+    /// Lists the transactions that this node coordinates; clients ask every broker.
+    func listTransactions(_ request: ListTransactionsRequest, _ call: Call) {
+        let phases = request.stateFilters.map { name in
+            TransactionPhase.allCases.first { $0.name == name }
+        }
+        var response = ListTransactionsResponse()
+        // Kafka knows two more states, which no stored transaction is ever in.
+        response.unknownStateFilters = zip(request.stateFilters, phases)
+            .filter { $0.1 == nil }.map { $0.0 }
+            .filter { $0 != "Dead" && $0 != "PrepareEpochFence" }
+        let filter = TransactionFilter(
+            phases: phases.compactMap { $0 }.once,
+            producers: Set(request.producerIDFilters.map { ProducerID($0) }),
+            durationMin: request.durationFilter
+        )
+        // Filters that name nothing known find nothing, which is not the same as no filter.
+        let findsNothing = !phases.isEmpty && filter.phases.isEmpty
+        for coordinator in coordinators.coordinators where !findsNothing {
+            coordinators.submitUnconfirmed(.list(filter), to: coordinator) { outcome in
+                if outcome.error == .coordinatorLoadInProgress {
+                    response.errorCode = .coordinatorLoadInProgress
+                }
+                guard case .success(.list(let found)) = outcome else { return }
+                response.transactions += found.map {
+                    ListTransactionsResponse.Transaction(
+                        transactionalID: $0.transactionalID,
+                        producerID: $0.producer.number,
+                        transactionState: $0.phase.name
+                    )
+                }
+            }
+        }
+        do throws(CoordinatorError) {
+            try response.keepTransactions(matching: request.transactionalIDPattern ?? "")
+        } catch {
+            response = ListTransactionsResponse(errorCode: error.code)
+        }
+        reply(response, to: call)
+    }
+
+    func describeProducers(_ request: DescribeProducersRequest, _ call: Call) {
+        var seen: Set<TopicPartition> = []
+        let listed = request.topics.map { topic in
+            let entry = topics[topic.name]
+            let code = entry == nil ? topics.errorCode(forMissing: topic.name) : nil
+            let partitions = topic.partitions
+                .filter { seen.insert(TopicPartition(topic: topic.name, partition: $0)).inserted }
+                .map { ProducerQuery(fields: ($0, code), group: entry?.groupID(of: $0)) }
+            return (name: topic.name, partitions: partitions)
+        }
+        context.router.scatter(listed.flatMap(\.partitions)) { owner, queries, completion in
+            completion(queries.map(TransactionAdminHandler(context: owner.context).producers))
+        } completion: { (partitions: [DescribeProducersResponse.Partition]) in
+            let topics = partitions.grouped(by: listed, count: { $0.partitions.count }) {
+                DescribeProducersResponse.Topic(name: $0.name, partitions: $1)
+            }
+            reply(DescribeProducersResponse(topics: topics), to: call)
+        }
+    }
+
+    private func producers(_ query: ProducerQuery) -> DescribeProducersResponse.Partition {
+        var response = DescribeProducersResponse.Partition(index: query.fields.index)
+        do throws(PartitionError) {
+            if let code = query.fields.topicError { throw PartitionError(code) }
+            let replica = try LocalReplica(of: query.group, on: shard, mayFollow: true)
+            response.activeProducers = replica.partition.activeProducers.map {
+                DescribeProducersResponse.Producer(
+                    producerID: $0.id.number,
+                    producerEpoch: Int32($0.epoch.number),
+                    lastSequence: $0.lastSequence,
+                    lastTimestamp: $0.lastTimestamp,
+                    coordinatorEpoch: $0.coordinatorEpoch,
+                    currentTxnStartOffset: $0.transactionStart?.number ?? -1
+                )
+            }
+        } catch {
+            response.errorCode = error.code
+        }
+        return response
+    }
+
+    /// Ends hanging transactions for an administrator; coordinators send their markers as peer messages.
+    func writeMarkers(_ request: WriteTxnMarkersRequest, _ call: Call) {
+        let writes = request.markers.flatMap { wanted in
+            let marker = TransactionMarker(
+                producerID: ProducerID(wanted.producerID),
+                producerEpoch: ProducerEpoch(wanted.producerEpoch),
+                verdict: wanted.transactionResult ? .commit : .abort,
+                coordinatorEpoch: wanted.coordinatorEpoch,
+                timestamp: context.wallTime,
+                isEpochOwn: false
+            )
+            return wanted.topics.flatMap { topic in
+                let entry = topics[topic.name]
+                return topic.partitions.map {
+                    MarkerWrite(marker: marker, group: entry?.groupID(of: $0), isFromClient: true)
+                }
+            }
+        }
+        MarkerWriter(context: context).write(writes) {
+            reply(WriteTxnMarkersResponse(request, $0), to: call)
+        }
+    }
+}
+
+extension ListTransactionsResponse {
+    fileprivate mutating func keepTransactions(matching expression: String) throws(CoordinatorError)
+    {
+        guard !expression.isEmpty else { return }
+        var pattern = try TransactionalIDPattern(ByteSlice(expression))
+        var matching: [Transaction] = []
+        for transaction in transactions where try pattern.matches(transaction.transactionalID) {
+            matching.append(transaction)
+        }
+        transactions = matching
+    }
+}
+
+extension DescribeTransactionsResponse.Transaction {
+    fileprivate mutating func show(_ record: TransactionRecord) {
+        transactionState = record.phase.name
+        transactionTimeoutMs = record.timeout
+        transactionStartTimeMs = record.startedAt
+        producerID = record.producer.number
+        producerEpoch = record.epoch.number
+        for place in record.partitions {
+            if topics.last?.name == place.topic {
+                topics[topics.count - 1].partitions.append(place.partition)
+            } else {
+                topics.append(
+                    DescribeTransactionsResponse.Topic(
+                        name: place.topic,
+                        partitions: [place.partition]
+                    )
+                )
+            }
+        }
+    }
+}
+
+extension WriteTxnMarkersResponse {
+    /// One code for each partition, in their order.
+    fileprivate init(_ request: WriteTxnMarkersRequest, _ codes: [KafkaErrorCode]) {
+        var codes = codes[...]
+        let markers = request.markers.map { marker in
+            Marker(
+                producerID: marker.producerID,
+                topics: marker.topics.map { topic in
+                    Topic(
+                        name: topic.name,
+                        partitions: topic.partitions.map {
+                            Partition(
+                                index: $0,
+                                errorCode: codes.popFirst() ?? .unknownServerError
+                            )
+                        }
+                    )
+                }
+            )
+        }
+        self.init(markers: markers)
+    }
+}

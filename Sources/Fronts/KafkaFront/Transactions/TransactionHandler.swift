@@ -1,0 +1,287 @@
+internal import Bytes
+internal import CoordinatorService
+internal import Coordinators
+internal import Environment
+internal import KafkaWire
+internal import Model
+internal import Sessions
+
+/// Serves the APIs of idempotent and transactional producers on the home shard.
+struct TransactionHandler: RequestHandler {
+    unowned let context: HandlerContext
+
+    func initProducerID(_ request: InitProducerIDRequest, _ call: Call) {
+        guard let id = request.transactionalID else { return replyIdempotentProducer(to: call) }
+        let answerError = { (code: KafkaErrorCode) -> Void in
+            reply(InitProducerIDResponse(errorCode: code, producerEpoch: -1), to: call)
+        }
+        guard (request.producerID < 0) == (request.producerEpoch < 0) else {
+            return answerError(.invalidRequest)
+        }
+        let initialization = InitProducerRequest(
+            transactionalID: id,
+            timeout: request.transactionTimeoutMs,
+            producer: ProducerID(request.producerID),
+            epoch: ProducerEpoch(request.producerEpoch)
+        )
+        coordinators.submit(.initProducer(initialization), forTransaction: id) { outcome in
+            guard case .success(.initProducer(let answer)) = outcome, answer.error == nil else {
+                return answerError(outcome.error.code.ofProducer(call, fencedSince: 4))
+            }
+            let response = InitProducerIDResponse(
+                producerID: answer.producer.number,
+                producerEpoch: answer.epoch.number
+            )
+            coordinators.noteInitialized(
+                ProducerIdentity(
+                    transactionalID: id,
+                    producer: answer.producer,
+                    epoch: answer.epoch
+                )
+            )
+            reply(response, to: call)
+        }
+    }
+
+    /// Assigns one of 2^61 producer IDs at random, above those that coordinators assign.
+    ///
+    /// Partitions forget a producer after a day. With a million producers a day, the probability of any
+    /// collision is below one in a million.
+    private func replyIdempotentProducer(to call: Call) {
+        let first = Limits.idempotentProducersFirst
+        let response = InitProducerIDResponse(
+            producerID: first + Int64(random.next() % UInt64(first)),
+            producerEpoch: 0
+        )
+        reply(response, to: call)
+    }
+
+    func addPartitions(_ request: AddPartitionsToTxnRequest, _ call: Call) {
+        let single = AddPartitionsToTxnRequest.Transaction(
+            transactionalID: request.transactionalID,
+            producerID: request.producerID,
+            producerEpoch: request.producerEpoch,
+            topics: request.topics
+        )
+        let transactions = call.version >= 4 ? request.transactions : [single]
+        let collector = ResultCollector<[KafkaErrorCode]>(count: transactions.count) { codes in
+            let results = zip(transactions, codes).map {
+                AddPartitionsToTxnResponse.Transaction($0, $1)
+            }
+            let response =
+                call.version >= 4
+                ? AddPartitionsToTxnResponse(transactions: results)
+                : AddPartitionsToTxnResponse(topics: results.first?.topics ?? [])
+            reply(response, to: call)
+        }
+        for (slot, transaction) in transactions.enumerated() {
+            add(transaction, call) { collector.set($0, at: slot) }
+        }
+    }
+
+    /// A code for each partition.
+    private func add(
+        _ transaction: AddPartitionsToTxnRequest.Transaction,
+        _ call: Call,
+        _ completion: @escaping ([KafkaErrorCode]) -> Void
+    ) {
+        let places = transaction.topics.flatMap { topic in
+            topic.partitions.map { TopicPartition(topic: topic.name, partition: $0) }
+        }
+        let isKnown = places.map { topics[$0.topic]?.group(of: $0.partition) != nil }
+        guard transaction.verifyOnly || !isKnown.contains(false) else {
+            return completion(
+                isKnown.map { $0 ? .operationNotAttempted : .unknownTopicOrPartition }
+            )
+        }
+        let peerRequest = TransactionPeerRequest(
+            kind: transaction.verifyOnly ? .verify : .add,
+            identity: ProducerIdentity(
+                transactionalID: transaction.transactionalID,
+                producer: ProducerID(transaction.producerID),
+                epoch: ProducerEpoch(transaction.producerEpoch)
+            ),
+            raisesEpoch: call.version >= 5,
+            partitions: places
+        )
+        coordinators.peers.serve(peerRequest) { response in
+            completion(response.codes.map { $0.ofProducer(call, fencedSince: 2) })
+        }
+    }
+
+    func addOffsets(_ request: AddOffsetsToTxnRequest, _ call: Call) {
+        let add = AddToTransactionRequest(
+            identity: ProducerIdentity(
+                transactionalID: request.transactionalID,
+                producer: ProducerID(request.producerID),
+                epoch: ProducerEpoch(request.producerEpoch)
+            ),
+            groups: [request.groupID],
+            raisesEpoch: false
+        )
+        coordinators.submit(.add(add), forTransaction: request.transactionalID) { outcome in
+            let code = outcome.error.code.ofProducer(call, fencedSince: 2)
+            reply(AddOffsetsToTxnResponse(errorCode: code), to: call)
+        }
+    }
+
+    func endTransaction(_ request: EndTxnRequest, _ call: Call) {
+        let end = EndTransactionRequest(
+            identity: ProducerIdentity(
+                transactionalID: request.transactionalID,
+                producer: ProducerID(request.producerID),
+                epoch: ProducerEpoch(request.producerEpoch)
+            ),
+            isCommitted: request.committed,
+            raisesEpoch: call.version >= 5
+        )
+        // A client that is still waiting for the response reconnects and retries.
+        guard !coordinators.isStale(end, on: call.client.id) else {
+            return context.disconnect(call)
+        }
+        coordinators.submit(.end(end), forTransaction: request.transactionalID) { outcome in
+            var response = EndTxnResponse()
+            if case .success(.end(let answer)) = outcome, answer.error == nil {
+                response.producerID = answer.producer.number
+                response.producerEpoch = answer.epoch.number
+            } else {
+                response.errorCode = outcome.error.code.ofProducer(call, fencedSince: 2)
+            }
+            reply(response, to: call)
+        }
+    }
+
+    /// Serves TxnOffsetCommit, whose offsets take effect when their transaction commits.
+    func commitOffsets(_ request: TxnOffsetCommitRequest, _ call: Call) {
+        let group = request.groupID
+        if let error = coordinators.unavailability(for: group) {
+            return reply(request.response { _ in error.code }, to: call)
+        }
+        let peerRequest = TransactionPeerRequest(
+            // From version 5 on the group joins the transaction by this very request.
+            kind: call.version >= 5 ? .add : .verify,
+            identity: ProducerIdentity(
+                transactionalID: request.transactionalID,
+                producer: ProducerID(request.producerID),
+                epoch: ProducerEpoch(request.producerEpoch)
+            ),
+            raisesEpoch: call.version >= 5,
+            groups: [group]
+        )
+        coordinators.peers.sendToCoordinator(peerRequest) { response in
+            let code = (response.codes.first ?? .unknownServerError).ofOffsets(call.version)
+            guard code == .none else { return reply(request.response { _ in code }, to: call) }
+            commit(request, response.stamp, call)
+        }
+    }
+
+    /// Commits the offsets once the group is known to be part of the transaction.
+    private func commit(
+        _ request: TxnOffsetCommitRequest,
+        _ stamp: TransactionStamp,
+        _ call: Call
+    ) {
+        let known = request.commits.filter {
+            topics[$0.place.topic]?.group(of: $0.place.partition) != nil
+        }
+        let commit = TransactionalCommitRequest(
+            identity: MemberIdentity(
+                group: request.groupID,
+                member: request.memberID,
+                instance: request.groupInstanceID,
+                generation: GroupGeneration(request.generationID)
+            ),
+            offsets: OffsetsInTransaction(
+                producer: ProducerID(request.producerID),
+                epoch: ProducerEpoch(request.producerEpoch),
+                commits: known,
+                stamp: stamp
+            )
+        )
+        let error = coordinators.submit(.commitInTransaction(commit), forGroup: request.groupID) {
+            answer in
+            guard case .commitOffsets(let results) = answer else { return }
+            let codes = results.codesByPartition
+            let response = request.response { codes[$0] ?? .unknownTopicOrPartition }
+            reply(response, to: call)
+        }
+        if let error { reply(request.response { _ in error.code }, to: call) }
+    }
+}
+
+extension TxnOffsetCommitRequest {
+    fileprivate var commits: [OffsetCommit] {
+        topics.flatMap { topic in
+            topic.partitions.map { partition in
+                OffsetCommit(
+                    place: TopicPartition(topic: topic.name, partition: partition.index),
+                    offset: Offset(partition.committedOffset),
+                    leaderEpoch: LeaderEpoch(partition.committedLeaderEpoch),
+                    metadata: partition.committedMetadata ?? .empty
+                )
+            }
+        }
+    }
+
+    fileprivate func response(
+        _ code: (TopicPartition) -> KafkaErrorCode
+    ) -> TxnOffsetCommitResponse {
+        TxnOffsetCommitResponse(
+            topics: topics.map { topic in
+                TxnOffsetCommitResponse.Topic(
+                    name: topic.name,
+                    partitions: topic.partitions.map { partition in
+                        let place = TopicPartition(topic: topic.name, partition: partition.index)
+                        return TxnOffsetCommitResponse.Partition(
+                            index: partition.index,
+                            errorCode: code(place)
+                        )
+                    }
+                )
+            }
+        )
+    }
+}
+
+extension AddPartitionsToTxnResponse.Transaction {
+    /// One code for each partition, in their order.
+    fileprivate init(
+        _ request: AddPartitionsToTxnRequest.Transaction,
+        _ codes: [KafkaErrorCode]
+    ) {
+        self.init(transactionalID: request.transactionalID)
+        var codes = codes[...]
+        for topic in request.topics {
+            let partitions = topic.partitions.map {
+                AddPartitionsToTxnResponse.Partition(
+                    index: $0,
+                    errorCode: codes.popFirst() ?? .unknownServerError
+                )
+            }
+            topics.append(
+                AddPartitionsToTxnResponse.Topic(name: topic.name, partitions: partitions)
+            )
+        }
+    }
+}
+
+extension KafkaErrorCode {
+    /// PRODUCER_FENCED came with KIP-360 and KIP-588; older clients know INVALID_PRODUCER_EPOCH.
+    fileprivate func ofProducer(_ call: Call, fencedSince version: Int16) -> KafkaErrorCode {
+        self == .producerFenced && call.version < version ? .invalidProducerEpoch : self
+    }
+
+    /// Translates an error of the transaction coordinator for a request to the group coordinator.
+    fileprivate func ofOffsets(_ version: Int16) -> KafkaErrorCode {
+        switch self {
+        case .producerFenced: .invalidProducerEpoch
+        case .transactionAbortable: version > 3 ? self : .invalidTxnState
+        case .concurrentTransactions where version >= 5: self
+        // Makes clients try again, and not look for another coordinator of the group.
+        case .concurrentTransactions, .networkException, .coordinatorLoadInProgress,
+            .coordinatorNotAvailable, .notCoordinator:
+            version < 2 ? .coordinatorNotAvailable : .coordinatorLoadInProgress
+        default: self
+        }
+    }
+}

@@ -1,0 +1,225 @@
+public import Bytes
+internal import Controller
+public import Coordinators
+public import Groups
+public import KafkaWire
+public import Model
+internal import Sessions
+
+/// Runs the group and transaction coordinators that this node leads; it lives on the home shard.
+///
+/// A coordinator is loaded from its replicated state once this node serves its Raft group, and resigns
+/// when the term changes. A key, which is a consumer group ID or a transactional ID, maps to the same
+/// coordinator on every node and forever.
+public final class CoordinatorService {
+    /// A coordinator during one term of this node's leadership.
+    private struct Active {
+        let term: Term
+        let groups: GroupCoordinatorRuntime
+        let transactions: TransactionCoordinatorRuntime
+        let endFence: EndTransactionFence
+    }
+
+    let shard: Shard
+    unowned let host: any CoordinatorHost
+
+    /// The requests to other nodes; the host may use it for its own.
+    public let peerRequests: PeerRequestTable
+
+    private var active: [GroupID: Active] = [:]
+    private var catalogCache = TopicCatalogCache()
+    private var coordinatorIDs: [GroupID] = []
+
+    /// The version from which the catalog, the IDs and the group settings were derived.
+    private var metadataVersion: UInt64?
+
+    /// The host must outlive the service.
+    public init(shard: Shard, host: any CoordinatorHost) {
+        self.shard = shard
+        self.host = host
+        peerRequests = PeerRequestTable(shard: shard, host: host)
+    }
+
+    public var peers: TransactionPeers { TransactionPeers(service: self) }
+
+    /// The Raft groups of all coordinators; empty until the first Kafka client needs them.
+    public var coordinators: [GroupID] {
+        refreshMetadata()
+        return coordinatorIDs
+    }
+
+    /// The current topics, for requests that subscribe to them.
+    public var catalog: TopicCatalog {
+        refreshMetadata()
+        return catalogCache.catalog
+    }
+
+    /// The Raft group that coordinates a key, or nil if there are no coordinators yet.
+    public func coordinator(for key: ByteSlice) -> GroupID? {
+        let all = coordinators
+        return all.isEmpty ? nil : all[Self.position(of: key, among: all.count)]
+    }
+
+    /// The index of a key's coordinator among `count` coordinators.
+    public static func position(of key: ByteSlice, among count: Int) -> Int {
+        Int(FNV1a.hash(of: key) % UInt64(count))
+    }
+
+    /// The node that leads the coordinator of a key, if one is known.
+    public func leader(for key: ByteSlice) -> NodeID? {
+        coordinator(for: key).flatMap { shard.leader(of: $0)?.node }
+    }
+
+    /// The reason why this node cannot serve a key now, or nil if it can.
+    public func unavailability(for key: ByteSlice) -> CoordinatorError? {
+        guard let id = coordinator(for: key) else { return .coordinatorNotAvailable }
+        return activate(id) == nil ? log(id).unavailability : nil
+    }
+
+    /// Loads and unloads coordinators and runs their timers; call it once per tick.
+    public func tick() {
+        for id in coordinators {
+            guard let coordinator = activate(id) else { continue }
+            coordinator.transactions.tick()
+            coordinator.groups.tick()
+        }
+        peerRequests.tick()
+    }
+
+    /// Submits a request to the coordinator of a consumer group.
+    ///
+    /// - Returns: An error if this node cannot serve the group; `completion` is then not called.
+    public func submit(
+        _ request: GroupRequest,
+        forGroup group: ByteSlice,
+        completion: @escaping (GroupAnswer) -> Void
+    ) -> CoordinatorError? {
+        guard let id = coordinator(for: group) else { return .coordinatorNotAvailable }
+        return submit(request, to: id, completion: completion)
+    }
+
+    /// Submits a request to one of ``coordinators``; a read is completed before this returns.
+    public func submit(
+        _ request: GroupRequest,
+        to id: GroupID,
+        completion: @escaping (GroupAnswer) -> Void
+    ) -> CoordinatorError? {
+        guard let coordinator = activate(id), let state = shard.coordinator(id) else {
+            return log(id).unavailability
+        }
+        coordinator.groups.submit(request, state: state, completion: completion)
+        return nil
+    }
+
+    /// Submits a producer's request, whose outcome is linearizable.
+    public func submit(
+        _ request: TransactionRequest,
+        forTransaction transactionalID: ByteSlice,
+        completion: @escaping (TransactionOutcome) -> Void
+    ) {
+        guard let id = coordinator(for: transactionalID) else {
+            return completion(.failure(.coordinatorNotAvailable))
+        }
+        guard let coordinator = activate(id) else {
+            return completion(.failure(log(id).unavailability))
+        }
+        coordinator.transactions.submit(request, for: transactionalID, completion: completion)
+    }
+
+    /// Submits a request without confirming the leadership; a read is completed before this returns.
+    public func submitUnconfirmed(
+        _ request: TransactionRequest,
+        to id: GroupID,
+        completion: @escaping (TransactionOutcome) -> Void
+    ) {
+        guard let coordinator = activate(id) else {
+            return completion(.failure(log(id).unavailability))
+        }
+        coordinator.transactions.submitUnconfirmed(request, completion: completion)
+    }
+
+    /// Confirms with a majority that this node still leads those coordinators of `keys` that it led.
+    ///
+    /// A leader that is cut off does not know what has been committed since.
+    public func confirmLeadership(for keys: [ByteSlice], completion: @escaping (Bool) -> Void) {
+        let ids = Set(keys.compactMap(coordinator(for:)))
+        let logs = ids.sorted().map(log).filter(\.isLeader)
+        let results = ResultCollector<Bool>(count: logs.count) { completion(!$0.contains(false)) }
+        for (slot, log) in logs.enumerated() { log.confirm { results.set($0, at: slot) } }
+    }
+
+    /// Records that a producer has just been given a new epoch.
+    public func noteInitialized(_ producer: ProducerIdentity) {
+        guard let id = coordinator(for: producer.transactionalID) else { return }
+        active[id]?.endFence.begin(producer, nextConnection: host.nextConnectionID)
+    }
+
+    /// Whether an EndTxn arrived on an outdated connection and might end the wrong transaction.
+    public func isStale(_ end: EndTransactionRequest, on connection: UInt64) -> Bool {
+        guard !end.raisesEpoch, let id = coordinator(for: end.identity.transactionalID),
+            let fence = activate(id)?.endFence
+        else { return false }
+        return fence.isStale(end.identity, on: connection, nextConnection: host.nextConnectionID)
+    }
+
+    private func log(_ id: GroupID) -> CoordinatorLog {
+        CoordinatorLog(group: id, shard: shard, host: host)
+    }
+
+    /// Returns the coordinator for the current term, or nil if this node does not serve the group.
+    private func activate(_ id: GroupID) -> Active? {
+        refreshMetadata()
+        let term = shard.servingTerm(id)
+        if let coordinator = active[id] {
+            if coordinator.term == term { return coordinator }
+            active[id] = nil
+            coordinator.groups.resign()
+            coordinator.transactions.resign()
+            // A completion may have loaded the successor already.
+            return activate(id)
+        }
+        guard let term, let state = shard.coordinator(id) else { return nil }
+        let log = log(id)
+        var settings = host.transactionSettings
+        let position = coordinatorIDs.firstIndex(of: id) ?? 0
+        settings.producerIDBase = Int64(position) * Limits.producersPerCoordinator
+        active[id] = Active(
+            term: term,
+            groups: GroupCoordinatorRuntime(log, term: term, state: state),
+            transactions: TransactionCoordinatorRuntime(
+                log,
+                term: term,
+                state: state,
+                settings: settings,
+                markers: MarkerSender(log, term: term, service: self)
+            ),
+            endFence: EndTransactionFence(nextConnection: host.nextConnectionID)
+        )
+        return active[id]
+    }
+
+    /// Passes changed settings to the coordinators, and deletes the offsets of deleted topics.
+    private func refreshMetadata() {
+        let version = shard.metadataVersion
+        guard version != metadataVersion, let image = shard.metadata else { return }
+        metadataVersion = version
+        coordinatorIDs = image.coordinators.map(\.group)
+        let deleted = catalogCache.update(image.topics, version: version)
+        guard !active.isEmpty else { return }
+        let settings = host.groupSettings
+        for id in coordinatorIDs { active[id]?.groups.configure(settings) }
+        guard !deleted.isEmpty else { return }
+        for id in coordinatorIDs where active[id] != nil {
+            _ = submit(GroupRequest.forgetTopics(deleted), to: id) { _ in }
+        }
+    }
+}
+
+extension CoordinatorError {
+    /// The raw values are Kafka's error codes.
+    public var code: KafkaErrorCode { KafkaErrorCode(rawValue: rawValue) }
+}
+
+extension Optional<CoordinatorError> {
+    public var code: KafkaErrorCode { self?.code ?? .none }
+}

@@ -1,0 +1,23 @@
+/// The timeouts and capacities of the coordinator service.
+enum Limits {
+    /// How long a request waits for its ID's previous transaction before it gets CONCURRENT_TRANSACTIONS.
+    static let concurrentTransactionNanoseconds: UInt64 = 500_000_000
+
+    /// Requests that wait like that at one coordinator; further ones get the error at once.
+    static let delayedRequestsMax = 10_000
+
+    /// Producers whose latest connection one coordinator remembers.
+    static let fencedProducersMax = 100_000
+
+    /// How long a request to another node waits for its response.
+    static let peerRequestNanoseconds: UInt64 = 2_000_000_000
+
+    /// Requests to other nodes that can be pending at once.
+    static let peerRequestsMax = 100_000
+
+    /// The delay before markers that were not written are sent again.
+    static let markerRetryNanoseconds: UInt64 = 100_000_000
+
+    /// The size of each coordinator's range of producer IDs.
+    static let producersPerCoordinator: Int64 = 1 << 40
+}

@@ -1,0 +1,135 @@
+public import Bytes
+internal import Coordinators
+internal import Groups
+internal import KafkaWire
+public import Model
+internal import Sessions
+internal import Streams
+
+/// Both sides of the requests between transaction coordinators, partition leaders and group coordinators.
+public struct TransactionPeers {
+    public typealias Completion = (TransactionPeerResponse) -> Void
+
+    unowned let service: CoordinatorService
+
+    /// Sends a request to the coordinator of its transactional ID, on this node or another.
+    public func sendToCoordinator(
+        _ request: TransactionPeerRequest,
+        completion: @escaping Completion
+    ) {
+        guard let node = service.leader(for: request.identity.transactionalID) else {
+            return completion(TransactionPeerResponse(.coordinatorNotAvailable, to: request))
+        }
+        send(request, to: node, completion: completion)
+    }
+
+    func send(_ request: TransactionPeerRequest, to node: NodeID, completion: @escaping Completion)
+    {
+        guard node != service.shard.node else { return serve(request, completion: completion) }
+        service.peerRequests.send(
+            to: node,
+            encode: { TransactionMessage.request(id: $0, request).bytes },
+            isValid: { (response: TransactionPeerResponse) in
+                response.codes.count == request.targetCount
+            },
+            completion: {
+                completion($0 ?? TransactionPeerResponse(.networkException, to: request))
+            }
+        )
+    }
+
+    /// Takes a request or response from another node.
+    public func receive(_ bytes: ByteSlice, from node: NodeID) throws(DecodeError) {
+        switch try TransactionMessage(decoding: bytes) {
+        case .request(let id, let request):
+            serve(request) {
+                service.peerRequests.post(TransactionMessage.response(id: id, $0).bytes, to: node)
+            }
+        case .response(let id, let response): service.peerRequests.receive(response, to: id)
+        }
+    }
+
+    /// Executes a request on this node.
+    public func serve(_ request: TransactionPeerRequest, completion: @escaping Completion) {
+        switch request.kind {
+        case .add: add(request, completion)
+        case .verify: verify(request, completion)
+        case .commit, .abort: writeMarkers(request, completion)
+        }
+    }
+
+    private func add(_ request: TransactionPeerRequest, _ completion: @escaping Completion) {
+        let addition = AddToTransactionRequest(
+            identity: request.identity,
+            partitions: request.partitions,
+            groups: request.groups,
+            raisesEpoch: request.raisesEpoch
+        )
+        let id = request.identity.transactionalID
+        service.submit(.add(addition), forTransaction: id) { outcome in
+            var response = TransactionPeerResponse(outcome.error.code, to: request)
+            response.stamp = currentStamp(of: id)
+            completion(response)
+        }
+    }
+
+    private func verify(_ request: TransactionPeerRequest, _ completion: @escaping Completion) {
+        let id = request.identity.transactionalID
+        var checks: [(request: TransactionRequest, codeCount: Int)] = request.groups.map {
+            (.verifyOffsets(request.identity, group: $0), 1)
+        }
+        if !request.partitions.isEmpty {
+            let check = TransactionRequest.verify(request.identity, request.partitions)
+            checks.insert((check, request.partitions.count), at: 0)
+        }
+        let results = ResultCollector<[KafkaErrorCode]>(count: checks.count) {
+            completion(TransactionPeerResponse(Array($0.joined()), stamp: currentStamp(of: id)))
+        }
+        for (slot, check) in checks.enumerated() {
+            service.submit(check.request, forTransaction: id) { outcome in
+                if case .success(.verify(let verified)) = outcome {
+                    results.set(verified.map(\.error.code), at: slot)
+                } else {
+                    let codes = Array(repeating: outcome.error.code, count: check.codeCount)
+                    results.set(codes, at: slot)
+                }
+            }
+        }
+    }
+
+    private func currentStamp(of id: ByteSlice) -> TransactionStamp {
+        guard let group = service.coordinator(for: id) else { return .none }
+        return service.shard.coordinator(group)?.transaction(id)?.stamp ?? .none
+    }
+
+    private func writeMarkers(_ request: TransactionPeerRequest, _ completion: @escaping Completion)
+    {
+        let isCommitted = request.kind == .commit
+        let results = ResultCollector<[KafkaErrorCode]>(count: 1 + request.groups.count) {
+            completion(TransactionPeerResponse(Array($0.joined())))
+        }
+        let marker = TransactionMarker(
+            producerID: request.identity.producer,
+            producerEpoch: request.identity.epoch,
+            verdict: isCommitted ? .commit : .abort,
+            coordinatorEpoch: request.coordinatorEpoch,
+            timestamp: service.host.wallTime,
+            isEpochOwn: request.raisesEpoch,
+            stamp: request.stamp.number
+        )
+        service.host.write(marker, to: request.partitions) { results.set($0, at: 0) }
+        let offsets = OffsetsMarker(
+            producer: request.identity.producer,
+            epoch: request.identity.epoch,
+            isCommitted: isCommitted,
+            stamp: request.stamp
+        )
+        for (slot, group) in zip(1..., request.groups) {
+            let error = service.submit(.endOffsets(group: group, offsets), forGroup: group) {
+                guard case .endOffsets(let error) = $0 else { return }
+                results.set([error.code], at: slot)
+            }
+            if let error { results.set([error.code], at: slot) }
+        }
+    }
+}

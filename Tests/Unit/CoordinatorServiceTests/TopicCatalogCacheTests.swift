@@ -1,0 +1,41 @@
+import Bytes
+import Controller
+import Coordinators
+import Model
+import Testing
+
+@testable import CoordinatorService
+
+@Suite struct TopicCatalogCacheTests {
+    private func topic(_ name: String, id: UInt64, partitions: Int = 1) -> TopicRecord {
+        let groups = (0..<partitions).map {
+            ReplicatedGroup(group: GroupID(100 * .init(id) + .init($0)), founders: [NodeID(1)])
+        }
+        return TopicRecord(name: name, id: TopicID(high: 0, low: id), partitions: groups)
+    }
+
+    @Test func deletedAndRecreatedTopicsAreReported() {
+        var cache = TopicCatalogCache()
+        let first = [topic("a", id: 1), topic("b", id: 2), topic("d", id: 3)]
+        #expect(cache.update(SortedRecords(first), version: 1).isEmpty)
+        let second = [topic("b", id: 4), topic("c", id: 5), topic("d", id: 3, partitions: 2)]
+        #expect(cache.update(SortedRecords(second), version: 2) == ["a", "b"])
+        let expected = second.map {
+            CatalogTopic(
+                name: ByteSlice($0.name),
+                id: $0.id.catalogID,
+                partitionCount: Int32($0.partitions.count)
+            )
+        }
+        #expect(cache.catalog == TopicCatalog(version: 2, expected))
+    }
+
+    @Test func settingsDoNotChangeTheVersion() {
+        var cache = TopicCatalogCache()
+        var record = topic("a", id: 1)
+        #expect(cache.update([record], version: 1).isEmpty)
+        record.settings = [TopicSetting(name: "retention.ms", value: "1")]
+        #expect(cache.update([record], version: 2).isEmpty)
+        #expect(cache.catalog.version == 1)
+    }
+}
