@@ -6,7 +6,4 @@ enum Limits {
     /// Bytes of one line: the largest message of etcd's clients, twice as hexadecimal digits need
     /// it, for a request and its answer.
     static let lineBytesMax = 64 << 20
-
-    /// Fields of a line, known or not.
-    static let fieldsMax = 32
 }

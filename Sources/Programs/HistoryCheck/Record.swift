@@ -1,4 +1,5 @@
 internal import Bytes
+internal import FoundationEssentials
 
 /// One line of a history, as the rig writes it.
 ///
@@ -29,51 +30,71 @@ struct Record: Equatable {
         guard line.count <= Limits.lineBytesMax else {
             throw .tooLarge("a line of more than \(Limits.lineBytesMax) bytes")
         }
-        try FlatJSON.read(line) { name, value throws(DecodeError) in
-            try set(String(decoding: name, as: UTF8.self), value)
+        do {
+            self = try JSONDecoder().decode(Record.self, from: Data(line))
+        } catch let error as DecodeError {
+            throw error
+        } catch DecodingError.typeMismatch(_, let context), DecodingError.valueNotFound(
+            _,
+            let context
+        )
+        {
+            throw .malformed(
+                "\(context.codingPath.last?.stringValue ?? "the line") has the wrong type"
+            )
+        } catch {
+            throw .malformed("invalid JSON, or a number that is out of range")
+        }
+    }
+}
+
+extension Record: Decodable {
+    /// Accepts any name, so that unknown fields are reported instead of ignored.
+    private struct Key: CodingKey {
+        let stringValue: String
+        var intValue: Int? { nil }
+
+        init(stringValue: String) { self.stringValue = stringValue }
+        init?(intValue: Int) { nil }
+    }
+
+    init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: Key.self)
+        guard !fields.allKeys.isEmpty else {
+            throw DecodeError.malformed("the record has no fields")
+        }
+        for key in fields.allKeys {
+            func value<Value: Decodable>() throws -> Value {
+                try fields.decode(Value.self, forKey: key)
+            }
+            switch key.stringValue {
+            case "workload": workload = try value()
+            case "method": method = try value()
+            case "watch": watch = try value()
+            case "request": request = try Self.bytes(value())
+            case "response": response = try Self.bytes(value())
+            case "error": error = try Self.bytes(value()).text
+            case "client": client = try value()
+            case "invoked": invoked = try value()
+            case "returned": returned = try value()
+            case "at": at = try value()
+            case "healed": healed = try value()
+            case "session": session = try value()
+            case "code": code = try value()
+            default: throw DecodeError.malformed("unknown field '\(key.stringValue)'")
+            }
         }
     }
 
-    private mutating func set(_ name: String, _ value: FlatJSON.Value) throws(DecodeError) {
-        switch (name, value) {
-        case ("workload", .text(let text)): workload = String(decoding: text, as: UTF8.self)
-        case ("method", .text(let text)): method = String(decoding: text, as: UTF8.self)
-        case ("watch", .text(let text)): watch = String(decoding: text, as: UTF8.self)
-        case ("request", .text(let text)): request = try Self.bytes(text)
-        case ("response", .text(let text)): response = try Self.bytes(text)
-        case ("error", .text(let text)): error = try Self.bytes(text).text
-        case ("client", .number(let number)): client = try Self.checked(number, name)
-        case ("invoked", .number(let number)): invoked = try Self.checked(number, name)
-        case ("returned", .number(let number)): returned = try Self.checked(number, name)
-        case ("at", .number(let number)): at = try Self.checked(number, name)
-        case ("healed", .number(let number)): healed = try Self.checked(number, name)
-        case ("session", .number(let number)): session = number
-        case ("code", .number(let number)): code = number
-        default: throw .malformed("the field \(name) is not known, or not of this type")
-        }
-    }
-
-    private static func checked<Number: FixedWidthInteger>(
-        _ number: Int64,
-        _ name: String
-    ) throws(DecodeError) -> Number {
-        guard let number = Number(exactly: number) else {
-            throw .malformed("\(name) is out of range")
-        }
-        return number
-    }
-
-    private static func bytes(_ digits: ArraySlice<UInt8>) throws(DecodeError) -> ByteSlice {
-        guard digits.count % 2 == 0 else { throw .malformed("half a byte") }
+    private static func bytes(_ hex: String) throws(DecodeError) -> ByteSlice {
+        var digits = hex.utf8.makeIterator()
         var bytes: [UInt8] = []
-        bytes.reserveCapacity(digits.count / 2)
-        var place = digits.startIndex
-        while place < digits.endIndex {
-            guard let high = nibble(digits[place]), let low = nibble(digits[place + 1]) else {
-                throw .malformed("what is no hexadecimal digit")
+        bytes.reserveCapacity(hex.utf8.count / 2)
+        while let first = digits.next() {
+            guard let high = nibble(first), let low = digits.next().flatMap(nibble) else {
+                throw .malformed("expected pairs of lowercase hexadecimal digits")
             }
             bytes.append(high << 4 | low)
-            place += 2
         }
         return ByteSlice(bytes)
     }

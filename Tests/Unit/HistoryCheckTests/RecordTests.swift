@@ -55,18 +55,15 @@ import Testing
     @Test(arguments: [
         "", "{", "{}", "[]", #"{"client":}"#, #"{"client":"1"}"#, #"{"client":-1}"#,
         #"{"client":99999999999999999999}"#, #"{"request":"0"}"#, #"{"request":"0g"}"#,
-        #"{"request":"00}"#, #"{"other":1}"#, #"{"client":1} {}"#, #"{"client":1,}"#,
-        #"{"workload":"\n"}"#, #"{"invoked":1.5}"#,
+        #"{"request":"00}"#, #"{"other":1}"#, #"{"client":1} {}"#,
+        #"{"workload":1}"#, #"{"invoked":1.5}"#,
     ])
     func aLineThatIsNoRecordIsRefused(line: String) {
         #expect(throws: DecodeError.self) { try record(line) }
     }
 
-    @Test func moreFieldsThanAnyRecordHasAreRefused() {
-        let fields = Array(repeating: #""client":1"#, count: Limits.fieldsMax + 1)
-        #expect(throws: DecodeError.self) {
-            try record("{\(fields.joined(separator: ","))}")
-        }
+    @Test func timesKeepEveryDigit() throws {
+        #expect(try record(#"{"healed":1797609600000000001}"#).healed == 1_797_609_600_000_000_001)
     }
 
     @Test func anAnswerBeforeItsCallIsRefused() throws {

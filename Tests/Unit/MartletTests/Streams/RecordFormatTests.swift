@@ -23,7 +23,7 @@ struct RecordFormatTests {
 
     @Test(arguments: [
         "", "m", "5 minutes", "tomorrow", "2026-13-40T99:00:00Z", "--1",
-        "2026-12-18T16:00:00+24:00",
+        "2026-12-18T16:00:00+24:00", "2026-02-29", "2026-12-18T24:00", "2026-12-18T16:00:60Z",
     ])
     func invalidPositions(_ word: String) {
         #expect(RecordPosition(argument: word) == nil)
@@ -31,7 +31,10 @@ struct RecordFormatTests {
 
     @Test func timesAreWrittenAsTheyAreRead() {
         #expect(UTCTime.text(1_797_609_600_007) == "2026-12-18T16:00:00.007Z")
+        #expect(UTCTime.text(0) == "1970-01-01T00:00:00.000Z")
+        #expect(UTCTime.text(1_797_609_600_000_999) == "58933-12-24T16:00:00.999Z")
         #expect(UTCTime.text(-1) == "-")
+        #expect(UTCTime.text(.max) == "-")
     }
 
     private static func record(key: ByteSlice?, value: ByteSlice?) throws -> Record {

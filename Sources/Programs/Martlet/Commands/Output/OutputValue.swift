@@ -1,6 +1,8 @@
+import FoundationEssentials
+
 /// A result that can be printed as JSON or YAML.
 ///
-/// Fields keep their order.
+/// Fields keep their order and decimals their number of places, which `JSONEncoder` cannot do.
 indirect enum OutputValue: Equatable {
     case null
     case flag(Bool)
@@ -65,24 +67,28 @@ extension OutputValue {
         }
     }
 
+    /// Returns a JSON string that is also valid YAML and safe to print on a terminal.
     private static func quoted(_ text: String) -> String {
-        var quoted = "\""
-        for scalar in text.unicodeScalars {
-            switch scalar {
-            case "\"": quoted += "\\\""
-            case "\\": quoted += "\\\\"
-            case "\n": quoted += "\\n"
-            case "\r": quoted += "\\r"
-            case "\t": quoted += "\\t"
-            // YAML also forbids an unescaped byte order mark and these two noncharacters.
-            case _
-            where TerminalText.isControl(scalar) || scalar.value == 0xfeff
-                || (0xfffe...0xffff).contains(scalar.value):
-                quoted += "\\u" + TerminalText.hex(scalar.value, digits: 4)
-            default: quoted.unicodeScalars.append(scalar)
-            }
+        // `consume` prints several strings per record, and most need no escaping.
+        if text.utf8.allSatisfy({ (0x20..<0x7f).contains($0) && $0 != 0x22 && $0 != 0x5c }) {
+            return "\"\(text)\""
         }
-        return quoted + "\""
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = .withoutEscapingSlashes
+        guard let data = try? encoder.encode(text) else {
+            preconditionFailure("every string can be encoded as JSON")
+        }
+        let json = String(decoding: data, as: UTF8.self)
+        guard json.unicodeScalars.contains(where: needsEscape) else { return json }
+        return json.unicodeScalars
+            .map { needsEscape($0) ? "\\u" + TerminalText.hex($0.value, digits: 4) : String($0) }
+            .joined()
+    }
+
+    /// Whether JSON allows a scalar that a terminal would interpret or that YAML forbids.
+    private static func needsEscape(_ scalar: Unicode.Scalar) -> Bool {
+        TerminalText.isControl(scalar) || scalar.value == 0xfeff
+            || (0xfffe...0xffff).contains(scalar.value)
     }
 
     /// Block style, except for lists of scalars.

@@ -1,14 +1,13 @@
-#if canImport(Glibc)
-import Glibc
-#endif
+import FoundationEssentials
 
 /// Converts between RFC 3339 and milliseconds since 1970.
 enum UTCTime {
-    static var now: Int64 {
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        return Int64(time.tv_sec) * 1_000 + Int64(time.tv_nsec) / 1_000_000
-    }
+    /// The first second of the year 100,000.
+    ///
+    /// Foundation cannot format arbitrarily late dates.
+    private static let secondsMax: Int64 = 3_093_527_980_800
+
+    static var now: Int64 { Int64(Date().timeIntervalSince1970 * 1_000) }
 
     /// Parses RFC 3339.
     ///
@@ -16,43 +15,28 @@ enum UTCTime {
     static func milliseconds(_ text: String) -> Int64? {
         let shape =
             #/
-            (\d{4})-(\d\d)-(\d\d)
+            (\d{4}-\d\d-\d\d)
             (?:[Tt\ ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?
                 (?:[Zz]|([+\-])([01]\d|2[0-3])(?::?([0-5]\d))?)?
             )?
             /#
         guard let found = text.wholeMatch(of: shape.asciiOnlyDigits())?.output else { return nil }
-        func number(_ part: Substring?) -> Int32 { part.flatMap { Int32($0) } ?? 0 }
-        var parts = tm()
-        parts.tm_year = number(found.1) - 1_900
-        parts.tm_mon = number(found.2) - 1
-        parts.tm_mday = number(found.3)
-        parts.tm_hour = number(found.4)
-        parts.tm_min = number(found.5)
-        parts.tm_sec = number(found.6)
-        let given = (parts.tm_mon, parts.tm_mday, parts.tm_hour, parts.tm_min)
-        let seconds = Int64(timegm(&parts))
-        // timegm turns February 31 into a day in March.
-        guard (parts.tm_mon, parts.tm_mday, parts.tm_hour, parts.tm_min) == given else {
-            return nil
-        }
-        let offset = Int64(number(found.9) * 3_600 + number(found.10) * 60)
-        let fraction = Int64(number(found.7.map { ($0 + "00").prefix(3) }))
-        return (found.8 == "-" ? seconds + offset : seconds - offset) * 1_000 + fraction
+        let (_, day, hour, minute, second, fraction, sign, offsetHours, offsetMinutes) = found
+        let local = "\(day)T\(hour ?? "00"):\(minute ?? "00"):\(second ?? "00")Z"
+        // The parser turns February 31 into a day in March, so the date must format as it was given.
+        guard let date = try? Date(local, strategy: .iso8601), date.formatted(.iso8601) == local
+        else { return nil }
+        func number(_ part: Substring?) -> Int64 { part.flatMap { Int64($0) } ?? 0 }
+        let offset = number(offsetHours) * 3_600 + number(offsetMinutes) * 60
+        let seconds = Int64(date.timeIntervalSince1970) + (sign == "-" ? offset : -offset)
+        return seconds * 1_000 + number(fraction.map { ($0 + "00").prefix(3) })
     }
 
-    /// RFC 3339 with milliseconds.
+    /// Formats RFC 3339 with milliseconds, or "-" for a missing or absurdly late time.
     static func text(_ milliseconds: Int64) -> String {
-        var seconds = time_t(milliseconds / 1_000)
-        var parts = tm()
-        guard milliseconds >= 0, gmtime_r(&seconds, &parts) != nil else { return "-" }
-        var buffer = [CChar](repeating: 0, count: 32)
-        let count = strftime(&buffer, buffer.count, "%Y-%m-%dT%H:%M:%S", &parts)
-        let whole = String(
-            decoding: buffer.prefix(count).map { UInt8(bitPattern: $0) },
-            as: UTF8.self
-        )
-        let rest = "\(milliseconds % 1_000)"
-        return "\(whole).\(String(repeating: "0", count: 3 - rest.count))\(rest)Z"
+        guard milliseconds >= 0, milliseconds / 1_000 < secondsMax else { return "-" }
+        // A `Date` cannot hold most milliseconds exactly, so they are appended as an integer.
+        let whole = Date(timeIntervalSince1970: Double(milliseconds / 1_000)).formatted(.iso8601)
+        return "\(whole.dropLast()).\(String(1_000 + milliseconds % 1_000).dropFirst())Z"
     }
 }
