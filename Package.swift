@@ -40,6 +40,8 @@ let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
 let hummingbird = Target.Dependency.product(name: "Hummingbird", package: "hummingbird")
+let hummingbirdCore = Target.Dependency.product(name: "HummingbirdCore", package: "hummingbird")
+let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-http-types")
 let argumentParser = Target.Dependency.product(
     name: "ArgumentParser",
     package: "swift-argument-parser"
@@ -238,6 +240,14 @@ let modules: [Module] = [
         ],
         packages: [deque],
         testUses: ["Checkers", "Journal", "NodeRuntime", "SystemEnvironment"]
+    ),
+
+    Module(
+        name: "HTTPFront",
+        layer: .fronts,
+        uses: ["Transport"],
+        packages: [httpTypes, hummingbird, hummingbirdCore, logging, nioCore, nioHTTP1],
+        testPackages: [nioPosix]
     ),
 
     Module(
@@ -479,13 +489,18 @@ if needs(logging) {
 if needs(deque, heap) {
     dependencies.append(.package(url: "https://github.com/apple/swift-collections", from: "1.6.0"))
 }
-if needs(hummingbird) {
+if needs(hummingbird, hummingbirdCore) {
     dependencies.append(
         .package(
             url: "https://github.com/hummingbird-project/hummingbird",
             from: "2.28.1",
             traits: []
         )
+    )
+}
+if needs(httpTypes) {
+    dependencies.append(
+        .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0", traits: [])
     )
 }
 if needs(argumentParser) {

@@ -1,0 +1,23 @@
+public import NIOCore
+
+/// The size and time limits of a connection to the HTTP port.
+public struct HTTPLimits: Sendable {
+    /// The most bytes in a request's target and header fields together.
+    public var headBytes = 16 * 1024
+
+    /// How long a new connection may stay silent, including its TLS handshake.
+    public var firstByteTimeout = TimeAmount.seconds(30)
+
+    /// How long a connection may neither send nor receive.
+    ///
+    /// Prometheus scrapes once a minute.
+    public var idleTimeout = TimeAmount.seconds(120)
+
+    /// How long the client has to read the last response and close its side.
+    public var lingerTimeout = TimeAmount.seconds(30)
+
+    /// How long a shutdown waits for responses in progress.
+    public var shutdownTimeout = TimeAmount.seconds(1)
+
+    public init() {}
+}

@@ -1,0 +1,34 @@
+internal import NIOCore
+
+/// Turns a bare LF in a request head into CRLF, which NIO's decoder requires.
+///
+/// RFC 9112, section 2.2, allows a server to accept it, etcd does, and health checks written with
+/// `printf` and `nc` rely on it. Input is forwarded line by line, so that a body is never changed.
+final class LineEndingHandler: ChannelInboundHandler {
+    typealias InboundIn = ByteBuffer
+    typealias InboundOut = ByteBuffer
+
+    private let isReadingHead: () -> Bool
+    private var endsWithCarriageReturn = false
+
+    /// `isReadingHead` reports whether the decoder expects the next byte to belong to a request head.
+    init(isReadingHead: @escaping () -> Bool) { self.isReadingHead = isReadingHead }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        var input = unwrapInboundIn(data)
+        while isReadingHead(), let end = input.readableBytesView.firstIndex(of: UInt8(ascii: "\n")),
+            let text = input.readSlice(length: end - input.readerIndex)
+        {
+            input.moveReaderIndex(forwardBy: 1)
+            forward(text, context)
+            forward(ByteBuffer(staticString: endsWithCarriageReturn ? "\n" : "\r\n"), context)
+        }
+        forward(input, context)
+    }
+
+    private func forward(_ bytes: ByteBuffer, _ context: ChannelHandlerContext) {
+        guard let last = bytes.readableBytesView.last else { return }
+        endsWithCarriageReturn = last == UInt8(ascii: "\r")
+        context.fireChannelRead(wrapInboundOut(bytes))
+    }
+}

@@ -1,0 +1,143 @@
+internal import NIOCore
+internal import NIOHTTP1
+
+/// Rejects invalid requests and decides which request is a connection's last.
+///
+/// It sits between NIO's decoder and Hummingbird. Every request before an invalid one is still answered,
+/// in order. After the last response it closes the output, which `ConnectionCloseHandler` carries out.
+final class RequestValidationHandler: ChannelDuplexHandler {
+    typealias InboundIn = HTTPServerRequestPart
+    typealias InboundOut = HTTPServerRequestPart
+    typealias OutboundIn = HTTPServerResponsePart
+    typealias OutboundOut = HTTPServerResponsePart
+
+    private enum State: Equatable {
+        case open
+
+        /// The head of the last request has been forwarded, but not its end.
+        case readingLastRequest
+
+        /// No more input is read. The rejection, if any, follows the outstanding responses.
+        case answering(rejection: HTTPResponseStatus?)
+        case closed
+    }
+
+    private var state = State.open
+    private var unansweredCount = 0
+
+    /// Whether another request may follow.
+    ///
+    /// While it may, no request has a body.
+    var acceptsRequests: Bool { state == .open }
+
+    private var isReading: Bool { state == .open || state == .readingLastRequest }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard isReading else { return }
+        switch unwrapInboundIn(data) {
+        case .head(let head):
+            if let status = Self.rejection(of: head) { return endInput(context, rejection: status) }
+            if Self.isLast(head) { state = .readingLastRequest }
+            unansweredCount += 1
+            context.fireChannelRead(data)
+        case .body:
+            context.fireChannelRead(data)
+        case .end:
+            context.fireChannelRead(data)
+            if state == .readingLastRequest { endInput(context, rejection: nil) }
+        }
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        switch state {
+        case .open:
+            let isTooLarge = error as? HTTPParserError == .headerOverflow
+            endInput(context, rejection: isTooLarge ? .requestHeaderFieldsTooLarge : .badRequest)
+        case .readingLastRequest:
+            // A route that reads the body must fail, instead of seeing a shorter body.
+            state = .answering(rejection: nil)
+            context.fireErrorCaught(error)
+        case .answering, .closed: break
+        }
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if event as? ChannelEvent == .inputClosed {
+            if isReading { endInput(context, rejection: nil) }
+        } else {
+            context.fireUserInboundEventTriggered(event)
+        }
+    }
+
+    func read(context: ChannelHandlerContext) {
+        if isReading { context.read() }
+    }
+
+    func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
+        guard state != .closed else {
+            promise?.fail(ChannelError.outputClosed)
+            return
+        }
+        switch unwrapOutboundIn(data) {
+        case .head(var head):
+            if unansweredCount == 1,
+                [.readingLastRequest, .answering(rejection: nil)].contains(state)
+            {
+                head.headers.replaceOrAdd(name: "Connection", value: "close")
+            }
+            context.write(wrapOutboundOut(.head(head)), promise: promise)
+        case .body:
+            context.write(data, promise: promise)
+        case .end:
+            unansweredCount -= 1
+            context.write(data, promise: promise)
+            closeIfAnswered(context)
+        }
+    }
+
+    private func endInput(_ context: ChannelHandlerContext, rejection: HTTPResponseStatus?) {
+        state = .answering(rejection: rejection)
+        closeIfAnswered(context)
+    }
+
+    private func closeIfAnswered(_ context: ChannelHandlerContext) {
+        guard unansweredCount == 0, state != .open, state != .closed else { return }
+        if case .answering(let rejection?) = state { write(rejection, context) }
+        state = .closed
+        context.close(mode: .output, promise: nil)
+    }
+
+    private func write(_ status: HTTPResponseStatus, _ context: ChannelHandlerContext) {
+        let body = ByteBuffer(string: "\(status.code) \(status.reasonPhrase)\n")
+        let headers: HTTPHeaders = [
+            "Content-Type": "text/plain; charset=utf-8", "Content-Length": "\(body.readableBytes)",
+            "X-Content-Type-Options": "nosniff", "Connection": "close",
+        ]
+        let head = HTTPResponseHead(version: .http1_1, status: status, headers: headers)
+        context.write(wrapOutboundOut(.head(head)), promise: nil)
+        context.write(wrapOutboundOut(.body(.byteBuffer(body))), promise: nil)
+        context.write(wrapOutboundOut(.end(nil)), promise: nil)
+    }
+
+    /// Rejects what a proxy might interpret differently (RFC 9112, sections 3.2 and 6.1).
+    private static func rejection(of head: HTTPRequestHead) -> HTTPResponseStatus? {
+        let hosts = head.headers["host"]
+        guard head.uri.hasPrefix("/"),
+            hosts.count == 1 || hosts.isEmpty && head.version == .http1_0,
+            hosts.allSatisfy({ $0.utf8.allSatisfy { $0 > 0x20 } })
+        else { return .badRequest }
+        let encodings = head.headers["transfer-encoding"]
+        return encodings.allSatisfy { $0.lowercased() == "chunked" } ? nil : .notImplemented
+    }
+
+    /// Returns whether the connection must close after this request's response.
+    ///
+    /// Closing after a request with a body avoids reading a body of any size that no route wants. NIO's
+    /// decoder parses nothing after a request for another protocol.
+    private static func isLast(_ head: HTTPRequestHead) -> Bool {
+        head.version == .http1_0 || !head.isKeepAlive || head.method == .CONNECT
+            || head.headers.contains(name: "upgrade")
+            || head.headers.contains(name: "transfer-encoding")
+            || head.headers["content-length"].contains { Int($0) != 0 }
+    }
+}

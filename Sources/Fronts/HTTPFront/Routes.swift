@@ -1,0 +1,56 @@
+internal import HTTPTypes
+internal import Hummingbird
+internal import Logging
+internal import NIOCore
+
+/// The routes of the HTTP port.
+enum Routes {
+    private static let probePaths: [RouterPath] = [
+        "health", "livez", "livez/:check", "readyz", "readyz/:check", "version", "metrics",
+    ]
+
+    /// The probes see every common method, so that they can reject it with 405 instead of 404.
+    private static let probeMethods: [HTTPRequest.Method] = [
+        .get, .head, .post, .put, .patch, .delete, .options, .trace,
+    ]
+
+    static func router(probes: some NodeProbes) -> Router<BasicRequestContext> {
+        let router = Router()
+        router.add(middleware: PlainTextErrorMiddleware())
+        for path in probePaths {
+            for method in probeMethods {
+                router.on(path, method: method) { request, _ in
+                    await probes.respond(to: request.head)
+                }
+            }
+        }
+        return router
+    }
+}
+
+/// Turns errors into plain text responses, like those of etcd's HTTP server.
+private struct PlainTextErrorMiddleware: RouterMiddleware {
+    func handle(
+        _ request: Request,
+        context: BasicRequestContext,
+        next: @concurrent (Request, BasicRequestContext) async throws -> Response
+    ) async -> Response {
+        do {
+            return try await next(request, context)
+        } catch let error as any HTTPResponseError {
+            return response(error.status)
+        } catch {
+            context.logger.error("HTTP request failed", error: error)
+            return response(.internalServerError)
+        }
+    }
+
+    private func response(_ status: HTTPResponse.Status) -> Response {
+        let text = status == .notFound ? "404 page not found\n" : "\(status)\n"
+        return Response(
+            status: status,
+            headers: [.contentType: "text/plain; charset=utf-8", .xContentTypeOptions: "nosniff"],
+            body: ResponseBody(byteBuffer: ByteBuffer(string: text))
+        )
+    }
+}
