@@ -260,5 +260,7 @@ def test_notices_cover_the_statically_linked_libraries(unpacked):
     manifest = (ROOT / "Package.swift").read_text()
     archives = re.findall(r'"(\w+)"', " ".join(re.findall(r"libraries: \[(.*?)\]", manifest)))
     assert "zstd" in archives
-    for name in [*archives, "swift-nio/NOTICE", "swift-nio-ssl/NOTICE", "swift-argument-parser", "LLHTTP"]:
+    packages = ["swift-argument-parser", "swift-collections", "LLHTTP"]
+    packages += [f"{name}/NOTICE" for name in ("swift-nio", "swift-nio-ssl", "swift-crypto", "swift-log", "hummingbird")]
+    for name in [*archives, *packages]:
         assert name in titles
