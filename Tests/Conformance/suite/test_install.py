@@ -261,6 +261,9 @@ def test_notices_cover_the_statically_linked_libraries(unpacked):
     archives = re.findall(r'"(\w+)"', " ".join(re.findall(r"libraries: \[(.*?)\]", manifest)))
     assert "zstd" in archives
     packages = ["swift-argument-parser", "swift-collections", "LLHTTP"]
-    packages += [f"{name}/NOTICE" for name in ("swift-nio", "swift-nio-ssl", "swift-crypto", "swift-log", "hummingbird")]
+    packages += [
+        f"{name}/NOTICE"
+        for name in ("swift-nio", "swift-nio-ssl", "swift-crypto", "swift-log", "hummingbird")
+    ]
     for name in [*archives, *packages]:
         assert name in titles
