@@ -188,7 +188,7 @@ def _directories(checks, folder, directory, members):
             f"{directory} belongs to node 'n1'", 1,
             cause="--name or --data-dir is wrong",
             fix=f"martlet start --name n1 …, {another}")
-    identity.write_text(re.sub(r'"format": \d', '"format": 3', text))
+    identity.write_text(re.sub(r'"format" ?: \d', '"format": 3', text))
     refused(checks, "a newer version's directory", start("n1", members),
             f"{directory} has format 3; this version reads up to 2", 1,
             cause="written by a newer version", fix="start that version again")

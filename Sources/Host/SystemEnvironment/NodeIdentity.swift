@@ -1,3 +1,4 @@
+internal import FoundationEssentials
 internal import Model
 
 /// What `node.json` says: a flat object of strings and whole numbers, and nothing else.
@@ -55,115 +56,91 @@ struct NodeIdentity: Equatable {
         }
     }
 
+    /// The contents of the file.
     var text: String {
-        let members = members.map { ",\n  \"members\": \"\(Self.escaped($0))\"" } ?? ""
-        let origin = origin.map { ",\n  \"origin\": \"\(Self.escaped($0))\"" } ?? ""
-        let peers = peers.map { ",\n  \"peers\": \"\(Self.escaped($0))\"" } ?? ""
-        let others = others.map { ",\n  \"others\": \"\(Self.escaped($0))\"" } ?? ""
-        let refusal = refusal.map { ",\n  \"refused\": \"\(Self.escaped($0))\"" } ?? ""
-        let format = shards.shardCount == 1 ? 1 : 2
-        let shards = format == 1 ? "" : ",\n  \"shards\": \"\(shards.text)\""
-        let incarnation = String(incarnation.number, radix: 16)
-        return """
-            {
-              "format": \(format),
-              "cluster": "\(String(cluster.number, radix: 16))",
-              "node": "\(String(node.number, radix: 16))",
-              "name": "\(Self.escaped(name))",
-              "boots": \(boots),
-              "incarnation": "\(incarnation)"\(shards)\(origin)\(members)\(peers)\(others)\(refusal)
-            }
-
-            """
+        let hasOneShard = shards.shardCount == 1
+        let file = IdentityFile(
+            format: hasOneShard ? 1 : 2,
+            cluster: String(cluster.number, radix: 16),
+            node: String(node.number, radix: 16),
+            name: name,
+            boots: boots,
+            incarnation: String(incarnation.number, radix: 16),
+            shards: hasOneShard ? nil : shards.text,
+            origin: origin,
+            members: members,
+            peers: peers,
+            others: others,
+            refused: refusal
+        )
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
+        guard let data = try? encoder.encode(file) else {
+            preconditionFailure("strings and integers can always be encoded as JSON")
+        }
+        return String(decoding: data, as: UTF8.self) + "\n"
     }
 
-    /// Nil if it is not such an object, or lacks one of them.
+    /// Parses the contents of the file; returns nil if they are invalid or lack a required field.
     init?(_ text: String) {
-        var scanner = FlatObjectScanner(text)
-        guard let fields = scanner.fields(),
-            let format = fields["format"].flatMap({ UInt64($0) }),
-            let cluster = fields["cluster"].flatMap({ UInt64($0, radix: 16) }),
-            let node = fields["node"].flatMap({ UInt64($0, radix: 16) }),
-            let name = fields["name"], let boots = fields["boots"].flatMap({ UInt64($0) }),
-            boots < Limits.bootsMax
+        let json = Self.escapingControlCharacters(in: text)
+        guard let file = try? JSONDecoder().decode(IdentityFile.self, from: json),
+            let cluster = UInt64(file.cluster, radix: 16), let node = UInt64(file.node, radix: 16),
+            file.boots < Limits.bootsMax
         else { return nil }
-        self.init(cluster: ClusterID(cluster), node: NodeID(node), name: name, boots: boots)
-        self.format = format
-        origin = fields["origin"]
-        members = fields["members"]
-        peers = fields["peers"]
-        others = fields["others"]
-        refusal = fields["refused"]
+        self.init(
+            cluster: ClusterID(cluster),
+            node: NodeID(node),
+            name: file.name,
+            boots: file.boots
+        )
+        format = file.format
+        origin = file.origin
+        members = file.members
+        peers = file.peers
+        others = file.others
+        refusal = file.refused
         if format == 2 {
-            guard let layout = fields["shards"].flatMap(ShardLayout.init) else { return nil }
+            guard let layout = file.shards.flatMap(ShardLayout.init) else { return nil }
             shards = layout
         }
-        if let text = fields["incarnation"] {
+        if let text = file.incarnation {
             guard let number = UInt64(text, radix: 16) else { return nil }
             incarnation = Incarnation(number)
         }
     }
 
-    private static func escaped(_ text: String) -> String {
-        var escaped = String.UnicodeScalarView()
-        for scalar in text.unicodeScalars {
-            if scalar == "\"" || scalar == "\\" { escaped.append("\\") }
-            escaped.append(scalar)
+    /// The first release wrote control characters in strings as they were, which JSON does not allow.
+    private static func escapingControlCharacters(in text: String) -> Data {
+        var json: [UInt8] = []
+        var (isInString, isEscaped) = (false, false)
+        for byte in text.utf8 {
+            if isInString, byte < 0x20 {
+                json += "\\u00\(byte >> 4)\(String(byte & 15, radix: 16))".utf8
+            } else {
+                json.append(byte)
+            }
+            if byte == UInt8(ascii: "\""), !isEscaped { isInString.toggle() }
+            isEscaped = byte == UInt8(ascii: "\\") && !isEscaped
         }
-        return String(escaped)
+        return Data(json)
     }
 }
 
-/// Reads `{"key": "text", "key": 123, …}`.
+/// The fields of `node.json`.
 ///
-/// By scalars, as a mark at the start of a name would make one character with the quote before it.
-struct FlatObjectScanner {
-    private var rest: Substring.UnicodeScalarView
-
-    init(_ text: String) { rest = Substring(text).unicodeScalars }
-
-    mutating func fields() -> [String: String]? {
-        guard take("{") else { return nil }
-        var fields: [String: String] = [:]
-        repeat {
-            guard let key = quoted(), take(":"), let value = quoted() ?? number() else {
-                return nil
-            }
-            fields[key] = value
-        } while take(",")
-        guard take("}") else { return nil }
-        skipBlanks()
-        return rest.isEmpty ? fields : nil
-    }
-
-    private mutating func skipBlanks() { rest = rest.drop { $0.properties.isWhitespace } }
-
-    private mutating func take(_ sign: Unicode.Scalar) -> Bool {
-        skipBlanks()
-        guard rest.first == sign else { return false }
-        rest = rest.dropFirst()
-        return true
-    }
-
-    private mutating func quoted() -> String? {
-        guard take("\"") else { return nil }
-        var text = String.UnicodeScalarView()
-        while let scalar = rest.popFirst() {
-            switch scalar {
-            case "\"": return String(text)
-            case "\\":
-                guard let escaped = rest.popFirst() else { return nil }
-                text.append(escaped)
-            default: text.append(scalar)
-            }
-        }
-        return nil
-    }
-
-    private mutating func number() -> String? {
-        skipBlanks()
-        let digits = rest.prefix { ("0"..."9").contains($0) }
-        rest = rest.dropFirst(digits.count)
-        return digits.isEmpty ? nil : String(String.UnicodeScalarView(digits))
-    }
+/// Older versions read only strings and unsigned integers, so no other type may be added.
+private struct IdentityFile: Codable {
+    var format: UInt64
+    var cluster: String
+    var node: String
+    var name: String
+    var boots: UInt64
+    var incarnation: String?
+    var shards: String?
+    var origin: String?
+    var members: String?
+    var peers: String?
+    var others: String?
+    var refused: String?
 }

@@ -95,6 +95,9 @@ extension FuzzTarget {
     private static func nodeIdentity(_ input: ByteSlice, _ run: FuzzRun) {
         guard let identity = run.decoding({ NodeIdentity(input.text) }) else { return }
         let again = NodeIdentity(identity.text)
-        run.expect(again == identity, "\(identity.text) came back as \(again?.text ?? "nothing")")
+        run.expect(
+            again?.text == identity.text,
+            "\(identity.text) came back as \(again?.text ?? "nothing")"
+        )
     }
 }

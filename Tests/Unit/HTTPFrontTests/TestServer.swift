@@ -57,6 +57,7 @@ struct TestServer {
     /// Sends `input` and returns all that the server writes until it closes the connection.
     func exchange(_ input: String, halfCloses: Bool = false) async throws -> String {
         let client = try await ClientBootstrap(group: .singletonMultiThreadedEventLoopGroup)
+            .channelOption(.allowRemoteHalfClosure, value: true)
             .connect(to: address) { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try NIOAsyncChannel<ByteBuffer, ByteBuffer>(

@@ -47,10 +47,7 @@ import Testing
         _ = try open()
         try rewrite { text in
             text.split(separator: "\n").filter { !$0.contains("incarnation") }
-                .joined(separator: "\n").replacingOccurrences(
-                    of: "\"boots\": 1,",
-                    with: "\"boots\": 1"
-                )
+                .joined(separator: "\n")
         }
         let found = try open()
         #expect(found.boots == 2)
@@ -165,7 +162,7 @@ import Testing
 
     @Test func aNewerFormatIsRefused() throws {
         _ = try open()
-        try rewrite { $0.replacingOccurrences(of: "\"format\": 1", with: "\"format\": 7") }
+        try rewrite { $0.replacingOccurrences(of: "\"format\" : 1", with: "\"format\" : 7") }
         #expect(throws: DataDirectoryError.newerFormat(path, found: 7, supported: 2)) { try open() }
     }
 

@@ -27,12 +27,14 @@ import Testing
     @Test func oneShardKeepsTheReleasedFormat() throws {
         _ = try open(.exactly(1))
         #expect(try open(.automatic(4)).shards.shardCount == 1)
-        #expect(try identity.contains("\"format\": 1,") && !identity.contains("shards"))
+        #expect(try identity.contains("\"format\" : 1,") && !identity.contains("shards"))
     }
 
     @Test func severalShardsNeedTheNewFormatAndCannotBecomeFewer() throws {
         _ = try open(.automatic(3))
-        #expect(try identity.contains("\"format\": 2,") && identity.contains("\"shards\": \"0:3\""))
+        #expect(
+            try identity.contains("\"format\" : 2,") && identity.contains("\"shards\" : \"0:3\"")
+        )
         #expect(throws: DataDirectoryError.tooFewShards(path, requested: 2, recorded: 3)) {
             try open(.exactly(2))
         }
