@@ -281,16 +281,14 @@ let modules: [Module] = [
         name: "Martlet",
         layer: .programs,
         uses: [
-            "Bytes", "Client", "Digests", "NodeSettings", "Controller", "Credentials",
+            "Bytes", "Client", "Digests", "HTTPFront", "NodeSettings", "Controller", "Credentials",
             "Environment",
             "EtcdFront", "EtcdHTTP", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "NodeRuntime", "Sessions", "SessionsNIO", "Transport", "YAML",
         ],
-        packages: [
-            argumentParser, nioCore, nioHTTP1, nioPosix, nioSSL, logging, deque, heap, hummingbird,
-        ]
+        packages: [argumentParser, httpTypes, hummingbird, nioCore, nioPosix, nioSSL]
     ),
     Module(
         name: "Simulator",

@@ -40,6 +40,9 @@ public final class HTTPFront: Sendable {
         }
     }
 
+    /// The number of open connections.
+    public var connectionCount: Int { channels.withLock { $0.count } }
+
     /// Starts serving a connection, on that connection's event loop.
     ///
     /// Any TLS handlers must already be in the pipeline. This method must not be called after

@@ -1,3 +1,4 @@
+import HTTPFront
 import NodeSettings
 import EtcdFront
 import EtcdHTTP
@@ -16,6 +17,7 @@ import Transport
 /// Opens the ports that clients connect to, and sets up each accepted connection.
 struct Listeners: Sendable {
     private let shards: [ShardLoop]
+    private let http: HTTPFront
     private let clients: ConnectionGate
 
     /// A separate limit, so that health checks and metrics work when clients have used up theirs.
@@ -24,7 +26,8 @@ struct Listeners: Sendable {
     /// The most that is read from a client at once: a typical 64 KiB produce batch with its framing.
     private static let readBytesMax = 128 << 10
 
-    init(shards: [ShardLoop], log: Log) {
+    init(shards: [ShardLoop], http: HTTPFront, log: Log) {
+        self.http = http
         self.shards = shards
         clients = Self.gate(log) { Descriptors.budget.clientConnections }
         monitoring = Self.gate(log) { Descriptors.budget.httpConnections }
@@ -88,9 +91,7 @@ struct Listeners: Sendable {
             let session = KafkaSession(shard.front(KafkaFront.self), listener: kafka)
             try pipeline.addHandler(SessionHandler(session))
         case .http:
-            try pipeline.addHandler(
-                EtcdPortHandler(shard.front(EtcdFront.self), isProbesOnly: true)
-            )
+            try http.accept(channel)
         }
     }
 

@@ -70,7 +70,12 @@ final class Node: Sendable {
         _ log: Log,
         _ onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) async throws {
-        let host = ShardHost(configuration, storage: [recovered.storage], tls: certificates.peer)
+        let host = ShardHost(
+            configuration,
+            log: log,
+            storage: [recovered.storage],
+            tls: certificates.peer
+        )
         try await host.start(
             .home,
             from: recovered,
@@ -78,7 +83,9 @@ final class Node: Sendable {
             log: log,
             onEnd: directory.noting(onEnd)
         )
-        listeners = try await Listeners(shards: host.shards, log: log).open(certificates.listeners)
+        listeners = try await Listeners(shards: host.shards, http: host.http, log: log).open(
+            certificates.listeners
+        )
         if let peer = configuration.peer { try await host.transport?.listen(on: peer) }
         self.configuration = configuration
         self.certificates = certificates

@@ -1,4 +1,5 @@
 import Groups
+import HTTPFront
 import Model
 import NodeRuntime
 import NodeSettings
@@ -13,6 +14,7 @@ final class ServerObserver: ShardObserver {
     struct Housekeeping {
         let peers: PeerDirectory
         let transport: PeerTransport?
+        let http: HTTPFront
         var trimmer: HeapTrimmer
         var memory: MemoryMonitor
     }
@@ -87,6 +89,10 @@ final class ServerObserver: ShardObserver {
         }
         housekeeping.memory.writeMetrics(of: shard, into: &page)
         page.writeProcess()
+        // The etcd front has written its own connections to this metric, and merging adds to them.
+        var http = Exposition()
+        http.write(.connections, UInt64(housekeeping.http.connectionCount))
+        page.merge(http)
     }
 
     private func logChange(to pressure: DiskPressure, availableBytes: UInt64) {

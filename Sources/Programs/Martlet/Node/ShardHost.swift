@@ -1,5 +1,6 @@
 import Environment
 import Groups
+import HTTPFront
 import Model
 import NIOCore
 import NIOPosix
@@ -19,13 +20,14 @@ final class ShardHost: Sendable {
     /// Indexed by shard.
     let shards: [ShardLoop]
     let transport: PeerTransport?
+    let http: HTTPFront
     private let configuration: NodeConfiguration
     private let storage: [StorageThreads]
     private let watch = LoopWatch()
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
 
-    init(_ configuration: NodeConfiguration, storage: [StorageThreads], tls: PeerTLS?) {
+    init(_ configuration: NodeConfiguration, log: Log, storage: [StorageThreads], tls: PeerTLS?) {
         self.configuration = configuration
         self.storage = storage
         group = MultiThreadedEventLoopGroup(numberOfThreads: storage.count, metricsDelegate: watch)
@@ -36,6 +38,7 @@ final class ShardHost: Sendable {
             shardCount: shards.count,
             fronts: configuration.fronts
         ) { shards[$0.number].wake() }
+        http = HTTPFront(probes: HomeShardProbes(runtime: runtime), logger: log.logger)
         transport = PeerTransport.make(
             for: configuration,
             tls: tls,
@@ -91,6 +94,7 @@ final class ShardHost: Sendable {
                 continuation.resume()
             }
         }
+        await http.shutdown()
         for shard in shards { await shard.stopTicking() }
         if let transport { _ = try? await transport.stop().get() }
         runtime.close()
@@ -109,6 +113,7 @@ final class ShardHost: Sendable {
         return ServerObserver.Housekeeping(
             peers: peers,
             transport: transport,
+            http: http,
             trimmer: HeapTrimmer(recordMemoryBytes: configuration.recordMemoryBytes),
             memory: MemoryMonitor(configuration.memory)
         )
