@@ -327,8 +327,8 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Bytes", "Compression", "NodeSettings", "Controller", "Coordinators", "Credentials",
-    "Environment", "EtcdFront", "EtcdHTTP", "NodeRuntime", "Sessions",
+    "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
+    "Credentials", "Environment", "EtcdFront", "EtcdHTTP", "NodeRuntime", "Sessions",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
     "Transport",

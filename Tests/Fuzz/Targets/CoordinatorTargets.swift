@@ -2,6 +2,7 @@ import Bytes
 import KafkaWire
 import Model
 
+@testable import CoordinatorService
 @testable import Coordinators
 
 /// What consumers tell a coordinator, what its log and snapshots hold, and what fronts say to each other
@@ -97,24 +98,25 @@ extension FuzzTarget {
     }
 
     private static func noteSamples() -> [ByteSlice] {
-        let question = TransactionQuestion(
-            verb: .add,
+        let question = TransactionPeerRequest(
+            kind: .add,
             identity: ProducerIdentity(
                 transactionalID: "x",
                 producer: ProducerID(9),
                 epoch: ProducerEpoch(2)
             ),
+            raisesEpoch: false,
             partitions: [CoordinatorSamples.place],
             groups: ["g"]
         )
-        let reply = TransactionReply(.notCoordinator, to: question)
-        return [TransactionNote.question(1, question), .answer(1, reply)].map(\.bytes)
+        let reply = TransactionPeerResponse(.notCoordinator, to: question)
+        return [TransactionMessage.request(id: 1, question), .response(id: 1, reply)].map(\.bytes)
     }
 
     private static func transactionNote(_ input: ByteSlice, _ run: FuzzRun) {
-        guard let note = run.decoding({ try? TransactionNote(decoding: input) }) else { return }
+        guard let note = run.decoding({ try? TransactionMessage(decoding: input) }) else { return }
         run.expect(
-            (try? TransactionNote(decoding: note.bytes)) == note,
+            (try? TransactionMessage(decoding: note.bytes)) == note,
             "\(note) came back changed"
         )
     }

@@ -1,1 +1,0 @@
-../../../../Sources/Fronts/KafkaFront/TransactionNote.swift
