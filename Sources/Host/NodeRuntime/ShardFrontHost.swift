@@ -38,7 +38,7 @@ final class ShardFrontHost: FrontHost {
         let version = shard.metadataVersion
         if let cachedMembers, cachedMembers.metadataVersion == version { return cachedMembers.list }
         let list = node.settings.members(in: shard.metadata).sorted { $0.id < $1.id }
-        cachedMembers = (version, list)
+        if shard.isReady { cachedMembers = (version, list) }
         return list
     }
 

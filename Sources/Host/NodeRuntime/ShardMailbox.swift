@@ -9,6 +9,7 @@ public import Telemetry
 /// A message for a shard from another thread.
 public enum ShardInput: Sendable {
     case frame(ByteSlice, from: NodeID, isVerified: Bool)
+    case shard(ShardMessage, from: ShardID)
     case peerEvent(PeerFact)
     case storage(StorageCompletion)
     case records(RecordReadOutcome)

@@ -17,7 +17,7 @@ public final class ShardRuntime {
 
     public let shard: Shard
     public let node: NodeRuntime
-    let id = ShardID.home
+    let id: ShardID
     private let environment: ShardEnvironment
     private let mailbox: ShardMailbox
     private let turns: TurnScheduler
@@ -30,7 +30,6 @@ public final class ShardRuntime {
     private var diskSpace: DiskSpaceMonitor?
     private var shutdown = GracefulShutdown()
     private var metrics: ShardMetrics
-    private var announcedPeers: [NodeID] = []
     private var quietTicks = 0
 
     /// Buffers that every turn reuses.
@@ -39,7 +38,9 @@ public final class ShardRuntime {
 
     /// Creates the shard's fronts; the driver should call ``tick()`` soon afterwards.
     public init(_ shard: Shard, of node: NodeRuntime, environment: ShardEnvironment) {
+        precondition(shard.map.count == node.shardCount, "the shard belongs to another node")
         self.shard = shard
+        id = shard.id
         self.node = node
         self.environment = environment
         mailbox = node.mailbox(of: id)
@@ -47,7 +48,7 @@ public final class ShardRuntime {
         self.turns = turns
         routes = RouterHub(shard: id, mailboxes: node.mailboxes) { turns.requestFlush() }
         host = ShardFrontHost(shard, of: node, turns: turns)
-        metrics = ShardMetrics(of: .defaultKeyspace, peers: id == .home ? shard.peers : [])
+        metrics = ShardMetrics(of: .defaultKeyspace, peers: shard.peers)
         let context = FrontContext(
             shard: shard,
             cluster: node.settings.cluster,
@@ -105,9 +106,11 @@ public final class ShardRuntime {
         turns.beginGathering()
         let now = environment.clock.now
         shard.advance(to: now)
-        for front in fronts { front.advance(to: now) }
+        if shard.isReady {
+            for front in fronts { front.advance(to: now) }
+        }
         if let event = registration?.tick(shard) { environment.observer?.report(event) }
-        if id == .home { followPeers() }
+        metrics.follow(shard.peers)
         environment.observer?.didTick(shard)
         quietTicks += 1
         if quietTicks == Self.quietTicksBeforeSeal { environment.storage.sealJournal() }
@@ -132,6 +135,7 @@ public final class ShardRuntime {
         case .frame(let frame, let peer, let isVerified):
             metrics.noteReceived(frame.count, from: peer)
             shard.receive(frame, from: peer, isSound: isVerified)
+        case .shard(let message, let source): shard.receive(message, from: source)
         case .peerEvent(let event):
             metrics.note(event)
             environment.observer?.report(.peer(event))
@@ -167,6 +171,10 @@ public final class ShardRuntime {
 
     private func execute(_ effects: ShardEffects) {
         environment.observer?.willExecute(effects, of: shard)
+        // These precede whatever the fronts route in reaction to the same turn.
+        for (target, message) in effects.shardMessages {
+            node.mailbox(of: target).post(.shard(message, from: id))
+        }
         for frame in effects.frames {
             metrics.noteSent(frame.bytes.count, to: frame.target)
             environment.network?.send(frame.bytes, to: frame.target)
@@ -203,16 +211,5 @@ extension ShardRuntime {
     func receive(_ page: Exposition, from source: ShardID, request: UInt64) {
         guard host.receive(page, from: source, request: request) else { return }
         for front in fronts { front.flush() }
-    }
-
-    /// Keeps every shard's per-peer metrics in step with the home shard's list of peers.
-    private func followPeers() {
-        let peers = shard.peers
-        guard peers != announcedPeers else { return }
-        announcedPeers = peers
-        metrics.follow(peers)
-        for mailbox in node.mailboxes.dropFirst() {
-            mailbox.post(.task { $0.metrics.follow(peers) })
-        }
     }
 }

@@ -42,7 +42,7 @@ public struct Setting: Sendable, Hashable {
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, kafkaAuth, kafkaSessionLifetime,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
-        heartbeat, electionTimeout, memory, recordMemory, diskReserve, logLevel, logFormat,
+        heartbeat, electionTimeout, shards, memory, recordMemory, diskReserve, logLevel, logFormat,
     ]
 
     static let dev = Setting(
@@ -233,6 +233,12 @@ public struct Setting: Sendable, Hashable {
         "milliseconds",
         default: "\(SettingLimits.electionMillisecondsDefault)",
         "How long a follower waits for a heartbeat before it starts an election."
+    )
+    static let shards = Setting(
+        "shards",
+        "count",
+        "The number of shards, each using one core. It can only be increased. "
+            + "A new data directory gets one per core, up to 8."
     )
     static let memory = Setting(
         "memory",

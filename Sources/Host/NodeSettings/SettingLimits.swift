@@ -22,6 +22,9 @@ public enum SettingLimits {
     public static let heartbeatMillisecondsDefault = 50
     public static let electionMillisecondsDefault = 500
 
+    /// The upper bound is the most that a data directory can record.
+    public static let shards = 1...32
+
     /// The keyspace quota, as in etcd.
     public static let quotaBytesDefault = 2 << 30
 

@@ -26,11 +26,7 @@ extension ServerBootstrap {
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .childChannelOption(
                 .recvAllocator,
-                value: AdaptiveRecvByteBufferAllocator(
-                    minimum: 64,
-                    initial: 2_048,
-                    maximum: readBytesMax
-                )
+                value: AdaptiveRecvByteBufferAllocator(upTo: readBytesMax)
             )
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {

@@ -15,7 +15,7 @@ SECONDS = 300
 
 
 def segments(node):
-    return sorted(node.data.glob("shard-0/groups/*/segments/*.log"))
+    return sorted(node.data.glob("shard-*/groups/*/segments/*.log"))
 
 
 def compare(checks, _system):

@@ -46,11 +46,11 @@ def assert_kept(node):
     assert node.cluster.etcd().get(b"a") == b"v" * 700_000
 
 
-def assert_refused(node, *texts):
+def assert_refused(node, *texts, code=1):
     logged = len(node.log)
     node.start(wait=False)
     wait_until(lambda: not node.is_running, "the node to exit")
-    assert node.process.returncode == 1
+    assert node.process.returncode == code
     for text in texts:
         assert text in node.log[logged:]
 
@@ -91,8 +91,11 @@ def test_incomplete_copies_and_another_name_are_reported(used):
     assert_refused(used, "node.json is missing")
     (used.folder / "node.json").rename(used.data / "node.json")
     shutil.rmtree(used.data / "shard-0")
-    used.start()
-    assert "has no shard-0 directory" in used.log
+    if (used.data / "shard-1").exists():
+        assert_refused(used, "shard-0/journal does not match", code=3)
+    else:
+        used.start()
+        assert "has no shard-0 directory" in used.log
 
 
 @pytest.mark.parametrize("below", ["", "/", "/below/data"])

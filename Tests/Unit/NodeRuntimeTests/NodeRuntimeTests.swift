@@ -10,7 +10,7 @@ import Testing
 @testable import NodeRuntime
 
 struct NodeRuntimeTests {
-    private static let shardCounts = [1]
+    private static let shardCounts = [1, 3]
 
     private final class Counter: Sendable {
         private let count = Atomic(0)
@@ -73,6 +73,20 @@ struct NodeRuntimeTests {
         front.connectionCount = 0
         node.advance(milliseconds: 300)
         #expect(done.value == 1)
+    }
+
+    @Test func aRoutedRequestFindsTheGroupThatHomeHasCreated() throws {
+        let node = InMemoryNode.single(shardCount: 3)
+        node.home.propose(.keyspaceCreated("other"))
+        node.advance(milliseconds: 500)
+        let group = try #require(node.home.metadata?.keyspace(named: "other")).group
+        let owner = node.home.owner(of: group)
+        node.probe().router.send(to: owner) { front in
+            let isHere = front.context.shard.keyspace(group) != nil
+            front.router.send(to: .home) { $0.log.append("found: \(isHere)") }
+        }
+        node.settle()
+        #expect(owner != .home && node.probe().log == ["found: true"])
     }
 
     @Test func aShutdownGivesUpOnAClientThatStays() {

@@ -65,6 +65,8 @@ import Testing
     }
 
     @Test(arguments: [
+        ("--shards 0", "--shards"),
+        ("--shards 33", "--shards"),
         ("--record-memory-bytes 128M", "invalid size"),
         ("--record-memory-bytes 8388607", "invalid size"),
         ("--quota-backend-bytes 9999999999TiB", "invalid size"),

@@ -120,20 +120,28 @@ public final class InMemoryNode {
     }
 
     private static func makeShards(_ runtime: NodeRuntime, _ settings: ShardSettings) -> [Shard] {
-        precondition(runtime.shardCount == 1, "a node has one shard")
         let node = runtime.settings.record.id
         let voters = runtime.settings.initialMembers.map(\.id)
         let configuration = GroupConfiguration(voters: voters.map { ReplicaID($0.number) })
-        return [
+        let seeds = GroupSeed.ofNewCluster(configuration)
+        let map = ShardMap(count: runtime.shardCount)
+        let resources = NodeResources(
+            shardCount: map.count,
+            diskReserveBytes: settings.diskReserveBytes
+        )
+        return map.shards.map { id in
             Shard(
                 node: node,
                 peers: voters,
                 boots: 1,
                 settings: settings,
-                recovered: GroupSeed.ofNewCluster(configuration).map { RecoveredReplica(new: $0) },
-                seed: node.number
+                recovered: id == .home ? seeds.map { RecoveredReplica(new: $0) } : [],
+                seed: node.number &+ UInt64(id.number) << 32,
+                id: id,
+                map: map,
+                resources: resources
             )
-        ]
+        }
     }
 }
 

@@ -67,6 +67,9 @@ public struct NodeConfiguration: Sendable {
     public var heartbeatMilliseconds: Int?
     public var electionMilliseconds: Int?
 
+    /// Nil keeps the data directory's shards, or sizes a new directory for the machine.
+    public var shardCount: Int?
+
     public var memory = MemoryBudget(.unlimited)
 
     /// The memory for records of all partitions together.

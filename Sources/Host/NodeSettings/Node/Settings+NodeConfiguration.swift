@@ -51,6 +51,7 @@ extension Settings {
         if let value = self[.requestBytes] {
             node.requestBytesMax = try value.bytes(in: SettingLimits.requestBytes, example: "10MiB")
         }
+        node.shardCount = try self[.shards]?.integer(in: SettingLimits.shards, example: 4)
         node.diskReserveBytes =
             try self[.diskReserve]?.bytes(in: SettingLimits.diskReserveBytes, example: "1GiB")
     }

@@ -59,6 +59,7 @@ public struct ShardMetrics {
 
     /// The other nodes are these from now on; what is known of those that stay is kept.
     public mutating func follow(_ nodes: [NodeID]) {
+        guard !nodes.elementsEqual(peers, by: { $0 == $1.node }) else { return }
         peers = nodes.map { node in peers.first { $0.node == node } ?? Peer(node) }
     }
 
@@ -194,10 +195,12 @@ extension ShardMetrics {
         page.write(.journalWrites, writeTimes)
         page.write(.journalBatches, batchSizes)
         page.write(.snapshotSaves, saveTimes)
-        if let quota = shard.quotaBytes { page.write(.quota, UInt64(max(0, quota))) }
+        if shard.id == .home {
+            if let quota = shard.quotaBytes { page.write(.quota, UInt64(max(0, quota))) }
+            page.write(.diskPressure, UInt64(shard.diskPressure.rawValue))
+        }
         page.write(.journalEntriesCarried, shard.counters.entriesCarried)
         page.write(.storageFull, isTrue: shard.isStorageFull)
-        page.write(.diskPressure, UInt64(shard.diskPressure.rawValue))
         page.write(.groups, UInt64(shard.groupCount))
         page.write(.groupsAwake, UInt64(shard.awakeGroupCount))
         page.write(.groupsDamaged, UInt64(shard.damagedGroupCount))

@@ -17,7 +17,7 @@ struct DiskLayout: Sendable {
     private static let journalFileShare = 64
     private static let journalFileBytesMin = 1 << 20
 
-    init(_ configuration: NodeConfiguration) {
+    init(_ configuration: NodeConfiguration, shardCount: Int) {
         let fileBytesMax = JournalSettings().fileBytes
         let total = Int(clamping: DiskStatistics(of: configuration.dataDirectory)?.totalBytes ?? 0)
         // Some file systems, such as ramfs, report no size.
@@ -29,7 +29,7 @@ struct DiskLayout: Sendable {
         reserveBytes =
             configuration.diskReserveBytes
             ?? min(total / Self.reserveShare, Self.defaultReserveBytesMax)
-        let steps = max(1, total / Self.journalFileShare / Self.journalFileBytesMin)
+        let steps = max(1, total / shardCount / Self.journalFileShare / Self.journalFileBytesMin)
         journalFileBytes = min(fileBytesMax, steps * Self.journalFileBytesMin)
     }
 

@@ -18,6 +18,7 @@ import Transport
 struct Listeners: Sendable {
     private let shards: [ShardLoop]
     private let http: HTTPFront
+    private let placements: [ListenerConfiguration.Service: ConnectionPlacement]
     private let clients: ConnectionGate
 
     /// A separate limit, so that health checks and metrics work when clients have used up theirs.
@@ -29,7 +30,12 @@ struct Listeners: Sendable {
     init(shards: [ShardLoop], http: HTTPFront, log: Log) {
         self.http = http
         self.shards = shards
-        clients = Self.gate(log) { Descriptors.budget.clientConnections }
+        placements = Dictionary(
+            uniqueKeysWithValues: ListenerConfiguration.Service.allCases.map {
+                ($0, ConnectionPlacement(for: $0, shardCount: shards.count))
+            }
+        )
+        clients = Self.gate(log) { Descriptors.budget.withShards(shards.count).clientConnections }
         monitoring = Self.gate(log) { Descriptors.budget.httpConnections }
     }
 
@@ -50,7 +56,7 @@ struct Listeners: Sendable {
         let home = shards[ShardID.home.number]
         let bootstrap = ServerBootstrap.connections(on: home.loop, readBytesMax: Self.readBytesMax)
         {
-            try accept($0, on: listener, tls: tls, shard: home.runtime)
+            try place($0, on: listener, tls: tls)
         }
         let address = listener.address
         do {
@@ -60,6 +66,31 @@ struct Listeners: Sendable {
         } catch {
             throw .cannotListen(on: address, for: listener.service.rawValue, error)
         }
+    }
+
+    /// Accepts a connection on the home shard's loop, or moves it to the shard that it is assigned to.
+    private func place(
+        _ channel: any Channel,
+        on listener: ListenerConfiguration,
+        tls: ServerTLS?
+    ) throws {
+        let home = shards[ShardID.home.number]
+        guard let placement = placements[listener.service], !clients.isFull else {
+            return try accept(channel, on: listener, tls: tls, shard: home.runtime)
+        }
+        let shard = shards[placement.assign().number]
+        if shard !== home, shard.isReady,
+            let moved = channel.move(
+                to: shard.loop,
+                readBytesMax: Self.readBytesMax,
+                { try accept($0, on: listener, tls: tls, shard: shard.runtime) }
+            )
+        {
+            moved.flatMap(\.closeFuture).whenComplete { _ in placement.release(shard.id) }
+            throw ConnectionMoved()
+        }
+        channel.closeFuture.whenComplete { _ in placement.release(shard.id) }
+        try accept(channel, on: listener, tls: tls, shard: home.runtime)
     }
 
     private func accept(

@@ -1,4 +1,5 @@
 import Environment
+import Groups
 import NIOCore
 import NodeSettings
 import Model
@@ -31,8 +32,11 @@ final class Node: Sendable {
     private let listeners: [any Channel]
 
     /// Checks the TLS files, joins a cluster if needed, recovers from disk and starts to listen.
+    ///
+    /// `nodeCount` is the number of nodes that share this process.
     static func start(
         _ given: NodeConfiguration,
+        nodeCount: Int,
         onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) async throws(CLIError) -> Node {
         let log = given.log.open(node: given.name)
@@ -41,16 +45,15 @@ final class Node: Sendable {
         }
         let certificates = try CertificateStore(given, log: log)
         let given = try await given.admitted(tls: certificates.peer)
-        let directory = try DataDirectory.open(for: given, shards: .automatic(1))
-        let configuration = given.completed(origin: directory.origin, joiners: directory.others)
-        let recovered = try await RecoveredStorage.recover(
-            for: configuration,
-            boots: directory.boots,
-            incarnation: directory.incarnation
+        let directory = try DataDirectory.open(
+            for: given,
+            shards: given.shardRequest(nodeCount: nodeCount)
         )
+        let configuration = given.completed(origin: directory.origin, joiners: directory.others)
+        let recovered = try await NodeStorage.recover(for: configuration, in: directory, log: log)
         do {
             let node = try await Node(configuration, certificates, directory, recovered, log, onEnd)
-            beginLogging(to: log, configuration, damages: recovered.damages)
+            beginLogging(to: log, configuration, storage: recovered)
             return node
         } catch {
             throw error as? CLIError
@@ -66,23 +69,15 @@ final class Node: Sendable {
         _ configuration: NodeConfiguration,
         _ certificates: CertificateStore,
         _ directory: DataDirectory,
-        _ recovered: RecoveredStorage,
+        _ recovered: NodeStorage,
         _ log: Log,
         _ onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) async throws {
-        let host = ShardHost(
-            configuration,
-            log: log,
-            storage: [recovered.storage],
-            tls: certificates.peer
-        )
-        try await host.start(
-            .home,
-            from: recovered,
-            in: directory,
-            log: log,
-            onEnd: directory.noting(onEnd)
-        )
+        let host = ShardHost(configuration, log: log, recovered: recovered, tls: certificates.peer)
+        for shard in recovered.map.shards {
+            let onEnd = directory.noting(onEnd)
+            try await host.start(shard, from: recovered, in: directory, log: log, onEnd: onEnd)
+        }
         listeners = try await Listeners(shards: host.shards, http: host.http, log: log).open(
             certificates.listeners
         )
@@ -97,11 +92,11 @@ final class Node: Sendable {
     private static func beginLogging(
         to log: Log,
         _ configuration: NodeConfiguration,
-        damages: [StorageError]
+        storage: NodeStorage
     ) {
-        log.tell(configuration.started)
+        log.tell(configuration.started(shardCount: storage.map.count))
         log.tell(configuration.memory.logRecord)
-        for damage in damages {
+        for damage in storage.shards.flatMap(\.damages) {
             log.tell(LogRecord(.error, "found corrupt data on disk", [.text("what", "\(damage)")]))
         }
         Descriptors.waitWhenExhausted { reason in

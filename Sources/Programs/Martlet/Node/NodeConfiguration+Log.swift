@@ -4,7 +4,7 @@ import Telemetry
 
 extension NodeConfiguration {
     /// The first line of a node's log.
-    var started: LogRecord {
+    func started(shardCount: Int) -> LogRecord {
         var fields: [LogRecord.Field] = [
             .text("version", Version.number), .text("id", id.hex),
             .text("cluster", cluster.hex), .text("data", dataDirectory),
@@ -14,6 +14,7 @@ extension NodeConfiguration {
             if !addresses.isEmpty { fields.append(.text(service.rawValue, addresses)) }
         }
         if let peer { fields.append(.text("peer", "\(peer)")) }
+        fields.append(.number("shards", UInt64(shardCount)))
         return LogRecord(.info, "started", fields)
     }
 }

@@ -1,6 +1,7 @@
 import Environment
 import Glibc
 import Groups
+import Model
 import NodeRuntime
 import Segments
 import SystemEnvironment
@@ -9,20 +10,22 @@ import SystemEnvironment
 struct RecordWorkers: Sendable {
     /// The data directory.
     private let root: String
+    private let groupsFolder: String
     private let workers: WorkerPool
     private let cache = SegmentIndexCache()
 
-    init(root: String, workers: WorkerPool) {
+    init(root: String, shard: ShardID, workers: WorkerPool) {
+        groupsFolder = shard.groupsFolder
         self.root = root
         self.workers = workers
     }
 
     /// False if as many jobs wait already as may.
     func carryOut(_ read: RecordRead, for mailbox: ShardMailbox) -> Bool {
-        let (root, cache) = (root, cache)
+        let (root, folder, cache) = (root, groupsFolder, cache)
         let ticket = workers.submit(.fresh) {
             let disk = SystemDisk(root: root)
-            let reader = RecordReader(on: disk, in: RecoveredStorage.groupsFolder, cache: cache) {
+            let reader = RecordReader(on: disk, in: folder, cache: cache) {
                 Self.modificationTime(of: "\(root)/\($0)")
             }
             mailbox.post(.records(reader.run(read)))

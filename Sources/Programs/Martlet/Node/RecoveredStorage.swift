@@ -10,8 +10,9 @@ import Segments
 import SystemEnvironment
 import Telemetry
 
-/// What a node finds on its disk, and the threads that go on writing there.
+/// What a shard finds on disk, and the threads that go on writing there.
 struct RecoveredStorage: Sendable {
+    let id: ShardID
     let storage: StorageThreads
     let replicas: [RecoveredReplica]
     let held: HeldReplicas
@@ -22,7 +23,17 @@ struct RecoveredStorage: Sendable {
     /// What was found damaged, repaired since or not.
     let damages: [StorageError]
 
-    func shard(of configuration: NodeConfiguration) -> Shard {
+    /// Whether any group has lost data, now or in an earlier run, that is not repaired yet.
+    let isDamaged: Bool
+
+    /// The highest group that the shard stores, or that its snapshot of the metadata has assigned.
+    let lastGroup: GroupID
+
+    func shard(
+        of configuration: NodeConfiguration,
+        map: ShardMap,
+        resources: NodeResources
+    ) -> Shard {
         var settings = ShardSettings()
         settings.quotaBytes = configuration.quotaBytes
         settings.historyRetention = configuration.historyRetention
@@ -30,7 +41,7 @@ struct RecoveredStorage: Sendable {
         settings.snapshotBytes = configuration.memory.logBytes
         settings.diskReserveBytes = layout.reserveBytes
         settings.apply(configuration.raftTiming)
-        Self.reportRounding(of: configuration)
+        if id == .home { Self.reportRounding(of: configuration) }
         return Shard(
             node: configuration.id,
             peers: configuration.firstPeers.map(\.node),
@@ -39,7 +50,10 @@ struct RecoveredStorage: Sendable {
             recovered: replicas,
             held: held,
             life: life,
-            seed: SystemRandomSource().next()
+            seed: SystemRandomSource().next(),
+            id: id,
+            map: map,
+            resources: resources
         )
     }
 
@@ -58,92 +72,109 @@ struct RecoveredStorage: Sendable {
         configuration.log.open(node: configuration.name).tell(record)
     }
 
-    /// Of shard 0, below the data directory.
-    static let groupsFolder = "shard-0/groups"
-
-    /// Opens journal and snapshots of shard 0 on the threads that will own them.
+    /// Opens a shard's journal and snapshots on the threads that will own them.
     static func recover(
-        for configuration: NodeConfiguration,
-        boots: UInt64,
-        incarnation: Incarnation
+        _ id: ShardID,
+        by plan: RecoveryPlan
     ) async throws(CLIError) -> RecoveredStorage {
-        let root = configuration.dataDirectory
-        let layout = DiskLayout(configuration)
-        let journal = IOThread<JournalThread<SystemDisk>?>(name: "journal-0", isQuick: true) { nil }
-        let snapshots = IOThread<SnapshotThread<SystemDisk>?>(name: "snapshots-0") { nil }
-        let seeds = seeds(of: configuration)
-        let hasPeers = !configuration.firstPeers.isEmpty
-        let replicas: [RecoveredReplica]
-        let held: HeldReplicas
-        let damages: [StorageError]
-        let batch: UInt64
         do {
-            // Side by side: the one waits for the disk while the other decodes.
-            async let logged = journal.open { thread in
-                let (journal, index) = try Journal.scan(
-                    on: SystemDisk(root: root),
-                    in: "shard-0/journal",
-                    settings: journalSettings(layout, hasPeers: hasPeers)
-                )
-                thread = JournalThread(journal)
-                return (index, journal.damages, journal.durableBatchNumber)
-            }
-            async let loaded = snapshots.open { thread in
-                let store = try SnapshotStore(
-                    on: SystemDisk(root: root, floor: layout.segmentFloor),
-                    in: groupsFolder,
-                    settings: JournalSettings()
-                )
-                thread = SnapshotThread(store, segments: segmentSettings)
-                return try Recovery.snapshots(of: seeds, in: store, hasPeers: hasPeers)
-            }
-            let (index, journalDamages, lastBatch) = try await logged
-            let found = try await loaded
-            let (groups, replayed) = try await snapshots.open { thread in
-                var found = found
-                let groups = try thread?.replay(
-                    index,
-                    over: &found,
-                    recordBytes: configuration.recordMemoryBytes,
-                    hasPeers: hasPeers
-                )
-                return (groups ?? [], found)
-            }
-            damages = journalDamages + replayed.damages
-            batch = lastBatch
-            let disk = DiskCondition(
-                hasPeers: hasPeers,
-                isJournalDamaged: !journalDamages.isEmpty
-            )
-            replicas = try Recovery.replicas(
-                of: seeds,
-                journal: groups,
-                snapshots: replayed.loaded,
-                on: disk
-            )
-            held = HeldReplicas(besides: seeds, journal: groups, snapshots: replayed, on: disk)
+            return try await open(id, by: plan)
         } catch {
-            throw CLIError(
-                failure: "cannot recover from \(root)",
-                cause: "\(error)",
-                fix: "do not change the directory; see docs/operations/damaged-data.md"
-            )
+            throw error as? CLIError
+                ?? CLIError(
+                    failure: "cannot recover from \(plan.directory.path)",
+                    cause: "\(error)",
+                    fix: "do not change the directory; see docs/operations/damaged-data.md"
+                )
         }
+    }
+
+    private static func open(_ id: ShardID, by plan: RecoveryPlan) async throws -> RecoveredStorage
+    {
+        let journal = IOThread<JournalThread<SystemDisk>?>(name: "journal-\(id)", isQuick: true) {
+            nil
+        }
+        let snapshots = IOThread<SnapshotThread<SystemDisk>?>(name: "snapshots-\(id)") { nil }
+        let seeds = id == .home ? seeds(of: plan.configuration) : []
+        // In parallel, because one waits for the disk while the other decodes.
+        async let scanning = journal.open { try scanJournal(of: id, by: plan, into: &$0) }
+        async let loading = snapshots.open { try loadSnapshots(of: id, seeds, by: plan, into: &$0) }
+        let (index, journalDamages, batch) = try await scanning
+        let (loaded, folders) = try await loading
+        let (groups, found) = try await snapshots.open { thread in
+            var found = loaded
+            let groups = try thread?.replay(
+                index,
+                over: &found,
+                recordBytes: plan.configuration.recordMemoryBytes / plan.shardCount,
+                hasPeers: plan.hasPeers
+            )
+            return (groups ?? [], found)
+        }
+        let disk = DiskCondition(hasPeers: plan.hasPeers, isJournalDamaged: !journalDamages.isEmpty)
+        let replicas = try Recovery.replicas(
+            of: seeds,
+            journal: groups,
+            snapshots: found.loaded,
+            on: disk
+        )
+        var known = folders + groups.map(\.group)
+        for case .control(let image) in replicas.map(\.source) { known.append(image.lastGroup) }
+        let damages = journalDamages + found.damages
         return RecoveredStorage(
-            storage: StorageThreads(journal: journal, snapshots: snapshots),
+            id: id,
+            storage: StorageThreads(journal: journal, snapshots: snapshots, of: id, plan: plan),
             replicas: replicas,
-            held: held,
-            boots: boots,
-            life: NodeLife(incarnation: incarnation, batch: batch),
-            layout: layout,
-            damages: damages
+            held: HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk),
+            boots: plan.directory.boots,
+            life: NodeLife(incarnation: plan.directory.incarnation, batch: batch),
+            layout: plan.layout,
+            damages: damages,
+            isDamaged: !damages.isEmpty || groups.contains(where: \.isDamaged)
+                || replicas.contains(where: \.isDamaged),
+            lastGroup: known.max() ?? .lastReserved
         )
     }
 
-    private static var segmentSettings: SegmentSettings {
-        var settings = SegmentSettings()
-        settings.filesOpenMax = Descriptors.budget.openSegments
-        return settings
+    /// Checks the journal against the other shards' before anything is replayed from it.
+    private static func scanJournal(
+        of id: ShardID,
+        by plan: RecoveryPlan,
+        into thread: inout JournalThread<SystemDisk>?
+    ) throws -> (index: JournalIndex, damages: [StorageError], durableBatch: UInt64) {
+        let (journal, index) = try Journal.scan(
+            on: SystemDisk(root: plan.directory.path),
+            in: id.journalFolder,
+            settings: journalSettings(plan.layout, hasPeers: plan.hasPeers)
+        )
+        try plan.checkJournal(
+            of: id,
+            durableBatch: journal.durableBatchNumber,
+            groups: index.groups.map(\.group),
+            isDamaged: !journal.damages.isEmpty
+        )
+        thread = JournalThread(journal)
+        return (index, journal.damages, journal.durableBatchNumber)
+    }
+
+    /// Also returns the groups that have a folder.
+    private static func loadSnapshots(
+        of id: ShardID,
+        _ seeds: [GroupSeed],
+        by plan: RecoveryPlan,
+        into thread: inout SnapshotThread<SystemDisk>?
+    ) throws -> (LoadedSnapshots, [GroupID]) {
+        let store = try SnapshotStore(
+            on: SystemDisk(root: plan.directory.path, floor: plan.layout.segmentFloor),
+            in: id.groupsFolder,
+            settings: JournalSettings()
+        )
+        let folders = try store.groups()
+        try plan.checkOwner(of: folders, in: id.groupsFolder, is: id)
+        var segments = SegmentSettings()
+        segments.filesOpenMax = Descriptors.budget.withShards(plan.shardCount).openSegments
+        thread = SnapshotThread(store, segments: segments)
+        return (try Recovery.snapshots(of: seeds, in: store, hasPeers: plan.hasPeers), folders)
     }
 
     private static func journalSettings(_ layout: DiskLayout, hasPeers: Bool) -> JournalSettings {

@@ -42,7 +42,10 @@ enum Server {
         Descriptors.share(amongNodes: configurations.count)
         var nodes: [Node] = []
         for configuration in configurations {
-            nodes.append(try await Node.start(configuration) { continuation.yield(.node($0)) })
+            let node = try await Node.start(configuration, nodeCount: configurations.count) {
+                continuation.yield(.node($0))
+            }
+            nodes.append(node)
         }
         announce(nodes)
         Output.flush()

@@ -23,13 +23,15 @@ final class ShardHost: Sendable {
     let http: HTTPFront
     private let configuration: NodeConfiguration
     private let storage: [StorageThreads]
+    private let watermarks: JournalWatermarks?
     private let watch = LoopWatch()
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
 
-    init(_ configuration: NodeConfiguration, log: Log, storage: [StorageThreads], tls: PeerTLS?) {
+    init(_ configuration: NodeConfiguration, log: Log, recovered: NodeStorage, tls: PeerTLS?) {
         self.configuration = configuration
-        self.storage = storage
+        storage = recovered.shards.map(\.storage)
+        watermarks = recovered.watermarks
         group = MultiThreadedEventLoopGroup(numberOfThreads: storage.count, metricsDelegate: watch)
         let shards = group.makeIterator().enumerated().map { ShardLoop(ShardID($0), on: $1) }
         self.shards = shards
@@ -51,7 +53,7 @@ final class ShardHost: Sendable {
     /// Starts a shard from its recovered state; `onEnd` is called if the shard stops the node.
     func start(
         _ id: ShardID,
-        from recovered: RecoveredStorage,
+        from recovered: NodeStorage,
         in directory: DataDirectory,
         log: Log,
         onEnd: @escaping @Sendable (NodeEnding) -> Void
@@ -63,7 +65,7 @@ final class ShardHost: Sendable {
                 scheduler: scheduler,
                 storage: ThreadedStorage(
                     storage[id.number],
-                    records: RecordWorkers(root: path, workers: workers),
+                    records: RecordWorkers(root: path, shard: id, workers: workers),
                     in: path,
                     mailbox: runtime.mailbox(of: id)
                 ),
@@ -82,7 +84,11 @@ final class ShardHost: Sendable {
                     onEnd: onEnd
                 )
             )
-            let shard = recovered.shard(of: configuration)
+            let shard = recovered.shards[id.number].shard(
+                of: configuration,
+                map: recovered.map,
+                resources: recovered.resources
+            )
             return ShardRuntime(shard, of: runtime, environment: environment)
         }
     }
@@ -99,6 +105,7 @@ final class ShardHost: Sendable {
         if let transport { _ = try? await transport.stop().get() }
         runtime.close()
         for threads in storage { threads.stop() }
+        watermarks?.sync()
         workers.stop()
         codecWorkers.stop()
         _ = try? await group.shutdownGracefully()

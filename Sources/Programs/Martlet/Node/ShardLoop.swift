@@ -2,6 +2,7 @@ import Groups
 import Model
 import NIOCore
 import NodeRuntime
+import Synchronization
 
 /// Runs one shard's runtime on an event loop.
 final class ShardLoop: Sendable {
@@ -31,6 +32,7 @@ final class ShardLoop: Sendable {
 
     /// Nil until the shard has started.
     private let state: NIOLoopBoundBox<Running?>
+    private let hasMetadata = Atomic(false)
 
     init(_ id: ShardID, on loop: any EventLoop) {
         self.id = id
@@ -44,6 +46,9 @@ final class ShardLoop: Sendable {
         return running.runtime
     }
 
+    /// Whether the shard can serve connections; it may be read on any thread.
+    var isReady: Bool { hasMetadata.load(ordering: .relaxed) }
+
     /// Creates the runtime on the loop and starts its ticks.
     func start(_ make: @escaping @Sendable (any ShardScheduler) -> ShardRuntime) async throws {
         try await loop.submit { [self] in
@@ -51,7 +56,10 @@ final class ShardLoop: Sendable {
             let ticker = loop.scheduleRepeatedTask(
                 initialDelay: .zero,
                 delay: .nanoseconds(Int64(runtime.shard.tickNanoseconds))
-            ) { [state] _ in state.value?.runtime.tick() }
+            ) { [self] _ in
+                state.value?.runtime.tick()
+                hasMetadata.store(state.value?.runtime.shard.isReady == true, ordering: .relaxed)
+            }
             state.value = Running(runtime: runtime, ticker: ticker)
             // Messages that arrived before the start have had their wake-up.
             wake()

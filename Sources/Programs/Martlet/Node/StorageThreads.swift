@@ -10,12 +10,19 @@ struct StorageThreads: Sendable {
     /// Nil until it is recovered; nothing is submitted before.
     private let journal: IOThread<JournalThread<SystemDisk>?>
     private let snapshots: IOThread<SnapshotThread<SystemDisk>?>
-    private let concurrentSaves = Descriptors.budget.concurrentSaves
+    private let shard: ShardID
+    private let concurrentSaves: Int
+    private let watermarks: JournalWatermarks?
 
     init(
         journal: IOThread<JournalThread<SystemDisk>?>,
-        snapshots: IOThread<SnapshotThread<SystemDisk>?>
+        snapshots: IOThread<SnapshotThread<SystemDisk>?>,
+        of shard: ShardID,
+        plan: RecoveryPlan
     ) {
+        self.shard = shard
+        concurrentSaves = Descriptors.budget.withShards(plan.shardCount).concurrentSaves
+        watermarks = plan.watermarks
         self.journal = journal
         self.snapshots = snapshots
     }
@@ -30,6 +37,7 @@ struct StorageThreads: Sendable {
                 guard let completion = Self.run(job, on: thread, for: mailbox) else { continue }
                 mailbox.post(.storage(completion))
             }
+            watermarks?.record(thread.durableBatchNumber, of: shard, at: SystemClock().now)
             // Nobody waits now: the file that the journal will roll to can be made ready. Behind much that
             // was written more is to come, and gains little by it.
             guard thread.writtenByteCount - start < Self.bytesWrittenInHaste else { return }
@@ -89,6 +97,7 @@ struct StorageThreads: Sendable {
     /// Nobody has written for a while: from now on damage to the last batch is known as damage.
     func seal(for mailbox: ShardMailbox) {
         journal.submit { thread in
+            watermarks?.flush()
             guard let completion = thread?.seal() else { return }
             mailbox.post(.storage(completion))
         }

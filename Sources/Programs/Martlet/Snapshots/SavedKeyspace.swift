@@ -87,7 +87,7 @@ struct SavedKeyspace {
         do throws(StorageError) {
             let store = try SnapshotStore(
                 on: SystemDisk(root: path),
-                in: "shard-0/groups",
+                in: ShardID.home.groupsFolder,
                 settings: JournalSettings()
             )
             try Restoration.write(
