@@ -15,7 +15,7 @@ struct Tidy {
         )
     ]
 
-    // What each layer may import from outside, besides Foundation and its declared packages.
+    // What each layer may import from outside, besides FoundationEssentials and its declared packages.
     private let systemModules: [String: Set<String>] = [
         "Base": ["Darwin", "Glibc"],  // memcmp and memcpy
         "Core": [], "Wire": [],
@@ -40,7 +40,7 @@ struct Tidy {
             }
             let may = module.uses.union(module.products)
                 .union(systemModules[file.layer, default: []])
-                .union(["Foundation", "FoundationEssentials"])
+                .union(["FoundationEssentials"])
             for (index, line) in file.code(holding: ["import "]) {
                 guard let name = line.prefixMatch(of: statement)?.1, !may.contains(String(name))
                 else { continue }
