@@ -202,7 +202,8 @@ let modules: [Module] = [
         uses: [
             "Bytes", "Controller", "Environment", "Groups", "Model", "PeerWire", "RaftCore",
             "Sessions", "Telemetry",
-        ]
+        ],
+        testUses: ["Journal", "SystemEnvironment"]
     ),
     Module(
         name: "NodeSettings",

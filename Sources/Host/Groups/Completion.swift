@@ -29,6 +29,9 @@ public enum CompletionResult: Sendable {
 
     case streams(StreamOutcome)
 
+    /// The outcome from a machine that a `MachineRegistration` added.
+    case custom(any Sendable)
+
     /// This node follows the replica that was to lead.
     case leadershipTransferred
 

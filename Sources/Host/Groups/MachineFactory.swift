@@ -1,6 +1,7 @@
 internal import ControlPlane
 internal import Controller
 internal import KeyspaceService
+internal import Model
 internal import PartitionService
 internal import Replication
 
@@ -9,10 +10,11 @@ struct MachineFactory {
     let plane: ControlPlane
     let keyspaces: KeyspaceService
     let partitions: PartitionService
+    let registrations: [MachineRegistration]
     let output: EffectBuffer
 
     /// The commands of all machine types, with the feature level that introduced each.
-    static var catalog: CommandCatalog {
+    static func catalog(with registrations: [MachineRegistration]) -> CommandCatalog {
         var catalog = CommandCatalog()
         catalog.add(
             [
@@ -25,15 +27,24 @@ struct MachineFactory {
         catalog.add([.expireHistory], since: .history)
         catalog.add([.largeTxn], since: .lifecycle)
         catalog.add([.append, .changePartition, .coordinate], since: .streams)
+        for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog
     }
 
-    func makeMachine(from source: SnapshotSource) -> any ReplicatedStateMachine {
+    /// Returns nil for an encoded snapshot of a group that has no registration.
+    func makeMachine(
+        for group: GroupID,
+        from source: SnapshotSource
+    ) -> (any ReplicatedStateMachine)? {
         switch source {
         case .control(let image): plane.makeMachine(image)
         case .keyspace(let keyspace): keyspaces.makeMachine(keyspace)
         case .partition(let replica): partitions.makeMachine(replica)
         case .coordinator(let state): CoordinatorMachine(state, output: output)
+        case .encoded(let snapshot):
+            registrations.first { $0.group == group }?.make(snapshot) { [output] in
+                output.complete($0, .custom($1))
+            }
         }
     }
 }

@@ -76,7 +76,7 @@ public final class Shard {
                 life: life,
                 nonce: seed
             ),
-            catalog: MachineFactory.catalog,
+            catalog: MachineFactory.catalog(with: settings.machines),
             output: output
         )
         keyspaces = KeyspaceService(engine, settings: settings.keyspaces, output: output)
@@ -93,6 +93,7 @@ public final class Shard {
                 plane: controlPlane,
                 keyspaces: keyspaces,
                 partitions: partitions,
+                registrations: settings.machines,
                 output: output
             ),
             held: held,

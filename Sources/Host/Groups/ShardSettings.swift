@@ -13,6 +13,9 @@ public import Streams
 public struct ShardSettings: Sendable {
     public var replication = ReplicationSettings()
 
+    /// State machines beyond the built-in ones; all nodes of a cluster must have the same.
+    public var machines: [MachineRegistration] = []
+
     /// What this node's version understands; less only where an older one is to be tested.
     public var level = FeatureLevel.newest
 

@@ -359,6 +359,7 @@ final class TestCluster {
         case .readable: "readable"
         case .leadershipTransferred: "leadershipTransferred"
         case .streams(let outcome): "\(outcome)"
+        case .custom(let value): "\(value)"
         case .refused(let refusal): "\(refusal)"
         }
     }

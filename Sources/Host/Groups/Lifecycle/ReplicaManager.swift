@@ -48,12 +48,13 @@ final class ReplicaManager {
         output = factory.output
     }
 
+    /// Stops the shard and returns nil if this version has no machine for the stored state.
     @discardableResult
     func open(
         _ recovered: RecoveredReplica,
         placement: GroupPlacement = GroupPlacement(),
         isArriving: Bool = false
-    ) -> Replica {
+    ) -> Replica? {
         precondition(
             plane.cluster.owner(of: recovered.id) == plane.cluster.shard,
             "another shard's group"
@@ -64,7 +65,12 @@ final class ReplicaManager {
             isDamaged: recovered.isDamaged,
             isArriving: isArriving
         )
-        let machine = factory.makeMachine(from: recovered.source)
+        guard let machine = factory.makeMachine(for: recovered.id, from: recovered.source) else {
+            engine.context.stop(
+                .storageFailed("the snapshot of group \(recovered.id) has an unknown type")
+            )
+            return nil
+        }
         plane.leaders.noteChange(in: recovered.id)
         return engine.open(recovered.id, machine: machine, from: stored, placement: placement)
     }
@@ -218,7 +224,8 @@ final class ReplicaManager {
         let isBlank = mayHaveForgotten(wanted, recovered.restored)
         if isBlank { recovered.restored.repair = engine.repair.makeRepairID() }
         let isArriving = recovered.isDamaged ? wanted.isArriving(at: node) : isBlank
-        let replica = open(recovered, placement: wanted.placement, isArriving: isArriving)
+        guard let replica = open(recovered, placement: wanted.placement, isArriving: isArriving)
+        else { return }
         if held.disk.isJournalDamaged, found == nil, !replica.raft.isDamaged {
             engine.repair.markIntact(replica)
         }

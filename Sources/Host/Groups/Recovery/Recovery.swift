@@ -23,7 +23,8 @@ public struct GroupSeed: Sendable {
     /// them.
     public static func ofNewCluster(
         _ configuration: GroupConfiguration,
-        keyspaces: [GroupID] = [.defaultKeyspace]
+        keyspaces: [GroupID] = [.defaultKeyspace],
+        machines: [MachineRegistration] = []
     ) -> [GroupSeed] {
         let control = GroupSeed(
             id: .control,
@@ -33,6 +34,13 @@ public struct GroupSeed: Sendable {
         return [control]
             + keyspaces.map {
                 GroupSeed(id: $0, source: .keyspace(Keyspace()), configuration: configuration)
+            }
+            + machines.map {
+                GroupSeed(
+                    id: $0.group,
+                    source: .encoded(EncodedSnapshot()),
+                    configuration: configuration
+                )
             }
     }
 }

@@ -110,6 +110,9 @@ enum SnapshotChunkKind: UInt8 {
 
     /// Users and roles of a keyspace; only where there are any.
     case keyspaceAccess = 9
+
+    /// The chunks of an `EncodedSnapshot`, after an empty one that marks the type.
+    case encoded = 0x40
 }
 
 /// A keyspace that is put together again from its chunks.
@@ -122,7 +125,7 @@ struct KeyspaceAssembler {
         _ reader: inout ByteReader
     ) throws(DecodeError) {
         switch kind {
-        case .controlImage, .partition, .coordinator, .partitionSegments:
+        case .controlImage, .partition, .coordinator, .partitionSegments, .encoded:
             throw .malformed("unexpected chunk kind in a keyspace snapshot")
         case .keyspaceHeader:
             guard keyspace == nil else { throw .malformed("duplicate header") }

@@ -27,6 +27,8 @@ enum SnapshotCodec {
         case .coordinator(let state):
             var chunks = CoordinatorChunks(state)
             while let chunk = chunks.next() { try append(chunk, as: .coordinator, to: writer) }
+        case .encoded(let snapshot):
+            for chunk in [.empty] + snapshot.chunks { try append(chunk, as: .encoded, to: writer) }
         }
     }
 
@@ -125,6 +127,7 @@ private struct SourceAssembler {
     private var partition: PartitionAssembler?
     private var segments = SegmentManifest()
     private var coordinator: CoordinatorAssembler?
+    private var encodedChunks: [ByteSlice] = []
 
     mutating func receive(_ chunk: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(chunk)
@@ -147,6 +150,7 @@ private struct SourceAssembler {
             var assembler = coordinator.take() ?? CoordinatorAssembler()
             try assembler.receive(rest)
             coordinator = assembler
+        case .encoded: encodedChunks.append(rest)
         }
     }
 
@@ -159,7 +163,8 @@ private struct SourceAssembler {
                 return .partition(try PartitionReplica(whole: partition, segments))
             }
             if let state = coordinator?.state { return .coordinator(state) }
-            throw .malformed("snapshot has no state")
+            guard !encodedChunks.isEmpty else { throw .malformed("snapshot has no state") }
+            return .encoded(EncodedSnapshot(chunks: Array(encodedChunks.dropFirst())))
         }
     }
 }

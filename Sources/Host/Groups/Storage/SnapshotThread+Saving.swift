@@ -190,7 +190,7 @@ extension SnapshotSource {
     fileprivate var segments: SegmentManifest {
         switch self {
         case .partition(let replica): replica.segments
-        case .control, .keyspace, .coordinator: SegmentManifest()
+        case .control, .keyspace, .coordinator, .encoded: SegmentManifest()
         }
     }
 }

@@ -42,6 +42,9 @@ public enum SnapshotSource: Sendable {
     case keyspace(Keyspace)
     case partition(PartitionReplica)
     case coordinator(CoordinatorState)
+
+    /// The state of a machine that a `MachineRegistration` added.
+    case encoded(EncodedSnapshot)
 }
 
 extension SnapshotSource {
@@ -51,6 +54,7 @@ extension SnapshotSource {
         case let keyspace as Keyspace: self = .keyspace(keyspace)
         case let replica as PartitionReplica: self = .partition(replica)
         case let state as CoordinatorState: self = .coordinator(state)
+        case let snapshot as EncodedSnapshot: self = .encoded(snapshot)
         default: preconditionFailure("\(type(of: snapshot)) has no snapshot format")
         }
     }
@@ -61,6 +65,7 @@ extension SnapshotSource {
         case .keyspace(let keyspace): keyspace
         case .partition(let replica): replica
         case .coordinator(let state): state
+        case .encoded(let snapshot): snapshot
         }
     }
 

@@ -123,7 +123,7 @@ public final class InMemoryNode {
         let node = runtime.settings.record.id
         let voters = runtime.settings.initialMembers.map(\.id)
         let configuration = GroupConfiguration(voters: voters.map { ReplicaID($0.number) })
-        let seeds = GroupSeed.ofNewCluster(configuration)
+        let seeds = GroupSeed.ofNewCluster(configuration, machines: settings.machines)
         let map = ShardMap(count: runtime.shardCount)
         let resources = NodeResources(
             shardCount: map.count,

@@ -259,7 +259,7 @@ extension KeyValueWorkload {
             let isLeader = running.shard.status(keyspaces[clients[place].keyspace].group)?.isLeader
             mark(isLeader == true ? .readServedByLeader : .readServedByFollower)
             try serve(range, place, running)
-        case .leadershipTransferred, .metadataChanged, .streams:
+        case .leadershipTransferred, .metadataChanged, .streams, .custom:
             throw Violation(.orderlyStop, "a client's call was answered as an operator's")
         case .refused(let refusal): try conclude(place, refusal)
         }
