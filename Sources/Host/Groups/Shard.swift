@@ -87,24 +87,19 @@ public final class Shard {
             settings: settings.partitions,
             output: output
         )
-        manager = ReplicaManager(
-            engine,
-            factory: MachineFactory(
-                plane: controlPlane,
-                keyspaces: keyspaces,
-                partitions: partitions,
-                registrations: settings.machines,
-                output: output
-            ),
-            held: held,
-            deletionsAtOnce: settings.groupsDeletedTogether
+        let factory = MachineFactory(
+            plane: controlPlane,
+            keyspaces: keyspaces,
+            partitions: partitions,
+            registrations: settings.machines,
+            output: output
         )
+        manager = ReplicaManager(engine, factory: factory, held: held, settings: settings)
         scrubber = ScrubScheduler(
             engine,
             partitions: partitions,
             output: output,
-            bytesPerSecond: (settings.scrubBytesPerSecond + map.count - 1) / map.count,
-            pauseTicks: settings.scrubPauseTicks
+            settings: settings
         )
         storage = StorageDispatcher(
             engine: engine,

@@ -18,7 +18,7 @@ public final class NodeResources: Sendable {
         var isSendingSnapshots = false
     }
 
-    let shardCount: Int
+    public let shardCount: Int
     private let recordBytesInMemory = Atomic(0)
     private let usage: Mutex<[Usage]>
     private let reserve: Mutex<DiskReserve>

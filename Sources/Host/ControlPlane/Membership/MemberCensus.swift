@@ -98,12 +98,12 @@ public final class MemberCensus {
         // A joining node may learn of a removal from the removed member itself, before its groups name it.
         if references.isIncomplete { nodes += cluster.peers }
         let own = engine.context.node
-        let peers = Set(nodes).subtracting([own]).sorted()
+        let current = Set(nodes).subtracting([own]).sorted()
         let removed = references.isIncomplete ? [] : image.removed.map(\.id)
-        cluster.local.removedNodes = removed.filter { $0 != own && !peers.contains($0) }
+        cluster.local.removedNodes = removed.filter { $0 != own && !current.contains($0) }
         engine.peers.removedNodes = cluster.removedNodes
-        defer { cluster.local.peers = peers }
-        return peers != cluster.peers
+        defer { cluster.local.peers = current }
+        return current != cluster.peers
     }
 
     /// On other shards, sends a summary if it may have changed: at once for new members, else periodically.

@@ -38,12 +38,12 @@ final class ReplicaManager {
         _ engine: ReplicationEngine,
         factory: MachineFactory,
         held: HeldReplicas,
-        deletionsAtOnce: Int
+        settings: ShardSettings
     ) {
         self.engine = engine
         self.factory = factory
         self.held = held
-        self.deletionsAtOnce = deletionsAtOnce
+        deletionsAtOnce = settings.groupsDeletedTogether
         plane = factory.plane
         output = factory.output
     }

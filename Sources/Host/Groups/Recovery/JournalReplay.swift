@@ -25,7 +25,7 @@ extension SnapshotThread {
         while true {
             var replay = JournalReplay(journal, found.loaded, saver: self, limit: limit)
             do throws(StorageError) { try replay.run() } catch { throw .storage(error) }
-            found.loaded = found.loaded.map { replay.snapshots[$0.group] ?? $0 }
+            found.loaded = found.loaded.map { replay.latestSnapshots[$0.group] ?? $0 }
             guard let unsaved = replay.unsaved else { return replay.groups }
             try Recovery.reload(unsaved, from: snapshots, into: &found, hasPeers: hasPeers)
             limit = .max
@@ -52,7 +52,7 @@ private struct JournalReplay<Storage: Disk> {
     private var backlogs: [GroupID: Backlog] = [:]
     private var backlogBytes = 0
 
-    private(set) var snapshots: [GroupID: LoadedSnapshot] = [:]
+    private(set) var latestSnapshots: [GroupID: LoadedSnapshot] = [:]
 
     /// The partitions whose save failed, which ended the pass; nil if none did.
     private(set) var unsaved: [GroupID]?
@@ -66,7 +66,7 @@ private struct JournalReplay<Storage: Disk> {
         self.journal = journal
         self.limit = limit
         self.saver = saver
-        for snapshot in loaded { snapshots[snapshot.group] = snapshot }
+        for snapshot in loaded { latestSnapshots[snapshot.group] = snapshot }
         for logged in journal.groups where isReplayable(logged) {
             backlogs[logged.group] = Backlog(end: logged.state?.commitIndex ?? .zero)
         }
@@ -84,7 +84,7 @@ private struct JournalReplay<Storage: Disk> {
     /// Reading starts at the snapshot's own entry, whose term shows whether the log continues it.
     mutating func run() throws(StorageError) {
         let journal = journal
-        let covered = snapshots.mapValues(\.mark.index)
+        let covered = latestSnapshots.mapValues(\.mark.index)
         try journal.readEntries(on: saver.snapshots.disk) { group in
             guard let index = covered[group] else { return .zero }
             return journal.indexes(of: group)?.upperBound ?? .zero > index ? index : nil
@@ -97,7 +97,7 @@ private struct JournalReplay<Storage: Disk> {
 
     /// Groups that have lost anything are left as they are, for `Recovery.replica` to judge.
     private func isReplayable(_ logged: RecoveredGroup) -> Bool {
-        guard let snapshot = snapshots[logged.group], case .partition = snapshot.source,
+        guard let snapshot = latestSnapshots[logged.group], case .partition = snapshot.source,
             let first = journal.indexes(of: logged.group)?.lowerBound
         else { return false }
         return !logged.isDamaged && logged.mark?.index ?? .zero <= snapshot.mark.index
@@ -107,7 +107,7 @@ private struct JournalReplay<Storage: Disk> {
     private mutating func add(_ entry: JournalEntry) {
         logs[entry.group, default: []].append(entry)
         guard let end = backlogs[entry.group]?.end, entry.index <= end,
-            let mark = snapshots[entry.group]?.mark
+            let mark = latestSnapshots[entry.group]?.mark
         else { return }
         if entry.index == mark.index {
             if entry.term != mark.term { backlogs[entry.group] = nil }
@@ -152,7 +152,7 @@ private struct JournalReplay<Storage: Disk> {
             var partition = replica.partition
             partition.forgetCompacted(before: segments.compaction.end)
             if let end = segments.endOffset { partition.release(before: end, keeping: 0) }
-            snapshots[group] = LoadedSnapshot(
+            latestSnapshots[group] = LoadedSnapshot(
                 group: group,
                 mark: mark,
                 source: .partition(PartitionReplica(partition, segments: segments)),
@@ -166,7 +166,7 @@ private struct JournalReplay<Storage: Disk> {
     private func applyBacklog(
         of group: GroupID
     ) -> (group: GroupID, mark: SnapshotMark, replica: PartitionReplica)? {
-        guard let snapshot = snapshots[group], case .partition(var replica) = snapshot.source,
+        guard let snapshot = latestSnapshots[group], case .partition(var replica) = snapshot.source,
             let end = backlogs[group]?.end
         else { return nil }
         replica.partition.forgetCompacted(before: replica.segments.compaction.end)

@@ -28,14 +28,15 @@ final class ScrubScheduler {
         _ engine: ReplicationEngine,
         partitions: PartitionService,
         output: EffectBuffer,
-        bytesPerSecond: Int,
-        pauseTicks: Int
+        settings: ShardSettings
     ) {
         self.engine = engine
         self.partitions = partitions
         self.output = output
-        self.bytesPerSecond = bytesPerSecond
-        self.pauseTicks = pauseTicks
+        // The rate is for the whole node.
+        let shardCount = partitions.resources.shardCount
+        bytesPerSecond = (settings.scrubBytesPerSecond + shardCount - 1) / shardCount
+        pauseTicks = settings.scrubPauseTicks
     }
 
     func tick() {
