@@ -4,7 +4,7 @@ import Testing
 
 @testable import KafkaFront
 
-@Suite struct ClusterAdminTests {
+@Suite(.shards(1, 3)) struct ClusterAdminTests {
     private let broker: Broker
 
     init() throws {

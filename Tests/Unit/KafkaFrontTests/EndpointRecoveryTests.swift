@@ -15,7 +15,10 @@ import Testing
         let complete = try #require(restored.shard.metadata)
 
         // What a level 5 node writes: the same bytes without the fields of level 6.
-        let stripped = complete.withNodes { $0.kafkaEndpoints = [] }
+        let stripped = complete.withNodes {
+            $0.kafkaEndpoints = []
+            $0.shardBatches = []
+        }
         let bytes = stripped.encoded
         let level5 = bytes[0..<bytes.count - 3 - 5 * complete.nodes.count]
         let image = try MetadataImage(decoding: level5)

@@ -11,7 +11,7 @@ import Testing
 @testable import KafkaFront
 
 /// Consumers that say once what they read, and hear only what is new (KIP-227).
-@Suite struct FetchSessionTests {
+@Suite(.shards(1, 3)) struct FetchSessionTests {
     private let broker = Broker()
     private let consumer: Client
     private let producer: Client

@@ -10,7 +10,7 @@ import Sessions
 import Testing
 
 /// Who may ask what, and how a client shows who it is.
-@Suite struct LoginTests {
+@Suite(.shards(1, 3)) struct LoginTests {
     private static func demanding(sessionNanoseconds: UInt64? = nil) -> Broker {
         var settings = KafkaFrontSettings()
         settings.sessionNanoseconds = sessionNanoseconds

@@ -7,7 +7,7 @@ import Testing
 @testable import KafkaFront
 
 /// Records in and out, as a client sees it.
-@Suite struct RecordsTests {
+@Suite(.shards(1, 3)) struct RecordsTests {
     private func batch(_ values: [String], time: Int64 = Broker.wallTime) -> ByteSlice {
         var builder = BatchBuilder()
         for value in values { builder.add(key: nil, value: ByteSlice(value), timestamp: time) }

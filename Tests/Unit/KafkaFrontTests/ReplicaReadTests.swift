@@ -9,7 +9,7 @@ import Testing
 
 /// Whom consumers read from: the leader, even one that has just been elected, or a replica in their own rack
 /// (KIP-392).
-@Suite struct ReplicaReadTests {
+@Suite(.shards(1, 3)) struct ReplicaReadTests {
     private let cluster = BrokerCluster()
     private let group: GroupID
     private let leader: Broker

@@ -140,7 +140,7 @@ import Testing
 @Suite struct KafkaMetricsTests {
     @Test func thePageHasEveryMetricOfTheFront() throws {
         let broker = Broker()
-        let client = Client(broker)
+        let client = Client(broker, on: 0)
         let _: APIVersionsResponse = try client.ask(APIVersionsRequest(), version: 0)
         var page = Exposition()
         broker.front.writeMetrics(into: &page)

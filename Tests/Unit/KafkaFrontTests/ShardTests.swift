@@ -13,7 +13,7 @@ import Testing
 @testable import KafkaFront
 
 /// Requests whose partitions, connection and coordinator are on different shards.
-@Suite struct ShardTests {
+@Suite(.shards(1, 3)) struct ShardTests {
     private static let partitions = Array(0..<6 as Range<Int32>)
 
     private func makeBroker(
@@ -26,6 +26,9 @@ import Testing
             disk: disk
         )
         try broker.create("orders", partitions: Int32(Self.partitions.count))
+        let groups = try #require(broker.shard.metadata?.topic(named: "orders")).partitions
+        let owners = Set(groups.map { broker.shard.owner(of: $0.group) })
+        try #require(owners.count >= min(2, broker.fronts.count))
         return broker
     }
 

@@ -6,7 +6,7 @@ import Testing
 
 @testable import KafkaFront
 
-@Suite struct TransactionTests {
+@Suite(.shards(1, 3)) struct TransactionTests {
     private let broker: Broker
     private let client: Client
 
@@ -249,7 +249,7 @@ import Testing
     }
 }
 
-@Suite struct TransactionAdminTests {
+@Suite(.shards(1, 3)) struct TransactionAdminTests {
     private let broker: Broker
     private let client: Client
     private var producer = Transactor()

@@ -166,10 +166,9 @@ private enum FixedBrokerSettings {
     }
 }
 
-/// What Kafka's tool for moves sets of brokers, and deletes when a move is done.
+/// The broker settings that Kafka's reassignment tool sets, and deletes when it is done.
 ///
-/// Copies are throttled where they are sent from. The others are taken so that the tool goes on, and have
-/// no effect.
+/// Replication is throttled at the sender. The other two are accepted for the tool's sake and have no effect.
 enum BrokerThrottle: String {
     case leaders = "leader.replication.throttled.rate"
     case followers = "follower.replication.throttled.rate"

@@ -3,7 +3,7 @@ internal import Groups
 internal import KafkaWire
 internal import Streams
 
-// What Martlet's modules refuse, in Kafka's words.
+// Translations of other modules' errors into Kafka's error codes and messages.
 
 extension KafkaUUID {
     var topicID: TopicID { TopicID(high: high, low: low) }
@@ -12,11 +12,11 @@ extension KafkaUUID {
 }
 
 extension Refusal {
-    /// Nothing was done but where it says so; clients of Kafka try most of them again.
+    /// Clients retry most of these codes.
     var code: KafkaErrorCode {
         switch self {
         case .noLeader, .unknownGroup, .notLeader, .notTransferred: .notLeaderOrFollower
-        // THROTTLING_QUOTA_EXCEEDED would be the word for too many, but librdkafka gives records up for it.
+        // THROTTLING_QUOTA_EXCEEDED would fit too many requests, but librdkafka drops the records for it.
         case .groupDamaged, .storageFull, .tooManyRequests: .kafkaStorageError
         case .timedOut: .requestTimedOut
         case .malformedCommand: .corruptMessage
@@ -44,7 +44,7 @@ extension BatchError {
     }
 }
 
-// Clients show these to whoever wrote the record.
+// Clients pass these messages on to the application.
 
 extension BatchError {
     var sentence: String {
@@ -109,7 +109,7 @@ extension PartitionRefusal {
         case .outOfOrderSequence: .outOfOrderSequenceNumber
         case .duplicateSequence: .duplicateSequenceNumber
         case .transactionExpected: .invalidTxnState
-        // Its leader may have been behind. It comes again, and the coordinator says whether it is late.
+        // The leader may have been behind. On the retry, the coordinator decides whether the batch is late.
         case .transactionEnded: .notEnoughReplicas
         case .coordinatorFenced: .transactionCoordinatorFenced
         case .tooManyProducers, .tooManyTransactions: .throttlingQuotaExceeded
@@ -236,7 +236,7 @@ struct AdminError: Error {
 }
 
 extension MetadataDelta {
-    /// Why nothing was changed; nil if something was, or need not be.
+    /// The reason why the record was rejected, or nil if it was accepted.
     var adminError: AdminError? {
         if case .refused(let refusal) = self { AdminError(refusal) } else { nil }
     }

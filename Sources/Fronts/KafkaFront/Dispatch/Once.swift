@@ -1,7 +1,7 @@
-// What a request names a million times is to cost no more than what it names once.
+// Removing duplicates keeps a small request from causing much work or a large response.
 
 extension Sequence {
-    /// Those whose `key` did not come before, in their order.
+    /// The first element with each key, in order.
     func once<Key: Hashable>(_ key: (Element) -> Key) -> [Element] {
         var seen: Set<Key> = []
         return filter { seen.insert(key($0)).inserted }
@@ -9,10 +9,10 @@ extension Sequence {
 }
 
 extension Sequence where Element: Hashable {
-    /// Each in its order.
+    /// The elements without duplicates, in order.
     var once: [Element] { once { $0 } }
 
-    /// Those that come more than once.
+    /// The elements that occur more than once.
     var repeated: Set<Element> {
         var seen: Set<Element> = []
         return Set(filter { !seen.insert($0).inserted })

@@ -5,9 +5,9 @@ internal import Model
 internal import SASLWire
 internal import Sessions
 
-/// By what a client logs in.
+/// A SASL mechanism.
 enum LoginMechanism: Sendable, Equatable {
-    /// Tells the password itself.
+    /// Sends the password in clear text.
     case plain
     case scram(SCRAMMechanism)
 
@@ -18,19 +18,19 @@ enum LoginMechanism: Sendable, Equatable {
         }
     }
 
-    /// The password itself goes only where nobody can listen.
+    /// PLAIN is offered only on encrypted and loopback connections.
     static func offered(onPrivateLine isPrivate: Bool) -> [LoginMechanism] {
         (isPrivate ? [.plain] : []) + SCRAMMechanism.allCases.map { .scram($0) }
     }
 }
 
-/// Who a connection's client has shown itself to be, and how far its next login has come.
+/// A connection's authenticated user, and the progress of its current SASL exchange.
 struct Login {
     struct Session: Equatable {
         let user: String
         let mechanism: LoginMechanism
 
-        /// Nil: it does not end.
+        /// When the login expires; nil if it never does.
         let end: Instant?
     }
 
@@ -39,7 +39,7 @@ struct Login {
         case chosen(LoginMechanism)
         case challenged(SCRAMMechanism, user: String, SCRAMChallenge)
 
-        /// A worker compares the password, or a refusal waits for its time.
+        /// A worker is checking the password, or a delayed rejection is pending.
         case decided
     }
 
@@ -47,10 +47,10 @@ struct Login {
     private var authenticated = Principal.anonymous
     var step = Step.none
 
-    /// Tokens come without a request around them, as SaslHandshake 0 has it.
+    /// Whether tokens arrive without request headers, as they do after SaslHandshake version 0.
     var isRaw = false
 
-    /// Whether the client has a login that holds.
+    /// Whether the client has logged in and that login has not expired.
     func isValid(at now: Instant) -> Bool {
         guard let session else { return false }
         return session.end.map { now < $0 } ?? true
@@ -59,8 +59,7 @@ struct Login {
     /// The user, or `anonymous` without a valid login.
     func principal(at now: Instant) -> Principal { isValid(at: now) ? authenticated : .anonymous }
 
-    /// False if the client was somebody else before, or came by another way: who logs in again stays
-    /// who it is (KIP-368).
+    /// Completes a login; returns false if a re-authentication changes the user or mechanism (KIP-368).
     mutating func begin(_ new: Session) -> Bool {
         step = .none
         isRaw = false

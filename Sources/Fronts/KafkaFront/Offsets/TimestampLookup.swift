@@ -35,7 +35,7 @@ struct TimestampLookup: Sendable {
         }
     }
 
-    /// Nil if there is none, or if it is behind the batch from disk.
+    /// The record found; nil if there is none, or if it can only be after the batch from disk.
     var result: TimestampedOffset? {
         switch (coldBatch, query) {
         case (let batch?, .timestamp(let timestamp)): return record(notBefore: timestamp, in: batch)
@@ -58,8 +58,7 @@ struct TimestampLookup: Sendable {
         partition.offset(notBefore: timestamp, in: batch, isolation: isolation)
     }
 
-    /// Where that cannot be said for certain, a batch's first record, which is not later: whoever reads
-    /// from there on reads what was asked for.
+    /// If the exact record cannot be determined, the first of its batch, so that a consumer misses nothing.
     private var recordInMemory: TimestampedOffset? {
         var answer = answer(from: start)
         var searched = 0
@@ -106,7 +105,7 @@ extension OffsetAnswer {
 }
 
 extension Partition {
-    /// Whether a time has to be looked for on disk, too.
+    /// Whether the query must also search the records that are only on disk.
     func isCold(_ query: OffsetQuery) -> Bool {
         switch query {
         case .earliest, .latest: false

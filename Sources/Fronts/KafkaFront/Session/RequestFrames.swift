@@ -1,31 +1,28 @@
 internal import Bytes
 
-/// Cuts what a client sends into requests: four bytes that say how long, big-endian, then as many.
+/// Splits a client's byte stream into requests, each preceded by its length as a big-endian `Int32`.
 ///
-/// Holds what has come of one request; the bytes of a whole one are an array of their own, of which
-/// keys and records are slices.
+/// Each request gets its own array, of which its keys and records become slices.
 struct RequestFrames {
     private var head: [UInt8] = []
     private var body: [UInt8] = []
     private var wanted = 0
 
-    /// The longest request that has come whole: the next one of that length gets its room at once, as
-    /// to grow into it would cost more than all else that is done with it.
+    /// The longest complete request so far; up to this size the buffer is reserved at once, not grown.
     private var provenBytes = Limits.reservedRequestBytesMax
 
-    /// A longer request is none.
+    /// The largest valid request.
     var bytesMax = Limits.requestBytesMax
 
-    /// What has come of a request that is not whole.
+    /// The memory held for the incomplete request.
     var heldBytes: Int { head.count + body.capacity }
 
-    /// The length is none that a request can have.
+    /// A length prefix is outside `1...bytesMax`.
     struct BadLength: Error, Equatable {
         var length: Int
     }
 
-    /// Hands over each request that has become whole, until `body` says to stop; what is left of
-    /// `bytes` then is said.
+    /// Consumes all of `bytes`, and passes each request that becomes complete to `take`.
     mutating func receive(
         _ bytes: UnsafeRawBufferPointer,
         _ take: (ByteSlice) -> Void
@@ -59,7 +56,7 @@ struct RequestFrames {
             throw BadLength(length: Int(length))
         }
         wanted = Int(length)
-        // What is promised is not yet there: a client that only promises must not take memory.
+        // A client must not be able to allocate memory just by announcing a length.
         body.reserveCapacity(min(wanted, max(rest.count, provenBytes)))
     }
 }
