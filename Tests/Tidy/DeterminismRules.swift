@@ -9,7 +9,7 @@ extension LineRule {
 
     /// What the simulator runs of the layer that carries effects out.
     static let simulated: Set<String> = [
-        "CoordinatorService", "KafkaFront",
+        "CoordinatorService", "EtcdFront", "KafkaFront",
         "ControlPlane", "Groups", "KeyspaceService", "PartitionService", "Replication", "Journal",
         "Segments",
     ]

@@ -69,7 +69,7 @@ final class ShardContext {
 
     var members: [ClusterMember] { host.members }
 
-    func owner(of group: GroupID) -> ShardID { .home }
+    func owner(of group: GroupID) -> ShardID { shard.owner(of: group) }
 
     func owns(_ group: GroupID) -> Bool { owner(of: group) == router.shard }
 

@@ -14,18 +14,15 @@ public final class EtcdPortHandler: ChannelInboundHandler, RemovableChannelHandl
 
     private let front: EtcdFront
     private let certificateName: () -> String?
-    private let isProbesOnly: Bool
     private var received: ByteBuffer?
     private var timeout: Scheduled<Void>?
 
     /// `certificateName` returns the user name in the client's certificate, if the listener uses it.
     public init(
         _ front: EtcdFront,
-        isProbesOnly: Bool = false,
         certificateName: @escaping () -> String? = { nil }
     ) {
         self.front = front
-        self.isProbesOnly = isProbesOnly
         self.certificateName = certificateName
     }
 
@@ -42,14 +39,13 @@ public final class EtcdPortHandler: ChannelInboundHandler, RemovableChannelHandl
         let bytes = received.setOrWriteImmutableBuffer(unwrapInboundIn(data))
         guard bytes > 0, let buffer = received else { return }
         let handlers: [any ChannelHandler]
-        switch isProbesOnly ? .http1 : buffer.withUnsafeReadableBytes(HTTP2Connection.sniff) {
+        switch buffer.withUnsafeReadableBytes(HTTP2Connection.sniff) {
         case .undecided: return
         case .http2:
             handlers = [SessionHandler(EtcdSession(front), certificateName: certificateName)]
         case .http1:
             handlers = HTTP1Handler.pipeline(
                 front,
-                servesGateway: !isProbesOnly,
                 certificateName: certificateName
             )
         }

@@ -19,7 +19,6 @@ final class HTTP1Handler: ChannelDuplexHandler {
     /// The handlers of an HTTP/1 connection, in pipeline order.
     static func pipeline(
         _ front: EtcdFront,
-        servesGateway: Bool,
         certificateName: @escaping () -> String?
     ) -> [any ChannelHandler] {
         var limits = NIOHTTPDecoderLimitConfiguration()
@@ -36,7 +35,7 @@ final class HTTP1Handler: ChannelDuplexHandler {
                 maximumBufferSize: Limits.http1HeadBytesMax
             ),
             HTTP1Handler(
-                HTTP1Session(front, servesGateway: servesGateway),
+                HTTP1Session(front),
                 certificateName: certificateName
             ),
         ]
@@ -144,7 +143,7 @@ extension HTTP1Handler: HTTP1Channel {
         context?.read()
     }
 
-    /// Outside a chunked response, the encoder passes an empty body through as an empty write.
+    /// The encoder passes an empty body part through without any framing.
     func closeOutput() { context?.writeLast(wrapOutboundOut(.body(.byteBuffer(ByteBuffer())))) }
 
     func closeWhenFlushed() {

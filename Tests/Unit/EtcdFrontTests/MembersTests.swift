@@ -42,11 +42,13 @@ import Testing
             MemberListRequest(linearizable: true)
         )
         #expect(list.members == added.members)
-        let removed: MemberRemoveResponse = try client.call(
-            .memberRemove,
-            MemberRemoveRequest(id: id)
-        )
-        #expect(removed.members.map(\.id) == [own.id.number])
+        let stream = client.open(.memberRemove)
+        client.http.finishRequest(stream, MemberRemoveRequest(id: id).encoded)
+        try client.exchange()
+        // With several shards, the removal waits for their next reports.
+        client.node.pass(milliseconds: 1_000)
+        let removed = try client.take(stream, as: MemberRemoveResponse.self)
+        #expect(removed.first?.members.map(\.id) == [own.id.number])
     }
 
     @Test func anAddressIsUpdated() throws {

@@ -119,13 +119,13 @@ import Testing
         ofProgram.write(.build, labelled: "1")
         ofProgram.write(.loopHolds, Histogram.loopTime)
         ofProgram.writeProcess()
-        let ofThreads = [
-            "etcd_network_peer_sent_failures_total", "martlet_per_shard_cpu_seconds_total",
+        let ofServer: [Metric] = [
+            .peerSendFailures, .shardCPU, .memoryLimit, .memoryBudget, .replicas, .replicaCapacity,
         ]
         let shown = try page(node).split(separator: "\n").filter { $0.hasPrefix("# TYPE ") }
         let table = Metric.all.filter {
             !Metric.streams.contains($0) && !ofProgram.families.contains($0) && $0 != .quota
-                && !ofThreads.contains($0.name)
+                && !ofServer.contains($0)
         }.map {
             "# TYPE \($0.name) \($0.kind)"
         }

@@ -48,10 +48,7 @@ public final class HTTP1Session {
     /// When the connection is closed, unless a request is being served.
     private var closeAt = Instant.zero
 
-    private let servesGateway: Bool
-
-    public init(_ front: EtcdFront, servesGateway: Bool = true) {
-        self.servesGateway = servesGateway
+    public init(_ front: EtcdFront) {
         self.front = front
         context = front.context
         connection = ClientConnection(front)
@@ -174,8 +171,7 @@ public final class HTTP1Session {
         _ request: HTTP1Request,
         _ channel: any HTTP1Channel
     ) throws(HTTP1RequestError) {
-        guard servesGateway,
-            let method = GatewayRoutes.method(of: RequestTarget(request.head.target).path)
+        guard let method = GatewayRoutes.method(of: RequestTarget(request.head.target).path)
         else {
             state = .probing
             return front.probe(request.head) { [self] in respond(to: request, with: $0) }
