@@ -67,7 +67,7 @@ RELEASED_COMMIT := 5426670
 RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
 .PHONY: help setup libraries build run test check format scenarios simulate replay probes mutants \
-	model-mutants conformance demo-load demo-streams bench bench-kv bench-streams robustness failover \
+	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams robustness failover \
 	slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone
@@ -234,16 +234,20 @@ demo-streams: setup build ## send Debian's package index through a topic while l
 	$(PYTHON) Tests/Conformance/demo_streams.py --count $(COUNT)
 
 # One after the other, whatever -j says: each needs the machine to itself.
-bench: ## run both benchmarks and write their reports to .build-bench; QUICK=1 for a short run
+bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, LONG=1, OLDER=binary
+	$(MAKE) bench-targets
 	$(MAKE) bench-kv
 	$(MAKE) bench-streams
 
-bench-kv: setup build ## benchmark keys against etcd 3.5.1; QUICK=1
-	$(PYTHON) Tests/Performance/bench.py $(if $(QUICK),--quick)
+bench-targets: setup build ## benchmark latency beside producers, CPU cost and shards; QUICK=1, OLDER=binary
+	$(PYTHON) Tests/Performance/targets.py $(if $(QUICK),--quick) $(if $(OLDER),--older $(OLDER))
 
-bench-streams: setup build ## benchmark topics against NATS JetStream and RabbitMQ; QUICK=1, ROUNDS=1
+bench-kv: setup build ## benchmark keys against etcd 3.5.1; QUICK=1, LONG=1
+	$(PYTHON) Tests/Performance/bench.py $(if $(QUICK),--quick) $(if $(LONG),--long)
+
+bench-streams: setup build ## benchmark topics against NATS JetStream and RabbitMQ; QUICK=1, LONG=1, ROUNDS=1
 	@Tools/setup-streams $(VENV)-streams
-	$(PYTHON) Tests/Performance/streams.py $(if $(QUICK),--quick) $(if $(filter file,$(origin ROUNDS)),,--rounds $(ROUNDS))
+	$(PYTHON) Tests/Performance/streams.py $(if $(QUICK),--quick) $(if $(LONG),--long) $(if $(filter file,$(origin ROUNDS)),,--rounds $(ROUNDS))
 
 hooks: ## lint what is staged before each commit
 	git config core.hooksPath Tools/hooks

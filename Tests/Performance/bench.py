@@ -29,8 +29,8 @@ REPORTS = ROOT / ".build-bench"
 class Amounts:
     """How much of everything."""
 
-    def __init__(self, is_quick):
-        self.rounds = 1 if is_quick else 3
+    def __init__(self, is_quick, is_long):
+        self.rounds = 3 if is_long and not is_quick else 1
         self.scale = 0.1 if is_quick else 1.0
         self.offered_seconds = 2 if is_quick else throughput.OFFERED_SECONDS
         self.list_keys = 10_000 if is_quick else 100_000
@@ -105,10 +105,12 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--quick", action="store_true", help="one short round, nothing written")
     parser.add_argument("--only", action="append", choices=list(PARTS), help="a part; nothing written")
+    parser.add_argument("--long", action="store_true", help="three rounds, and the generators' comparison")
     options = parser.parse_args()
-    amounts = Amounts(options.quick)
+    amounts = Amounts(options.quick, options.long)
+    parts = [name for name in PARTS if options.long or name != "generators"]
     sections = []
-    for name in options.only or PARTS:
+    for name in options.only or parts:
         began = time.monotonic()
         sections.append(PARTS[name](amounts))
         print("\n".join(sections[-1]), flush=True)

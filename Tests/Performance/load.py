@@ -37,9 +37,13 @@ class Result:
 class Subject:
     """One system's cluster, with a client on each node."""
 
-    def __init__(self, system, count):
+    def __init__(self, system, count, flags=(), binary=None):
         self.system = system
-        self.cluster = Cluster(system, count).start()
+        self.cluster = Cluster(system, count, flags)
+        if binary:
+            for node in self.cluster.nodes:
+                node.command[0] = str(binary)
+        self.cluster.start()
         self.stubs = [Stubs(endpoint) for endpoint in self.cluster.endpoints]
         for index in range(count):
             self.stubs[0].kv.Put(rpc.PutRequest(key=key_of(index), value=VALUE), timeout=10)

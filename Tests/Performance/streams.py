@@ -31,18 +31,21 @@ from peer import publish  # noqa: E402
 from rabbit import Rabbit  # noqa: E402
 
 RDKAFKA = ROOT / ".build-venv-streams" / "bin" / "rdkafka_performance"
-PARTITIONS = (1, 100, 1000)
-SIZES = (100, 1024)
-DURABILITIES = ("synced", "replicated")
 
 # How the names of the event loops and of the workers begin.
 SERVING_THREADS = ("NIO-ELT-", "work-")
 
 
 class Amounts:
-    def __init__(self, is_quick, rounds):
-        self.rounds = 1 if is_quick else rounds
-        self.seconds = 1 if is_quick else 5
+    def __init__(self, is_quick, is_long, rounds):
+        self.rounds = 1 if is_quick else rounds or (3 if is_long else 1)
+        self.seconds = 1 if is_quick else 5 if is_long else 3
+        # A default run measures the combinations that docs/performance.md tabulates, a long one all.
+        self.partitions = (1, 100, 1000) if is_long else (1, 1000)
+        self.sizes = (100, 1024) if is_long else (1024,)
+        self.durabilities = ("synced", "replicated") if is_long else ("synced",)
+        self.nodes = (1, 3) if is_long else (3,)
+        self.peer_partitions = self.partitions if is_long else (1,)
         self.peer_seconds = 1 if is_quick else 3
         # By rdkafka_performance, which counts: written in about the time that the others take.
         self.written_bytes = 20_000_000 if is_quick else 500_000_000
@@ -99,10 +102,13 @@ def measured(cluster, body):
     return outcome, cluster.cpu_seconds - before
 
 
-def settle(cluster):
-    """Waits until the servers have done with what was written: segments follow some seconds later."""
-    before, now = 0, cluster.cpu_seconds
-    while now - before > 0.03:
+def settle(cluster, seconds=60):
+    """Waits until the servers have done with what was written: segments follow some seconds later.
+
+    Nodes that are never that idle, as in a debug build, are given up on after `seconds`.
+    """
+    before, now, deadline = 0, cluster.cpu_seconds, time.monotonic() + seconds
+    while now - before > 0.03 and time.monotonic() < deadline:
         time.sleep(0.5)
         before, now = now, cluster.cpu_seconds
 
@@ -195,10 +201,10 @@ def produce(amounts):
         for _ in range(amounts.rounds):
             with Cluster("martlet", nodes) as cluster:
                 warm(cluster, amounts)
-                for durability in DURABILITIES:
+                for durability in amounts.durabilities:
                     settings = [f"durability={durability}"]
-                    for partitions in PARTITIONS:
-                        for size in SIZES:
+                    for partitions in amounts.partitions:
+                        for size in amounts.sizes:
                             key = durability, partitions, size
                             with Topic(cluster, partitions, settings):
                                 ours = by_martlet(cluster, size, amounts.seconds)
@@ -241,8 +247,8 @@ def many_against_one(amounts):
     for nodes, rounds in ((1, amounts.rounds), (3, 2 * amounts.rounds - 1)):
         with Cluster("martlet", nodes) as cluster:
             warm(cluster, amounts)
-            for durability in DURABILITIES:
-                for size in SIZES:
+            for durability in amounts.durabilities:
+                for size in amounts.sizes:
                     rows = long_rows(cluster, rounds, [f"durability={durability}"],
                                      lambda partitions: by_rdkafka(cluster, size, totals[size], partitions))
                     lines += [f"| {nodes} | {durability} | {size:,} B | {row} |" for row in rows]
@@ -407,7 +413,7 @@ def consume(amounts):
              " CPU-s/GB is of all that the servers do meanwhile; beside it, the part of the threads that serve.", "",
              "| nodes | partitions | records | `martlet bench stream` MB/s | CPU-s/GB | serving"
              " | rdkafka_performance MB/s | CPU-s/GB | serving |", "|---|---|---|---|---|---|---|---|---|"]
-    for nodes in (1, 3):
+    for nodes in amounts.nodes:
         for partitions in (1, 100):
             for place, flags in places.items():
                 pairs = [pair for _ in range(amounts.rounds) for pair in reads(nodes, partitions, total, flags)]
@@ -438,15 +444,15 @@ SYSTEMS = {
 }
 
 
-def of_system(cluster, seconds):
+def of_system(cluster, amounts):
     """Results of one cluster by partitions and size. The peers' streams are kept, and more are added."""
-    made = 0
-    for partitions in PARTITIONS:
+    made, seconds = 0, amounts.peer_seconds
+    for partitions in amounts.peer_partitions:
         if cluster.system != "martlet":
             with cluster.client() as client:
                 client.make_streams(range(made, partitions))
             made = partitions
-        for size in SIZES:
+        for size in amounts.sizes:
             if cluster.system == "martlet":
                 with Topic(cluster, partitions):
                     yield partitions, size, by_martlet(cluster, size, seconds)
@@ -456,12 +462,12 @@ def of_system(cluster, seconds):
 
 def beside_peers(amounts):
     lines = []
-    for nodes in (1, 3):
+    for nodes in amounts.nodes:
         results = {}
         for turn in range(amounts.rounds):
             for name in rotated(list(SYSTEMS), turn):
                 with SYSTEMS[name](nodes) as cluster:
-                    for partitions, size, result in of_system(cluster, amounts.peer_seconds):
+                    for partitions, size, result in of_system(cluster, amounts):
                         results.setdefault((partitions, size), {}).setdefault(name, []).append(result)
                         show(nodes, partitions, size, name, f"{result.rate:,.0f}/s",
                              f"{result.megabytes:.1f} MB/s {result.cpu:.1f} CPU-s/GB")
@@ -542,7 +548,7 @@ def memory(amounts):
     loads = (lambda cluster: by_martlet(cluster, 1024, 2 * amounts.seconds),
              lambda cluster: by_rdkafka(cluster, 1024, 2 * amounts.written_bytes, 1000),
              lambda cluster: by_rdkafka(cluster, 1024, 4 * amounts.written_bytes, 1000, spread=SCATTERED))
-    for nodes in (1, 3):
+    for nodes in amounts.nodes:
         most = []
         for load in loads:
             with Cluster("martlet", nodes) as cluster, Topic(cluster, 1000):
@@ -560,11 +566,13 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--quick", action="store_true", help="one short round, nothing written")
     parser.add_argument("--only", action="append", choices=list(PARTS), help="a part; nothing written")
-    parser.add_argument("--rounds", type=int, default=3, help="how often everything is measured")
+    parser.add_argument("--rounds", type=int, help="how often everything is measured")
+    parser.add_argument("--long", action="store_true", help="three rounds of all parts and combinations")
     options = parser.parse_args()
-    amounts = Amounts(options.quick, options.rounds)
+    amounts = Amounts(options.quick, options.long, options.rounds)
+    parts = [name for name in PARTS if options.long or name not in ("alike", "away")]
     sections = []
-    for name in options.only or PARTS:
+    for name in options.only or parts:
         began = time.monotonic()
         sections.append(PARTS[name](amounts))
         print("\n".join(sections[-1]), flush=True)
