@@ -25,13 +25,13 @@ extension Journal {
         settings: JournalSettings
     ) throws(StorageError) -> (journal: Journal<Storage>, recovered: [RecoveredGroup]) {
         let (journal, index) = try scan(on: disk, in: directory, settings: settings)
-        var entries: [GroupID: [JournalEntry]] = [:]
+        var logs: [GroupID: [JournalEntry]] = [:]
         try index.readEntries(on: disk, from: { _ in .zero }) { entry in
-            entries[entry.group, default: []].append(entry)
+            logs[entry.group, default: []].append(entry)
             return true
         }
         var groups = index.groups
-        for place in groups.indices { groups[place].entries = entries[groups[place].group] ?? [] }
+        for place in groups.indices { groups[place].entries = logs[groups[place].group] ?? [] }
         return (journal, groups)
     }
 
