@@ -3,10 +3,12 @@
 import json
 import shutil
 import socket
+import tarfile
 from contextlib import ExitStack
 
 import pytest
 
+from fixtures import sharded
 from harness import consume, create_topic, produce, wait_until
 
 PARTITIONS = 8
@@ -117,6 +119,19 @@ def test_a_directory_with_one_shard_grows(make_cluster):
     cluster.start()
     assert_holds(cluster, "old", "first", "second")
     assert_holds(cluster, "new", "first")
+
+
+def test_a_stored_directory_with_several_shards_opens_whole(make_cluster):
+    cluster = make_cluster(1, start=False)
+    with tarfile.open(sharded.ARCHIVE) as archive:
+        archive.extractall(cluster.folder)
+    use_shards(cluster.nodes[0], None)
+    cluster.start()
+    assert "watermarks" not in cluster.nodes[0].log
+    assert len(per_shard(cluster.nodes[0], "groups")) == sharded.SHARD_COUNTS[-1]
+    for name in (f"shards-{count}" for count in sharded.SHARD_COUNTS):
+        assert [int(message.value()) for message in consume(cluster, name)] == list(range(sharded.PARTITIONS))
+        assert cluster.etcd(keyspace=name).get(b"key") == name.encode()
 
 
 @pytest.mark.parametrize("fault", ["rolled back", "missing", "exchanged"])

@@ -40,7 +40,7 @@ extension NodeConfiguration {
             descriptorLimit: Descriptors.budget.limit,
             diskBytes: diskBytes
         )
-        return .automatic(min(1, capacity.shardCount))
+        return .automatic(capacity.shardCount)
     }
 
     /// The size of the file system that the data directory is on, or will be created on.

@@ -41,12 +41,16 @@ final class ShardHost: Sendable {
             fronts: configuration.fronts
         ) { shards[$0.number].wake() }
         http = HTTPFront(probes: HomeShardProbes(runtime: runtime), logger: log.logger)
+        let home = shards[ShardID.home.number]
+        // Every received frame goes to the home shard, so a connection on another loop costs wake-ups.
+        // That pays off if it takes encryption or bulk traffic away from the home shard.
+        let spreadsPeers = tls != nil || shards.count >= ShardMap.shardsForDedicatedHome
         transport = PeerTransport.make(
             for: configuration,
             tls: tls,
-            on: group,
+            on: spreadsPeers ? group : home.loop,
             runtime: runtime,
-            home: shards[ShardID.home.number]
+            home: home
         )
     }
 
