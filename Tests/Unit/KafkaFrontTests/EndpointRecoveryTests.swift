@@ -20,7 +20,8 @@ import Testing
             $0.shardBatches = []
         }
         let bytes = stripped.encoded
-        let level5 = bytes[0..<bytes.count - 3 - 5 * complete.nodes.count]
+        // Three empty lists, and per node its capacity (1), listeners (2) and shard batches (1).
+        let level5 = bytes[0..<bytes.count - 3 - 4 * complete.nodes.count]
         let image = try MetadataImage(decoding: level5)
         let control = try #require(restored.shard.engine.replicas[.control])
         #expect(control.machine.restore(from: image, in: control))
