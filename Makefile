@@ -22,6 +22,8 @@ RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(RELE
 	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked \
 	-Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
 BUILT := .build-release/release
+# The scratch copy to which Tools/mutants applies Tests/Mutants.
+MUTATED := --package-path .build-mutants/package
 
 # One build for the tests under the address sanitizer, the fuzzer and the audit: it is optimized and
 # counts edges for libFuzzer, which is linked into the program Fuzz alone. The other is optimized, too,
@@ -66,7 +68,7 @@ STEPS ?=
 RELEASED_COMMIT := 5426670
 RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
-.PHONY: help setup libraries build run test check format scenarios simulate replay probes mutants \
+.PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams robustness failover \
 	slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
@@ -81,7 +83,7 @@ setup: ## install the linters and third-party clients that tests and benchmarks 
 libraries: ## install the C libraries that the server links, if they are missing
 	@Tools/libraries
 
-build test scenarios simulate replay mutants model-mutants sanitize-address sanitize-thread leaks fuzz-build fuzz-samples \
+build test scenarios simulate mutants model-mutants sanitize-address sanitize-thread leaks fuzz-build fuzz-samples \
 	audit: libraries
 
 build: ## build the release binary, bin/martlet
@@ -117,7 +119,8 @@ lint: setup ## ruff, mypy and shellcheck, except on the files in Tools/lint-exem
 test-tools: setup ## test the scripts in Tools, and the manual's links
 	$(PYTHON) -m pytest -q -p no:cacheprovider --timeout 120 Tests/Tools
 
-check: ## check formatting, and that generated code is up to date
+check: ## check formatting, that generated code is up to date, and that the mutants apply
+	Tools/mutants check
 	swift format lint --strict --parallel --recursive $(FORMATTED)
 	MARTLET_MODULES=GenerateEtcdWire swift run --scratch-path .build-tools GenerateEtcdWire --check
 	MARTLET_MODULES=GenerateKafkaWire swift run --scratch-path .build-tools GenerateKafkaWire --check
@@ -128,34 +131,34 @@ format: ## format every Swift file in place
 scenarios: ## run only the text scenarios; REWRITE=1 accepts their current output
 	SCENARIOS_REWRITE=$(REWRITE) swift test --filter Scenario
 
-simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, LEASES=1, REPLACEMENTS=1
+simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, LEASES=1, REPLACEMENTS=1, COMBINED=1
 	swift build $(RELEASE) --product Simulator
 	$(BUILT)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) \
-		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(SEED),--seed $(SEED) --verbose, \
+		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) \
+		$(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(FROM) --seeds $(SEEDS) --twice $(TWICE))
-
-replay: ## replay the seeds that once failed
-	swift build $(RELEASE) --product Simulator
-	Tools/replay $(BUILT)/Simulator Tests/Simulation/seeds.txt
 
 probes: libraries ## report which coverage probes the simulation reaches: PROBE_SEEDS=1500 per mode (FROM=1)
 	swift build $(RELEASE) --product Simulator
-	@for kind in seeds streams access membership leases replacements; do \
+	@for kind in seeds streams access membership leases replacements combined; do \
 		[ $$kind = seeds ] && flag= || flag=--$$kind; \
 		$(BUILT)/Simulator $$flag --seed $(FROM) --seeds $(PROBE_SEEDS) --once >$(BUILT)/probes-$$kind.txt \
 			|| { cat $(BUILT)/probes-$$kind.txt; exit 1; }; \
 		tail -n 1 $(BUILT)/probes-$$kind.txt; \
 	done
 	@Tools/probes $(BUILT)/probes-seeds.txt $(BUILT)/probes-streams.txt $(BUILT)/probes-access.txt \
-		$(BUILT)/probes-membership.txt $(BUILT)/probes-leases.txt $(BUILT)/probes-replacements.txt
+		$(BUILT)/probes-membership.txt $(BUILT)/probes-leases.txt $(BUILT)/probes-replacements.txt \
+		$(BUILT)/probes-combined.txt
 
 mutants: ## plant each known bug and report the first seed that finds it
+	Tools/mutants apply
 	swift build $(subst .build-release,.build-mutants,$(RELEASE)) -Xswiftc -DMARTLET_MUTANTS \
-		--product Simulator
+		$(MUTATED) --product Simulator
 	.build-mutants/release/Simulator --mutants --seeds $(MUTANT_SEEDS)
 
 model-mutants: ## check that the model-based unit tests find their planted bugs
-	MARTLET_MODULES=Coordinators,Journal,Keyspace,RaftCore,Streams swift test -c release $(SYMBOLS) \
+	Tools/mutants apply
+	MARTLET_MODULES=Coordinators,Journal,Keyspace,RaftCore,Streams swift test -c release $(SYMBOLS) $(MUTATED) \
 		--scratch-path .build-model-mutants -Xswiftc -enable-testing -Xswiftc -DMARTLET_MUTANTS \
 		--filter 'Bug(Of[A-Za-z]+)?IsFound|MutantIsFound'
 

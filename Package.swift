@@ -271,11 +271,14 @@ let modules: [Module] = [
         name: "Simulation",
         layer: .verification,
         uses: [
-            "Access", "Bytes", "Checkers", "Controller", "Coordinators", "Environment", "EtcdWire",
-            "Groups", "Journal", "Keyspace", "KeyspaceModel", "Model", "PeerWire", "RaftCore",
-            "Segments", "Streams",
+            "Access", "Bytes", "Checkers", "Controller", "CoordinatorService", "Coordinators",
+            "Credentials", "Environment", "EtcdFront", "EtcdWire", "Groups", "HTTP2Wire", "Journal",
+            "KafkaFront",
+            "KafkaWire", "Keyspace", "KeyspaceModel", "Model", "NodeRuntime", "PeerWire",
+            "RaftCore",
+            "Segments", "Sessions", "Streams",
         ],
-        packages: [heap]
+        packages: [deque, heap]
     ),
 
     Module(

@@ -10,7 +10,7 @@ internal import Simulation
 ///     Simulator --streams                 with topics, coordinators and Kafka's clients
 ///     Simulator --access                  with users, whose clients must log in
 ///     Simulator --seeds 100 --traces      the hash of each seed's trace, for `make audit`
-///     Simulator --mutants                 the table of mutants (a build with MARTLET_MUTANTS)
+///     Simulator --mutants                 the table of mutants (the build of `make mutants`)
 @main
 struct Simulator: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -47,6 +47,12 @@ struct Simulator: AsyncParsableCommand {
     @Flag(help: "With topics, while nodes are replaced in overlapping steps over slow transfers.")
     var replacements = false
 
+    @Flag(help: "With topics, node replacements and authentication on both ports.")
+    var combined = false
+
+    @Option(help: "The largest number of shards on a node.")
+    var shards: Int?
+
     @Option(help: "Run each so-manieth seed twice, to check that it replays; 0: none.")
     var twice: UInt64 = 1
 
@@ -79,6 +85,7 @@ struct Simulator: AsyncParsableCommand {
         if access { campaign.options = { SimulationOptions(accessSeed: $0) } }
         if leases { campaign.options = { SimulationOptions(leaseSeed: $0) } }
         if replacements { campaign.options = { SimulationOptions(replacementSeed: $0) } }
+        if combined { campaign.options = { SimulationOptions(combinedSeed: $0) } }
         #if MARTLET_MUTANTS
         if mutants {
             let table = MutantTable(
@@ -98,10 +105,18 @@ struct Simulator: AsyncParsableCommand {
         #else
         guard !mutants, mutant == nil else {
             throw ValidationError(
-                "This build has no mutants: build with -Xswiftc -DMARTLET_MUTANTS."
+                "This build has no mutants: use the one that `make mutants` builds."
             )
         }
         #endif
+        if let shards {
+            guard shards > 0 else { throw ValidationError("--shards must be at least 1.") }
+            campaign.options = { [options = campaign.options] seed in
+                var options = options(seed)
+                options.shardsMax = shards
+                return options
+            }
+        }
         if traces { return campaign.printTraces(from: seed, count: seeds ?? 1) }
         let count = seeds ?? (minutes == nil ? 1 : nil)
         let (tally, cost) = await campaign.run(from: seed, count: count, minutes: minutes)

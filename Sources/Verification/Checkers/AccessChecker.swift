@@ -24,7 +24,7 @@ public struct AccessChecker {
             case .succeeded: try checkServed(operation)
             case .rejected(.permissionDenied, _): try checkDenied(operation)
             case .rejected(.notLoggedIn, _), .rejected(.loginEnded, _):
-                guard guardedSince != nil, !isFree(operation.request) else {
+                guard guardedSince != nil else {
                     throw Violation(.accessGranted, "nobody must log in: \(operation.line)")
                 }
             case .rejected, .notApplied, .unknown: continue
@@ -49,7 +49,7 @@ public struct AccessChecker {
             switch (operation.caller, operation.request) {
             case (.keeper, .compact): true
             case (.root, _), (.keeper, _): false
-            case (.guest, _), (.stranger, _): !isFree(operation.request)
+            case (.guest, _), (.stranger, _): true
             }
         guard guardedSince == nil || !isRightful else { return }
         throw Violation(.accessGranted, "a \(operation.caller) was refused: \(operation.line)")
@@ -66,7 +66,7 @@ public struct AccessChecker {
         }
     }
 
-    /// Leases are renewed for everybody.
+    /// A renewal is authorized before it is proposed, by a node that may not require logins yet.
     private func isFree(_ request: OperationRequest) -> Bool {
         if case .leaseKeepAlive = request { true } else { false }
     }

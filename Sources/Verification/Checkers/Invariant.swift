@@ -147,4 +147,7 @@ public enum Invariant: String, Sendable, CaseIterable {
 
     /// A node stops only for a cause that it names: no trap, no refusal to start.
     case orderlyStop = "X1"
+
+    /// Every response is well formed, arrives in order, and has an error only if the request allows it.
+    case wireProtocol = "X2"
 }

@@ -2,7 +2,10 @@ internal import Checkers
 
 /// Runs a whole cluster on one thread, from one seed.
 ///
-/// The nodes run production code on simulated disks, clocks and networks. Everything that happens is
+/// Each node runs the real `NodeRuntime` with the real fronts, on simulated disks, clocks and
+/// networks, and clients talk to it in bytes.
+///
+/// Everything that happens is
 /// an event in one queue, ordered by virtual time, and every random choice comes from the seed, so a
 /// seed replays exactly.
 ///
@@ -12,6 +15,7 @@ internal import Checkers
 public final class ClusterSimulation {
     private let context: SimulationContext
     private let host: NodeHost
+    private let clientNetwork: ClientNetwork
     private let faults: FaultInjector
     private let workloads: [any Workload]
     private let recovery: RecoveryPhase
@@ -36,16 +40,20 @@ public final class ClusterSimulation {
         host = NodeHost(cluster: cluster, network: network, monitors: monitors, budget: budget)
         let convergence = ConvergenceCheck(cluster, monitors: monitors)
 
-        let clients = KeyValueWorkload(host)
+        clientNetwork = ClientNetwork(cluster, peers: network)
+        let clients = KeyValueWorkload(clientNetwork, monitors: monitors)
         let transfers = LeadershipWorkload(host)
-        let alarms = AlarmWorkload(cluster, catalog: catalog)
+        let alarms = AlarmWorkload(clientNetwork, monitors: monitors)
         let upgrades = UpgradeWorkload(host)
         let registrations = RegistrationWorkload(cluster)
         let disruptor = MembershipDisruptor(host, transfers: transfers)
         workloads = [
-            clients, WatchWorkload(host), AccessWorkload(host), StreamWorkload(host),
+            clientNetwork, ProvisioningWorkload(clientNetwork, monitors: monitors), clients,
+            WatchWorkload(clientNetwork, monitors: monitors), AccessWorkload(clientNetwork),
+            StreamWorkload(clientNetwork, monitor: monitors.streams),
             TransientKeyspaceWorkload(cluster, catalog: catalog, convergence: convergence),
-            MembershipWorkload(host, disruptor: disruptor), transfers, alarms, upgrades,
+            MembershipWorkload(host, disruptor: disruptor, network: clientNetwork), transfers,
+            alarms, upgrades,
             registrations,
         ]
         faults = FaultInjector(
@@ -59,14 +67,14 @@ public final class ClusterSimulation {
             host: host,
             faults: faults,
             convergence: convergence,
-            workloads: workloads,
+            workloads: workloads + [faults.replacements],
             registrations: registrations
         )
         // Each observer may rely on what those before it have noted.
         host.observe(
             with: [
                 faults.replacements, monitors.storage, faults.disks, monitors.streams,
-                monitors.raft, monitors.keyspaces, disruptor,
+                monitors.keyspaces, monitors.raft, disruptor,
             ] + workloads
         )
     }
@@ -76,7 +84,7 @@ public final class ClusterSimulation {
         for workload in workloads { workload.start() }
         faults.start()
         recovery.start()
-        context.run()
+        context.run(afterEachEvent: host.wakeUpShards)
         if context.violation == nil {
             context.verify {
                 try host.monitors.keyspaces.checkHistories()
@@ -86,6 +94,8 @@ public final class ClusterSimulation {
         host.monitors.raft.markRareEvents()
         host.network.markLinkFaults()
         host.shutDown()
+        clientNetwork.shutDown()
+        context.discardEvents()
         return SimulationReport(
             seed: context.options.seed,
             traceHash: context.trace.hash,

@@ -1,7 +1,10 @@
 #if MARTLET_MUTANTS
+internal import Controller
 public import Coordinators
+public import EtcdFront
 public import Groups
 public import Journal
+public import KafkaFront
 public import Keyspace
 public import RaftCore
 public import Streams
@@ -16,6 +19,8 @@ public enum Mutant: Sendable {
     case partition(PartitionMutant)
     case coordinator(CoordinatorMutant)
     case compaction(CompactionMutant)
+    case etcd(EtcdMutant)
+    case kafka(KafkaMutant)
 
     /// Those of membership are planted in runs that change members, those of disks in runs that
     /// exchange them, those of users in runs that have some (`options(seed:)`).
@@ -27,6 +32,11 @@ public enum Mutant: Sendable {
             + PartitionMutant.allCases.map(Mutant.partition).filter(\.canShow)
             + CoordinatorMutant.allCases.map(Mutant.coordinator).filter(\.canShow)
             + CompactionMutant.allCases.map(Mutant.compaction).filter(\.canShow)
+            + frontMutants
+    }
+
+    private static var frontMutants: [Mutant] {
+        EtcdMutant.allCases.map(Mutant.etcd) + KafkaMutant.allCases.map(Mutant.kafka)
     }
 
     /// As people read it, the module first.
@@ -40,6 +50,8 @@ public enum Mutant: Sendable {
         case .partition(let mutant): "Partition: \(mutant)"
         case .coordinator(let mutant): "Coordinator: \(mutant)"
         case .compaction(let mutant): "Compaction: \(mutant)"
+        case .etcd(let mutant): "EtcdFront: \(mutant)"
+        case .kafka(let mutant): "KafkaFront: \(mutant)"
         }
     }
 
@@ -48,6 +60,8 @@ public enum Mutant: Sendable {
     var groups: GroupsMutant? { if case .groups(let mutant) = self { mutant } else { nil } }
     var keyspace: KeyspaceMutant? { if case .keyspace(let mutant) = self { mutant } else { nil } }
     var watch: WatchMutant? { if case .watch(let mutant) = self { mutant } else { nil } }
+    var etcd: EtcdMutant? { if case .etcd(let mutant) = self { mutant } else { nil } }
+    var kafka: KafkaMutant? { if case .kafka(let mutant) = self { mutant } else { nil } }
     var partition: PartitionMutant? {
         if case .partition(let mutant) = self { mutant } else { nil }
     }
@@ -83,6 +97,7 @@ extension Mutant {
             }
         if compaction != nil { options.streams.addKeys(seed: seed) }
         provoke(&options)
+        provoke(ofFronts: &options)
         return options
     }
 
@@ -126,8 +141,25 @@ extension Mutant {
             // Leases end while proposals take long, or are lost.
             options.faults = [.leases, .slowDisk, .sieges, .transfers]
             options.network = .calm
-        case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction:
+        case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
+            .etcd, .kafka:
             provoke(ofStreams: &options)
+        }
+    }
+
+    private func provoke(ofFronts options: inout SimulationOptions) {
+        switch self {
+        case .etcd(.timeoutIsReportedAsNoLeader):
+            // Proposals outlast the request timeout, and clients wait for it.
+            options.faults = [.diskStalls, .slowDisk, .clogging]
+            options.clientPatience = nil
+            options.shard.requestTimeoutTicks = 20
+        case .kafka(.loginIsNotRequired):
+            options.streams.requiresLogin = true
+            options.level = .newest
+        case .kafka(.fetchSkipsConfirmation): options.streams.nearPermille = 300
+        case .kafka(.resultsAreJoinedInShardOrder): options.streams.hastyProducers = 1
+        default: return
         }
     }
 
@@ -177,7 +209,8 @@ extension Mutant {
             // Many an end comes again while the producer is in its next transaction.
             options.streams.repeatsPermille = 400
             options.streams.transactionalProducers = 4
-        case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction:
+        case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
+            .etcd, .kafka:
             provoke(ofMoves: &options)
         }
     }
@@ -216,7 +249,8 @@ extension Mutant {
             options.shard.snapshotStallTicks = 5
             options.shard.snapshotEntries = 10
             options.shard.raft.catchUpEntries = 0
-        case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction:
+        case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
+            .etcd, .kafka:
             return
         }
     }
@@ -232,16 +266,17 @@ extension Mutant {
             .compaction(.tombstonesStay), .compaction(.roomIsForgotten),
             .compaction(.endIsIgnored), .compaction(.lastRecordGoes):
             false
-        case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction:
+        case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
+            .etcd, .kafka:
             true
         }
     }
 
     private var isOfStreams: Bool {
         switch self {
-        case .partition, .coordinator, .compaction: true
+        case .partition, .coordinator, .compaction, .kafka: true
         case .groups(let mutant): GroupsMutant.ofStreams.contains(mutant)
-        case .raft, .journal, .keyspace, .watch: false
+        case .raft, .journal, .keyspace, .watch, .etcd: false
         }
     }
 
@@ -250,7 +285,8 @@ extension Mutant {
         case .groups(.diskNotRecognised), .groups(.olderCopyNotRecognised),
             .groups(.speaksBeforeItIsKnown):
             true
-        case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction:
+        case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction,
+            .etcd, .kafka:
             false
         }
     }
@@ -259,9 +295,10 @@ extension Mutant {
         switch self {
         case .keyspace(.snapshotLeavesOldUsers), .keyspace(.snapshotForgetsUsers),
             .keyspace(.nestedOperationsAreFree), .keyspace(.endedLoginsMayAll),
-            .keyspace(.revocationTakesOthers):
+            .keyspace(.revocationTakesOthers), .etcd(.rangeIsNotAuthorized):
             true
-        case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction:
+        case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction,
+            .etcd, .kafka:
             false
         }
     }
@@ -275,7 +312,8 @@ extension Mutant {
             .groups(.staleMembersAreWanted), .groups(.snapshotHasLatestConfiguration),
             .groups(.formerNodesAreForgotten):
             true
-        case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction:
+        case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction,
+            .etcd, .kafka:
             false
         }
     }

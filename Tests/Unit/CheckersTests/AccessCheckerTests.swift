@@ -92,6 +92,7 @@ import Testing
         #expect(violation(.root, put("x", ""), refusal) == nil)
         #expect(violation(.root, put("x", ""), refusal, guardedSince: nil) == .accessGranted)
         let renewal = OperationRequest.leaseKeepAlive(LeaseKeepAliveRequest(id: 1))
-        #expect(violation(.root, renewal, refusal) == .accessGranted)
+        #expect(violation(.root, renewal, refusal) == nil)
+        #expect(violation(.root, renewal, .rejected(.permissionDenied, at: 30)) == .accessGranted)
     }
 }

@@ -12,14 +12,6 @@ import Testing
         #expect(report.violation == nil, "\(options)")
     }
 
-    /// `make replay` runs all of them in an optimized build.
-    @Test(arguments: TestSize.isFull ? FailedSeeds.all : Array(FailedSeeds.all.prefix(1)))
-    func aSeedThatFailedOncePasses(seed: UInt64) {
-        let options = SimulationOptions(seed: seed)
-        let report = ClusterSimulation.run(options)
-        #expect(report.violation == nil, "\(options)")
-    }
-
     @Test func aSeedReplaysExactly() {
         var options = SimulationOptions(seed: 7_001)
         options.faultSeconds = 2

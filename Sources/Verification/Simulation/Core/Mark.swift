@@ -5,7 +5,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     // What strikes processes.
     case settingsChanged
     case killed, poweredOff, poweredOffWithinWrite, poweredOffBeforeSync, paused, everybodyDied
-    case crashLoopBegun, diedWhileStarting
+    case crashLoopBegun, diedWhileStarting, shardStalled
     case diedAtBatch, diedAtJournalSync, diedAtFilling, diedAtNamingFile, diedAtKeepingFile
     case diedAtDeletingFile, diedAtJournalFolderSync
     case diedAtSnapshotWrite, diedAtSnapshotSync, diedAtNamingSnapshot, diedAtSnapshotFolderSync
@@ -17,6 +17,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     case frameLost, frameDuplicated, frameReplayedLate, frameDelayedLong, frameOverflowed
     case frameGarbled, chunkGarbled
     case frameReadByteByByte, frameStalled, framesCoalesced, resetWithinFrame, leftHalfOpen
+    case clientBytesDelayed, clientBytesFragmented, clientConnectionReset, requestRepeated
 
     // What strikes disks and clocks.
     case diskFilled, diskSlowed, diskStalled, spaceRanShort, diskTurnedReadOnly
@@ -24,14 +25,14 @@ public enum Mark: Int, CaseIterable, Sendable {
     case bitRotted, bitWorn, bitFlipped, sectorZeroed, sectorGarbled, sectorMisdirected,
         sectorUnreadable, writeLost
     case fileTruncated, fileLost, recordsRotted
-    case diskWiped, diskRolledBack, diskCopied, journalEndHurt, journalEndLost
+    case diskWiped, diskRolledBack, journalRolledBack, diskCopied, journalEndHurt, journalEndLost
     case clockChanged, clockLeapt, clockStopped
 
     // What operators do.
     case transferAsked, recordMissed, leaderLostAtRest, alarmRaised, alarmDisarmed
     case keyspaceCreationAsked, keyspaceDropAsked, keyspaceCreated, keyspaceDropped
     case passingKeyspaceWritten, passingKeyspaceRead
-    case accessChanged, authenticationEnabled, upgraded
+    case accessChanged, authenticationEnabled, upgraded, memberChangeSent
 
     // What nodes come to.
     case restarted, recoveredInFullyNewJournal, recoveredBehindSnapshot
@@ -56,6 +57,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     case transactionSucceeded, transactionFailed, futureRevisionRefused
     case lockTaken, guardedWrite, staleHolderRefused
     case compactedRead, compactedAtDeletion, historyExpired, outOfSpace, corruptionAlarmed
+    case connectedToOtherShard, loggedIn, saslLoggedIn, saslRejected
     case guestServed, permissionDenied, loginMissing, loginEnded
 
     // What leases meet.
@@ -68,7 +70,7 @@ public enum Mark: Int, CaseIterable, Sendable {
 
     // What Kafka's clients meet.
     case recordsAcknowledged, recordsKnownAlready, recordsOutOfOrder, recordsDeleted
-    case recordsReadFromDisk, replicaAskedForTheEnd
+    case recordsReadFromDisk, partitionsBatched
     case readerWentBack, producerFenced, transactionCommitted, transactionAborted
     case transactionsOffsetFound, generationAssigned, memberSentAway, offsetCommitted
     case lateCommitRefused, compactedRecordsSkipped, topicGrown, partitionRevoked

@@ -25,6 +25,7 @@ final class SimulationContext {
     }
 
     let options: SimulationOptions
+    let wakeUps = WakeUps()
     var phase = Phase.faulty
     /// Decides which faults happen, and when.
     var faultRandom: SeededGenerator
@@ -53,8 +54,8 @@ final class SimulationContext {
         queue.schedule(Event(node: node, action: action), at: time)
     }
 
-    /// Runs events until the run is finished or an invariant is violated, then discards the rest.
-    func run() {
+    /// Runs events until the run is finished or an invariant is violated.
+    func run(afterEachEvent: () -> Void) {
         while phase != .finished, violation == nil, let (time, event) = queue.next() {
             now = time
             trace.count(at: time)
@@ -64,10 +65,13 @@ final class SimulationContext {
                 queue.schedule(event, at: node.pausedUntil + UInt64(delay))
             } else {
                 verify(event.action)
+                afterEachEvent()
             }
         }
-        queue = EventQueue()
     }
+
+    /// Drops the remaining events, which retain the components.
+    func discardEvents() { queue = EventQueue() }
 
     /// Runs a check and records its violation, for callers that cannot throw.
     func verify(_ check: Action) {

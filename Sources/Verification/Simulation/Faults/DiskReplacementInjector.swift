@@ -3,16 +3,18 @@ internal import Controller
 internal import Groups
 internal import Model
 
-/// Replaces a node's disks with empty ones or older copies, or damages the end of a journal.
+/// Wipes a node's volumes, rolls all or one of them back, or damages the end of a journal.
 ///
-/// The other nodes must reject the node before it casts a vote or acknowledges an entry
-/// (`RaftObserver.counts`).
-final class DiskReplacementInjector: SimulationComponent, NodeObserver {
-    /// A copy of all volumes of a node.
+/// The other nodes must reject the node before it casts a vote or acknowledges an entry.
+final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload {
+    /// A copy of some volumes of a node.
     private struct Backup {
-        var images: [DiskImage]
-        var boots: UInt64
-        var watermark: NodeLife
+        /// The images by shard; nil for a volume that was not copied.
+        var images: [DiskImage?]
+        /// The watermarks of the copied journals, likewise.
+        var watermarks: [NodeLife?]
+        /// The boot counter, if the whole data directory was copied.
+        var boots: UInt64?
     }
 
     let context: SimulationContext
@@ -20,65 +22,92 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver {
     private let disks: DiskFaultInjector
     /// Backups that are yet to be restored, by node index.
     private var backups: [Backup?]
-    /// For a node whose journal's end was damaged, its watermark before that, until it restarts.
-    private var watermarksBeforeDamage: [NodeLife?]
+    /// By node index, a journal whose end was damaged and its watermark before, until the restart.
+    private var damagedEnds: [(shard: Int, watermark: NodeLife)?]
 
     init(_ host: NodeHost, disks: DiskFaultInjector) {
         context = host.context
         self.host = host
         self.disks = disks
         backups = host.cluster.nodes.map { _ in nil }
-        watermarksBeforeDamage = host.cluster.nodes.map { _ in nil }
+        damagedEnds = host.cluster.nodes.map { _ in nil }
     }
 
     func inject(_ fault: FaultClass, into node: SimulatedNode) {
         // A pending restore goes first: after a wipe the budget rarely allows another loss.
         for node in host.cluster.nodes where !node.hasReplacedDisk {
             guard let backup = backups[node.index] else { continue }
-            guard replaceDisks(of: node, with: backup) else { return }
-            mark(.diskRolledBack)
-            backups[node.index] = nil
+            if restore(backup, on: node) {
+                mark(backup.boots == nil ? .journalRolledBack : .diskRolledBack)
+                backups[node.index] = nil
+            } else if backup.boots == nil, faultRandom.happens(permille: 200) {
+                // An idle shard's journal never advances, so its copy would never be older.
+                backups[node.index] = nil
+            }
             return
         }
         switch fault {
         case .diskWiped: wipe(node)
         case .journalEndHurt: damageJournalEnd(of: node)
-        default: backUp(node)
+        case .journalRolledBack where node.volumes.count > 1:
+            backUp(node, only: faultRandom.below(node.volumes.count))
+        default: backUp(node, only: nil)
         }
     }
 
     private func wipe(_ node: SimulatedNode) {
         // A sole founder would found a new cluster on an empty disk.
         guard options.founders > 1 || node.index > 0 else { return }
+        let watermark = NodeLife(incarnation: Incarnation(1_000_000 + node.starts), batch: 0)
         let empty = Backup(
             images: node.volumes.map { _ in DiskImage() },
-            boots: 0,
-            watermark: NodeLife(incarnation: Incarnation(1_000_000 + node.starts), batch: 0)
+            watermarks: node.volumes.map { _ in watermark },
+            boots: 0
         )
-        if replaceDisks(of: node, with: empty) { mark(.diskWiped) }
+        guard restore(empty, on: node) else { return }
+        node.incarnation = watermark.incarnation
+        mark(.diskWiped)
     }
 
-    private func backUp(_ node: SimulatedNode) {
-        guard backups[node.index] == nil, let watermark = node.process?.durableWatermark,
+    private func backUp(_ node: SimulatedNode, only shard: Int?) {
+        guard backups[node.index] == nil, let watermarks = node.process?.durableWatermarks,
             !host.budget.decidesAlone(node)
         else { return }
         mark(.diskCopied)
-        let images = node.volumes.map { $0.disk.image() }
-        backups[node.index] = Backup(images: images, boots: node.boots, watermark: watermark)
+        let isCopied = node.volumes.indices.map { shard ?? $0 == $0 }
+        backups[node.index] = Backup(
+            images: zip(isCopied, node.volumes).map { $0 ? $1.disk.image() : nil },
+            watermarks: zip(isCopied, watermarks).map { $0 ? $1 : nil },
+            boots: shard == nil ? node.boots : nil
+        )
     }
 
-    /// Damages one of the two newest journal files.
+    private func restore(_ backup: Backup, on node: SimulatedNode) -> Bool {
+        guard takeDown(node, toReturnAt: backup.watermarks) else { return false }
+        log("node \(node.id): volumes are replaced, back to \(backup.watermarks)")
+        for (shard, image) in backup.images.enumerated() {
+            guard let image else { continue }
+            node.volumes[shard].disk.replace(with: image)
+            noteLoss(of: shard, on: node)
+        }
+        node.boots = backup.boots ?? node.boots
+        return true
+    }
+
+    /// Damages one of the two newest files of a journal.
     ///
     /// Lost batches at the end cannot always be told from a torn write. The node either reports
     /// damage, as for any other file, or starts as an older copy of itself.
     private func damageJournalEnd(of node: SimulatedNode) {
-        guard let current = node.process?.durableWatermark, current.batch > 0,
+        let shard = faultRandom.below(node.volumes.count)
+        guard let current = node.process?.durableWatermarks[shard], current.batch > 0,
             !host.budget.decidesAlone(node)
         else { return }
         let older = NodeLife(incarnation: node.incarnation, batch: current.batch - 1)
-        guard takeDown(node, toReturnAt: older) else { return }
-        watermarksBeforeDamage[node.index] = current
-        let volume = node.volumes[0]
+        guard takeDown(node, toReturnAt: node.volumes.indices.map { $0 == shard ? older : nil })
+        else { return }
+        damagedEnds[node.index] = (shard, current)
+        let volume = node.volumes[shard]
         let newest = volume.disk.files.filter { $0.path.hasPrefix("journal/journal-") }.suffix(2)
         let path = faultRandom.pick(Array(newest)).path
         disks.killAndDamage(path, on: volume, of: node, by: faultRandom.pick(Damage.allCases))
@@ -87,34 +116,29 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver {
 
     /// Decides whether a damaged journal end has lost batches that the other nodes know of.
     func nodeStarted(_ node: SimulatedNode, _ process: NodeProcess) {
-        guard let before = watermarksBeforeDamage[node.index].take() else { return }
-        let recovered = process.durableWatermark
-        node.hasReplacedDisk = !recovered.holds(before)
+        guard let (shard, before) = damagedEnds[node.index].take() else { return }
+        node.hasReplacedDisk = !process.durableWatermarks[shard].holds(before)
         guard node.hasReplacedDisk else { return }
-        host.budget.noteReplacedDisk(of: node, recovered)
         mark(.journalEndLost)
-        host.monitors.raft.lostDisk(of: node.id)
+        noteLoss(of: shard, on: node)
     }
 
-    private func replaceDisks(of node: SimulatedNode, with backup: Backup) -> Bool {
-        guard takeDown(node, toReturnAt: backup.watermark) else { return false }
-        log("node \(node.id): the disk is replaced, back to \(backup.watermark)")
-        for (volume, image) in zip(node.volumes, backup.images) { volume.disk.replace(with: image) }
-        node.boots = backup.boots
-        node.incarnation = backup.watermark.incarnation
-        host.monitors.raft.lostDisk(of: node.id)
-        return true
+    private func noteLoss(of shard: Int, on node: SimulatedNode) {
+        node.volumes[shard].isOutdated = true
+        if shard == ShardID.home.number { host.monitors.raft.lostDisk(of: node.id) }
     }
 
     /// Kills the node if every other node with its own disk has seen a later watermark of it.
-    private func takeDown(_ node: SimulatedNode, toReturnAt watermark: NodeLife) -> Bool {
+    private func takeDown(_ node: SimulatedNode, toReturnAt watermarks: [NodeLife?]) -> Bool {
         guard host.budget.mayDamage(node), !node.hasReplacedDisk, node.isRunning else {
             return false
         }
         let witnesses = host.cluster.nodes.filter { $0 !== node && !$0.hasReplacedDisk }
         let isDetectable = witnesses.allSatisfy { witness in
-            let seen = witness.process?.home.shard.heardLife(of: node.id)
-            return !witness.mayStop && seen.map { !watermark.holds($0) } ?? false
+            !witness.mayStop
+                && watermarks.areOlder {
+                    witness.process?.home.shard.heardLife(of: node.id, shard: $0)
+                }
         }
         guard isDetectable else { return false }
         for witness in witnesses { witness.disarm() }
@@ -122,7 +146,23 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver {
         node.isDamaged = true
         node.hasReplacedDisk = true
         host.monitors.catalog.noteDataLoss()
-        host.budget.noteReplacedDisk(of: node, watermark)
+        host.budget.noteReplacedDisk(of: node, watermarks)
         return true
+    }
+
+    /// Requires every member with an outdated volume to have been rejected.
+    func pendingConvergence() -> Violation? {
+        host.cluster.healedMembers.first { $0.volumes.contains(where: \.isOutdated) }
+            .map { Violation(.recovery, "node \($0.id) runs on an outdated journal") }
+    }
+}
+
+extension [NodeLife?] {
+    /// Whether any of these watermarks, indexed by shard, is older than the one that a peer knows.
+    func areOlder(than known: (ShardID) -> NodeLife?) -> Bool {
+        enumerated().contains { shard, watermark in
+            guard let watermark, let known = known(ShardID(shard)) else { return false }
+            return !watermark.holds(known)
+        }
     }
 }

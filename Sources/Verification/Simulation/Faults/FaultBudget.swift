@@ -18,7 +18,7 @@ final class FaultBudget: SimulationComponent {
     /// Such a proposal may commit much later.
     private var joiningVoters: [NodeID] = []
     /// Replaced disks that the other nodes have not yet durably recorded as outdated.
-    private var unrecordedDisks: [(node: SimulatedNode, watermark: NodeLife)] = []
+    private var unrecordedDisks: [(node: SimulatedNode, watermarks: [NodeLife?])] = []
 
     init(cluster: Cluster, network: PeerNetwork, catalog: GroupCatalog) {
         context = cluster.context
@@ -31,10 +31,10 @@ final class FaultBudget: SimulationComponent {
 
     func noteVoterRequest(for node: NodeID) { joiningVoters.append(node) }
 
-    /// Notes the watermark of the disk that the node comes back with.
-    func noteReplacedDisk(of node: SimulatedNode, _ watermark: NodeLife) {
+    /// Notes the watermarks, by shard, of the replaced journals that the node comes back with.
+    func noteReplacedDisk(of node: SimulatedNode, _ watermarks: [NodeLife?]) {
         unrecordedDisks.removeAll { $0.node === node }
-        unrecordedDisks.append((node, watermark))
+        unrecordedDisks.append((node, watermarks))
     }
 
     /// Whether a replaced disk can be detected only from the memory of the other nodes.
@@ -42,17 +42,22 @@ final class FaultBudget: SimulationComponent {
     /// If they crashed now, more would be lost than a cluster can survive (ADR 13). No other fault is
     /// injected until they have rejected the node or written down what they know.
     var awaitsRejection: Bool {
-        unrecordedDisks.removeAll { !$0.node.hasReplacedDisk || isRecorded($0.node, $0.watermark) }
+        unrecordedDisks.removeAll { !$0.node.hasReplacedDisk || isRecorded($0.node, $0.watermarks) }
         return unrecordedDisks.contains { !$0.node.isLeftBroken }
     }
 
-    private func isRecorded(_ node: SimulatedNode, _ watermark: NodeLife) -> Bool {
+    private func isRecorded(_ node: SimulatedNode, _ watermarks: [NodeLife?]) -> Bool {
         cluster.nodes.allSatisfy { other in
             guard !other.hasReplacedDisk else { return true }
             guard let known = other.metadata?.node(node.id), let status = other.status(.control),
                 status.durableIndex >= status.appliedIndex
             else { return false }
-            return !watermark.holds(known.life)
+            let batches = [known.life.batch] + known.shardBatches
+            return watermarks.areOlder { shard in
+                batches.dropFirst(shard.number).first.map {
+                    NodeLife(incarnation: known.life.incarnation, batch: $0)
+                }
+            }
         }
     }
 

@@ -21,7 +21,7 @@ final class FaultInjector: SimulationComponent {
         .kill, .powerLoss, .powerLossWithinWrite, .everybodyDies, .pause, .crashLoops, .faultPoints,
         .faultPoints, .partitions, .flapping, .clogging, .halfOpenConnections, .diskFull,
         .spaceErrors, .readOnlyDisk, .slowDisk, .diskStalls, .syncError, .readError, .bitRot,
-        .bitRot, .clockDrift, .clockLeaps, .clockStops, .quota, .alarms, .versions,
+        .bitRot, .clockDrift, .clockLeaps, .clockStops, .quota, .alarms, .versions, .shardStalls,
     ]
 
     init(

@@ -19,6 +19,7 @@ final class ProcessFaultInjector: SimulationComponent {
             faultRandom.pick(node.volumes).disk.changesUntilPowerFails = faultRandom.below(40)
         case .everybodyDies: cutAllPower()
         case .pause: pause(node, for: faultRandom.between(1_000_000...options.electionTime * 5))
+        case .shardStalls: stallShard(of: node)
         case .crashLoops: beginCrashLoop(node)
         case .faultPoints: armFaultPoint(node)
         case .clockDrift:
@@ -43,6 +44,16 @@ final class ProcessFaultInjector: SimulationComponent {
         mark(.paused)
         node.pausedUntil = now + duration
         node.resumesInOrder = faultRandom.happens(permille: 500)
+    }
+
+    /// Stops one shard's thread while the others run, which delays the messages between them.
+    private func stallShard(of node: SimulatedNode) {
+        guard let shards = node.process?.shards, shards.count > 1 else { return }
+        let shard = faultRandom.pick(shards)
+        let duration = faultRandom.between(1_000_000...options.electionTime * 3)
+        log("\(shard) stalls for \(duration / 1_000_000) ms")
+        mark(.shardStalled)
+        shard.stalledUntil = now + duration
     }
 
     private func beginCrashLoop(_ node: SimulatedNode) {

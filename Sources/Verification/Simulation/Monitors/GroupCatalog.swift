@@ -9,12 +9,12 @@ internal import Streams
 /// The Raft groups that exist in a run, and which of them `RaftMonitor` follows.
 final class GroupCatalog: SimulationComponent {
     let context: SimulationContext
-    /// The keyspaces that exist from the start.
-    let keyspaceGroups: [GroupID]
-    /// The control group and `keyspaceGroups`.
-    let fixedGroups: [GroupID]
+    /// The groups that exist from the start: the control group and the default keyspace.
+    let fixedGroups: [GroupID] = [.control, .defaultKeyspace]
+    /// The keyspaces that `KeyValueWorkload` uses.
+    private(set) var keyspaceGroups: [GroupID]
     /// Keyspaces that were created during the run and not dropped yet, in order of creation.
-    private(set) var transientKeyspaces: [GroupID] = []
+    private(set) var createdKeyspaces: [GroupID] = []
     /// All partitions and coordinators, with their latest known placement.
     private(set) var streamGroups: [ReplicatedGroup] = []
     private(set) var partitions: [GroupID] = []
@@ -28,18 +28,20 @@ final class GroupCatalog: SimulationComponent {
 
     init(_ context: SimulationContext) {
         self.context = context
-        keyspaceGroups = (0..<context.options.keyspaces).map { GroupID(UInt64($0) + 2) }
-        fixedGroups = [.control] + keyspaceGroups
+        keyspaceGroups = context.options.keyspaces > 0 ? [.defaultKeyspace] : []
     }
 
-    /// The fixed groups that receive writes.
+    /// The keyspaces that receive writes, or the control group if there are none.
     var busyGroups: [GroupID] { keyspaceGroups.isEmpty ? [.control] : keyspaceGroups }
+
+    /// The groups that every member has a replica of for the whole run.
+    var permanentGroups: [GroupID] { fixedGroups + keyspaceGroups.dropFirst() }
 
     var activeStreamGroups: [GroupID] { partitions + activeCoordinators }
 
     /// The followed groups that were created during the run.
     var followedDynamicGroups: [GroupID] {
-        hasLostData ? [] : transientKeyspaces + activeStreamGroups
+        hasLostData ? [] : createdKeyspaces + activeStreamGroups
     }
 
     /// Whether `RaftMonitor` follows the group.
@@ -63,11 +65,16 @@ final class GroupCatalog: SimulationComponent {
 
     func noteDataLoss() { hasLostData = true }
 
-    func addKeyspace(_ group: GroupID) { transientKeyspaces.append(group) }
+    func addClientKeyspace(_ group: GroupID) {
+        keyspaceGroups.append(group)
+        addKeyspace(group)
+    }
+
+    func addKeyspace(_ group: GroupID) { createdKeyspaces.append(group) }
 
     func dropKeyspace(_ group: GroupID) {
-        guard let index = transientKeyspaces.firstIndex(of: group) else { return }
-        droppedKeyspaces.insert(transientKeyspaces.remove(at: index))
+        guard let index = createdKeyspaces.firstIndex(of: group) else { return }
+        droppedKeyspaces.insert(createdKeyspaces.remove(at: index))
     }
 
     func addPartition(_ partition: ReplicatedGroup) {
@@ -92,10 +99,16 @@ final class GroupCatalog: SimulationComponent {
         return true
     }
 
-    /// The initial state of every group that was created during the run and still exists.
-    var dynamicSeeds: [GroupSeed] {
+    /// The initial state of the groups on a shard that were created during the run and still exist.
+    func dynamicSeeds(on shard: ShardID, of map: ShardMap) -> [GroupSeed] {
+        dynamicSeeds.filter {
+            (coordinators.contains($0.id) ? .home : map.shard(of: $0.id)) == shard
+        }
+    }
+
+    private var dynamicSeeds: [GroupSeed] {
         let founders = (1...options.founders).map { ReplicaID(UInt64($0)) }
-        let keyspaces = transientKeyspaces.map {
+        let keyspaces = createdKeyspaces.map {
             GroupSeed(
                 id: $0,
                 source: .keyspace(Keyspace()),

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Checkers
+internal import Controller
 internal import EtcdWire
 internal import Groups
 internal import Journal
@@ -7,7 +8,7 @@ internal import Keyspace
 internal import KeyspaceModel
 internal import Model
 
-/// Compares the replicas of the fixed keyspaces after every turn, and checks their histories at the
+/// Compares the replicas of the clients' keyspaces after every turn, and checks their histories at the
 /// end of the run.
 final class KeyspaceMonitor: SimulationComponent, TurnObserver {
     private struct LeaseKey: Hashable {
@@ -21,20 +22,35 @@ final class KeyspaceMonitor: SimulationComponent, TurnObserver {
     let context: SimulationContext
     let all: [ObservedKeyspace]
     private let raft: RaftMonitor
+    private let catalog: GroupCatalog
     /// The log index of the last renewal that a leader wrote of each lease.
     private var renewals: [LeaseKey: LogIndex] = [:]
 
     init(raft: RaftMonitor, catalog: GroupCatalog) {
         context = catalog.context
         self.raft = raft
-        all = catalog.keyspaceGroups.map { ObservedKeyspace(group: $0) }
+        self.catalog = catalog
+        all = [nil, ObservedKeyspace.secondName].prefix(context.options.keyspaces).map {
+            ObservedKeyspace(name: $0)
+        }
+    }
+
+    /// Learns the group of the second keyspace as soon as any node has applied its creation.
+    func turnComputed(_ effects: ShardEffects, on host: ShardHost) {
+        for observed in all where observed.group == nil && host.observed.hasNewMetadata {
+            guard let name = observed.name, let record = host.shard.metadata?.keyspace(named: name)
+            else { continue }
+            observed.group = record.group
+            catalog.addClientKeyspace(record.group)
+        }
     }
 
     func turnEnded(_ effects: ShardEffects, on host: ShardHost) throws(Violation) {
-        for observed in all where host.owns(observed.group) {
-            guard let machine = host.shard.keyspace(observed.group),
-                let index = host.shard.status(observed.group)?.appliedIndex,
-                host.observed.advance(observed.group, to: index)
+        for observed in all {
+            guard let group = observed.group, host.owns(group),
+                let machine = host.shard.keyspace(group),
+                let index = host.shard.status(group)?.appliedIndex,
+                host.observed.advance(group, to: index)
             else { continue }
             try observed.record(machine.keyspace, at: now)
             try observed.compare(machine.keyspace, at: index, on: host.node.id)
@@ -81,7 +97,7 @@ final class KeyspaceMonitor: SimulationComponent, TurnObserver {
         _ status: GroupStatus
     ) throws(Violation) {
         guard let retention = options.shard.historyRetention,
-            let current = shard.keyspace(observed.group)?.keyspace.revision,
+            let group = observed.group, let current = shard.keyspace(group)?.keyspace.revision,
             let request = try? CompactionRequest(decoding: body)
         else { return }
         observed.history.operations.append(

@@ -22,6 +22,20 @@ extension ObservedBatch {
         )
     }
 
+    /// The batches of a fetch response, which must all be complete.
+    static func all(in bytes: ByteSlice) throws(Violation) -> [ObservedBatch] {
+        var batches: [ObservedBatch] = []
+        var rest = bytes
+        while !rest.isEmpty {
+            guard let count = RecordBatch.byteCount(atStartOf: rest), count <= rest.count,
+                let batch = try? StoredBatch(stamped: rest[0..<count])
+            else { throw Violation(.wireProtocol, "a fetched batch is truncated or malformed") }
+            batches.append(try ObservedBatch(observing: batch))
+            rest = rest[count..<rest.count]
+        }
+        return batches
+    }
+
     /// Each at its own offset; nil if one cannot be read.
     private static func records(of batch: StoredBatch) -> [Record]? {
         guard let sent = try? RecordBatch(batch.received), var reader = sent.records else {

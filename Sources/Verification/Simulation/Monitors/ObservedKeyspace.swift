@@ -6,7 +6,12 @@ internal import Model
 
 /// What all replicas of one keyspace did, as seen from outside.
 final class ObservedKeyspace {
-    let group: GroupID
+    static let secondName = "second"
+
+    /// The name that clients select it by, or nil for the default keyspace.
+    let name: String?
+    /// Nil until the keyspace has been created.
+    var group: GroupID?
     var history = History()
 
     /// When it was first seen that whoever does something here must have logged in.
@@ -26,7 +31,10 @@ final class ObservedKeyspace {
         var access: AccessTable
     }
 
-    init(group: GroupID) { self.group = group }
+    init(name: String?) {
+        self.name = name
+        group = name == nil ? .defaultKeyspace : nil
+    }
 
     /// Notes the revisions that no replica had before; the changes of each come whole.
     func record(_ keyspace: Keyspace, at now: UInt64) throws(Violation) {
@@ -115,7 +123,7 @@ final class ObservedKeyspace {
     ) -> Violation {
         Violation(
             .snapshotEquality,
-            "node \(node)'s state of group \(group) at index \(index) is \(own), another's "
+            "node \(node)'s state of keyspace \(name ?? "default") at index \(index) is \(own), another's "
                 + "\(others ?? "unknown")"
         )
     }

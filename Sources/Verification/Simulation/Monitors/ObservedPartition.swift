@@ -7,6 +7,7 @@ internal import Streams
 /// What all replicas of one partition did, as seen from outside.
 final class ObservedPartition {
     let group: GroupID
+    let place: TopicPartition
     var log: PartitionObserver
     private var states = StatesByIndex()
 
@@ -20,10 +21,11 @@ final class ObservedPartition {
     /// Up to where the log of each node's last boot was looked at.
     private var seen: [NodeID: (boot: UInt64, end: Offset)] = [:]
 
-    init(group: GroupID, name: String, tombstoneMilliseconds: Int64) {
+    init(group: GroupID, place: TopicPartition, tombstoneMilliseconds: Int64) {
+        self.place = place
         self.group = group
         self.tombstoneMilliseconds = tombstoneMilliseconds
-        log = PartitionObserver(name: name)
+        log = PartitionObserver(name: "\(place.topic.text)-\(place.partition)")
     }
 
     /// Holds a replica against the others: what is new in its log, and all else that it knows.
@@ -98,6 +100,7 @@ final class ObservedPartition {
     }
 
     func noteCompaction(before end: Offset, at time: UInt64) {
+        guard !compactions.contains(where: { $0.end >= end }) else { return }
         compactions.append((end, time))
     }
 

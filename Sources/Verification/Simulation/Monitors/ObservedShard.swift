@@ -10,6 +10,14 @@ struct ObservedShard {
     var isStorageChanged = true
     /// Whether an append was running when the current turn began.
     var wasAppending = false
+    /// Whether the metadata has changed in the current turn.
+    private(set) var hasNewMetadata = true
+    private var metadataVersion: UInt64?
+
+    mutating func beginTurn(metadataVersion version: UInt64) {
+        hasNewMetadata = version != metadataVersion
+        metadataVersion = version
+    }
 
     /// Notes the group's applied index, and returns whether it differs from the last one.
     mutating func advance(_ group: GroupID, to index: LogIndex) -> Bool {

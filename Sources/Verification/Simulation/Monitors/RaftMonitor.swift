@@ -23,7 +23,7 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
         observer = RaftObserver(voters: context.options.founders)
     }
 
-    func began(_ group: ReplicatedGroup) { observer.began(group.group, with: group.founders) }
+    func began(_ group: GroupID, with founders: [NodeID]) { observer.began(group, with: founders) }
 
     /// Whether the node believes that it leads the group although a newer leader exists.
     func isStaleLeader(_ node: NodeID, of group: GroupID) -> Bool {
@@ -89,7 +89,9 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
 
     func turnComputed(_ effects: ShardEffects, on host: ShardHost) throws(Violation) {
         for fact in effects.facts { try observe(fact, on: host) }
-        guard options.changesMembers, let removed = host.shard.metadata?.removed else { return }
+        guard host.observed.hasNewMetadata, let removed = host.shard.metadata?.removed else {
+            return
+        }
         for member in removed { observer.removed(member.id) }
     }
 
@@ -130,7 +132,8 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
         for group in groups { try observer.deletes(group, on: node) }
     }
 
-    func turnEnded(_ effects: ShardEffects, on host: ShardHost) throws(Violation) {
+    /// Reports the log positions of the replicas that a turn has changed.
+    func observeProgress(on host: ShardHost) throws(Violation) {
         let isStorageChanged = host.observed.isStorageChanged
         host.observed.isStorageChanged = false
         for group in catalog.fixedGroups + catalog.followedDynamicGroups where host.owns(group) {
@@ -155,19 +158,36 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
     }
 
     /// Checks that what the frame's votes and acknowledgements promise is on disk.
-    func sends(_ frame: ByteSlice, from node: NodeID) throws(Violation) {
+    func sends(_ frame: ByteSlice, from node: SimulatedNode) throws(Violation) {
         do {
             var reader = try PeerFrameReader(frame, isSound: true)
             while let item = try reader.next() {
-                guard case .raft(let group, let message) = item, catalog.isFollowed(group) else {
-                    continue
-                }
-                try sends(message, of: group, from: node)
+                guard case .raft(let group, let message) = item else { continue }
+                if node.hasReplacedDisk { try checkSilence(message, of: group, from: node) }
+                if catalog.isFollowed(group) { try sends(message, of: group, from: node.id) }
             }
         } catch {
             throw error as? Violation
                 ?? Violation(.orderlyStop, "node \(node) cannot read its own frame: \(error)")
         }
+    }
+
+    /// Checks that a replica in an outdated journal grants no vote and acknowledges no entry.
+    private func checkSilence(
+        _ message: Message,
+        of group: GroupID,
+        from node: SimulatedNode
+    ) throws(Violation) {
+        guard node.process?.owner(of: group).volume.isOutdated == true else { return }
+        switch message.body {
+        case .voteReply(let reply) where reply.isGranted && !reply.isPreVote: break
+        case .appendReply(.accepted): break
+        default: return
+        }
+        throw Violation(
+            .recovery,
+            "node \(node.id) takes part in group \(group) with an outdated journal"
+        )
     }
 
     private func sends(_ message: Message, of group: GroupID, from node: NodeID) throws(Violation) {

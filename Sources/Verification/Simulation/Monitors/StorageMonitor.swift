@@ -22,7 +22,8 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
         guard !damaged.isEmpty else {
             // A dynamic group may have lost entries too. A second damaged node could then leave
             // it without a leader, so the node still counts against the fault budget.
-            let hasDynamicGroups = options.keyspacePause > 0 || options.streams.isOn
+            let hasDynamicGroups =
+                options.keyspaces > 1 || options.keyspacePause > 0 || options.streams.isOn
             let mayLackData =
                 hasDynamicGroups && recoveries.contains(where: \.mayLackDynamicGroups)
                 || node.volumes.contains { !$0.unrepairedPaths.isEmpty }

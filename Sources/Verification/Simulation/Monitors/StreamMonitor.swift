@@ -11,12 +11,14 @@ internal import Streams
 /// turn.
 final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
     let context: SimulationContext
-    /// The topic's partitions, by partition index.
+    /// The partitions of both topics, in the order in which they were created.
     private(set) var partitions: [ObservedPartition] = []
     /// How many processes have crashed.
     ///
     /// Only a crash may lose records that were not synced.
     private(set) var crashCount = 0
+    /// How many reads of records from disk have begun.
+    private(set) var diskReadCount = 0
     private let cluster: Cluster
     private let raft: RaftMonitor
     private let catalog: GroupCatalog
@@ -35,7 +37,9 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
 
     /// Learns of new groups and placements as soon as any node has applied them.
     func turnComputed(_ effects: ShardEffects, on host: ShardHost) {
-        guard options.streams.isOn, let image = host.shard.metadata else { return }
+        diskReadCount += effects.recordReads.count
+        guard options.streams.isOn, host.observed.hasNewMetadata, let image = host.shard.metadata
+        else { return }
         if options.movesReplicas { observeMoves(image) }
         if coordinators.isEmpty, !image.coordinators.isEmpty {
             let all = image.coordinators.map(\.group)
@@ -43,24 +47,40 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
                 SimulatedTopic.coordinatedNames.map { SimulatedTopic.coordinator(of: $0, in: all) }
             ).sorted()
             catalog.addCoordinators(image.coordinators, active: active)
-            for group in image.coordinators { raft.began(group) }
+            for group in image.coordinators { raft.began(group.group, with: group.founders) }
             coordinators = active.map { ObservedCoordinator(group: $0) }
         }
-        guard partitions.count < options.streams.partitionsMax,
-            let topic = image.topic(named: SimulatedTopic.name),
-            topic.partitions.count > partitions.count
-        else { return }
-        if !partitions.isEmpty { mark(.topicGrown) }
-        for partition in topic.partitions[partitions.count...] {
+        for topic in image.topics { observePartitions(of: topic) }
+    }
+
+    private func observePartitions(of topic: TopicRecord) {
+        let name = ByteSlice(topic.name)
+        let known = partitions.count { $0.place.topic == name }
+        if known > 0, topic.partitions.count > known { mark(.topicGrown) }
+        for (index, partition) in topic.partitions.enumerated().dropFirst(known) {
             catalog.addPartition(partition)
-            raft.began(partition)
+            raft.began(partition.group, with: partition.founders)
             partitions.append(
                 ObservedPartition(
                     group: partition.group,
-                    name: "partition \(partitions.count)",
+                    place: TopicPartition(topic: name, partition: Int32(index)),
                     tombstoneMilliseconds: options.streams.compaction.tombstoneMilliseconds
                 )
             )
+        }
+    }
+
+    /// Notes the compactions that leaders propose, which bound what readers may find missing.
+    func wrote(_ batch: JournalBatch) {
+        guard options.streams.keys > 0 else { return }
+        for entry in batch.entries {
+            guard let partition = partitions.first(where: { $0.group == entry.group }),
+                (try? CommandHeader(decoding: entry.payload))?.kind == .changePartition,
+                case .compact(let end, _)? = try? PartitionCommand(
+                    decoding: CommandHeader.body(of: entry.payload)
+                )
+            else { continue }
+            partition.noteCompaction(before: end, at: now)
         }
     }
 

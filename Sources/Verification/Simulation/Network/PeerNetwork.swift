@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Checkers
-internal import Groups
 internal import Model
+internal import NodeRuntime
 
 /// The transport between nodes: it carries frames over simulated links and connections.
 final class PeerNetwork: SimulationComponent {
@@ -93,7 +93,7 @@ final class PeerNetwork: SimulationComponent {
         context.mix(bytes)
         let (frame, isGarbled) = links.carry(bytes)
         if isGarbled { mark(.frameGarbled) }
-        process.home.receive(frame, from: cluster.nodes[source].id, isIntact: !isGarbled)
+        process.runtime.receive(frame, from: cluster.nodes[source].id, isVerified: !isGarbled)
     }
 
     /// Closes the connections of a crashed node.
@@ -107,6 +107,14 @@ final class PeerNetwork: SimulationComponent {
             else { continue }
             leaveHalfOpen(from: source, to: target)
         }
+    }
+
+    /// The other nodes that are running and can exchange frames with this one.
+    func connectedPeers(of node: SimulatedNode) -> [NodeID] {
+        cluster.nodes.filter {
+            $0 !== node && $0.isRunning && links.isOpen(from: node.index, to: $0.index)
+                && links.isOpen(from: $0.index, to: node.index)
+        }.map(\.id)
     }
 
     /// Counts the faults that the links have injected by themselves.

@@ -53,13 +53,9 @@ final class Cluster: SimulationComponent {
         }
         return image.member(node.id) != nil
     }
-
-    /// The member records with which the cluster is founded.
-    var founderRecords: [MemberRecord] {
-        founders.map { MemberRecord(id: $0.id, peerURLs: [$0.peerURL], isLearner: false) }
-    }
 }
 
 extension SimulatedNode {
-    var peerURL: String { "http://node-\(id):1" }
+    var hostName: String { "node-\(id)" }
+    var peerURL: String { "http://\(hostName):2380" }
 }

@@ -27,10 +27,20 @@ final class NodeHost: SimulationComponent {
         turnObservers = components.compactMap { $0 as? any TurnObserver }
     }
 
+    /// Schedules the shards whose mailboxes or worker pools have received something.
+    func wakeUpShards() {
+        while let (index, shard) = context.wakeUps.next() {
+            cluster.nodes[index].process?.shards[shard.number].wakeUp()
+        }
+    }
+
     /// Breaks the reference cycles through observers and processes at the end of a run.
     func shutDown() {
         observe(with: [])
-        for node in cluster.nodes { node.process.take()?.terminate() }
+        for process in cluster.nodes.compactMap({ $0.process.take() }) {
+            process.terminate()
+            for shard in process.shards { shard.discardSessions() }
+        }
     }
 
     /// Ends the process.
@@ -107,7 +117,7 @@ final class NodeHost: SimulationComponent {
         considerUpgrade(node)
         node.mayStop = node.volumes.contains { $0.disk.faults.mayFail }
         let process: NodeProcess
-        do throws(NodeProcess.StartFailure) {
+        do throws(ShardRecovery.Failure) {
             process = try NodeProcess(node, host: self, options: settings(for: node))
         } catch {
             return try retryStart(node, after: error)
@@ -135,7 +145,7 @@ final class NodeHost: SimulationComponent {
     /// Only a disk fault that is in effect may make a start fail.
     private func retryStart(
         _ node: SimulatedNode,
-        after failure: NodeProcess.StartFailure
+        after failure: ShardRecovery.Failure
     ) throws(Violation) {
         log("node \(node.id) fails to start: \(failure)")
         let disks = node.volumes.map(\.disk)
@@ -149,6 +159,15 @@ final class NodeHost: SimulationComponent {
             if lostPower { disk.losePower() } else { disk.restart() }
         }
         start(node, after: 50_000_000)
+    }
+
+    /// Restarts a node with the newest binary, because the cluster has raised its feature level before
+    /// the node could register.
+    func upgrade(_ node: SimulatedNode) {
+        log("node \(node.id) is too old for the cluster and is upgraded")
+        node.level = .newest
+        crash(node, losesPower: false)
+        start(node, after: 1_000_000)
     }
 
     /// Upgrades an old binary in half of its starts, once the cluster knows every founder's version.

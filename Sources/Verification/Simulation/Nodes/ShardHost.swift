@@ -1,113 +1,167 @@
 internal import Bytes
 internal import Checkers
+internal import Environment
 internal import Groups
+internal import Keyspace
 internal import Model
+internal import NodeRuntime
+internal import Sessions
 
-/// Drives one shard of one process: its ticks, its turns and their effects.
+/// The thread of one shard: it decides when the real `ShardRuntime` ticks, runs a turn and reads its
+/// mailbox.
 final class ShardHost: SimulationComponent, CustomStringConvertible {
     let context: SimulationContext
     let node: SimulatedNode
-    let volume: SimulatedVolume
+    let id: ShardID
     let nodeHost: NodeHost
-    let shard: Shard
     let recovery: ShardRecovery
+    let mailbox: ShardMailbox
     var observed = ObservedShard()
+    /// Until this time the thread does not run, while the node's other shards do.
+    var stalledUntil: UInt64 = 0
+    /// False after a crash.
+    ///
+    /// The runtime may still finish its turn, but nothing leaves the process.
+    private(set) var isAlive = true
     private(set) var tickedAt: UInt64 = 0
-    private var storage: StorageModel?
-    private var effects = ShardEffects()
-    private var isTurnDue = false
+    /// Whether the current turn began by reading the mailbox, which that of a tick does not.
+    private(set) var hasReadMailbox = true
+    private let workers: SimulatedWorkers
+    /// Nil only during initialization, because its environment refers to this object.
+    private var runtime: ShardRuntime?
+    private var isDrainScheduled = false
 
-    init(_ node: SimulatedNode, host: NodeHost, shard: Shard, recovery: ShardRecovery) {
+    init(_ recovery: ShardRecovery, of node: SimulatedNode, in process: NodeRuntime, host: NodeHost)
+    {
         context = host.context
         self.node = node
-        volume = node.volumes[0]
-        nodeHost = host
-        self.shard = shard
         self.recovery = recovery
-        storage = StorageModel(host: self, journal: recovery.journal, snapshots: recovery.snapshots)
+        id = recovery.id
+        nodeHost = host
+        mailbox = process.mailbox(of: id)
+        workers = SimulatedWorkers { [wakeUps = context.wakeUps, index = node.index, id] in
+            wakeUps.add(node: index, shard: id)
+        }
+        let devices = ShardDevices(self)
+        let storage = StorageModel(self)
+        let interceptor = TurnInterceptor(self, storage: storage)
+        let environment = ShardEnvironment(
+            scheduler: devices,
+            storage: storage,
+            network: interceptor,
+            clock: devices,
+            wallClock: devices,
+            random: devices,
+            workers: workers,
+            observer: interceptor
+        )
+        runtime = ShardRuntime(recovery.shard, of: process, environment: environment)
     }
 
-    var description: String { "node \(node.id)" }
-    var isAlive: Bool { storage != nil }
+    var shard: Shard { recovery.shard }
+    var volume: SimulatedVolume { node.volumes[id.number] }
+    var description: String { "node \(node.id) shard \(id)" }
 
-    func owns(_ group: GroupID) -> Bool { true }
+    func owns(_ group: GroupID) -> Bool { shard.owner(of: group) == id }
 
     func start() { run(after: 1_000) { self.tick() } }
 
-    func terminate() { storage = nil }
+    func terminate() {
+        isAlive = false
+        // The crash may have happened within a turn, which must not be reentered.
+        schedule(after: 0) { self.discardSessions() }
+    }
+
+    func discardSessions() {
+        if let runtime { SimulatedFronts.discardSessions(of: runtime, options: options) }
+    }
 
     /// Schedules work on the shard's thread.
     ///
-    /// A pause delays it and a crash cancels it.
+    /// A pause or a stall delays it and a crash cancels it.
     func run(after delay: UInt64, _ action: @escaping SimulationContext.Action) {
+        runInBackground(after: delay) { [self] in
+            guard isFaulty, now < stalledUntil else { return try action() }
+            run(after: stalledUntil - now, action)
+        }
+    }
+
+    /// Schedules work on another thread of the process, which a stall of the shard does not delay.
+    func runInBackground(after delay: UInt64, _ action: @escaping SimulationContext.Action) {
+        guard isAlive else { return }
         schedule(after: delay, on: node) { if self.isAlive { try action() } }
     }
 
-    /// Calls the shard directly at the current time, and schedules a turn.
+    /// Calls the shard directly, bypassing the fronts, and schedules a turn.
     func call(_ body: (Shard) -> Void) {
+        guard shard.isReady else { return }
         shard.advance(to: node.clock.reading(at: now))
         body(shard)
-        requestTurn()
+        runtime?.requestTurn()
     }
 
-    func receive(_ frame: ByteSlice, from source: NodeID, isIntact: Bool) {
-        let declined = shard.counters.appendsDeclined
-        shard.noteTime(node.clock.reading(at: now))
-        shard.receive(frame, from: source, isSound: isIntact)
-        if shard.counters.appendsDeclined > declined { mark(.followerLackedMemory) }
-        if shard.hasWork { requestTurn() }
+    /// Creates the session of a new client connection, or nil if the shard accepts none yet.
+    func makeSession(on port: ClientNetwork.Port) -> (any ProtocolSession)? {
+        guard let runtime, shard.isReady else { return nil }
+        return SimulatedFronts.makeSession(on: port, of: runtime, options: options)
     }
 
-    func complete(_ completion: StorageCompletion) {
-        let carried = shard.counters.entriesCarried
-        shard.completed(completion)
-        if shard.counters.entriesCarried > carried { mark(.entriesCarriedForward) }
-        requestTurn()
+    func scheduleTurn() {
+        run(after: context.delayRandom.between(UInt64(1_000)...100_000)) { self.runtime?.runTurn() }
+    }
+
+    /// Schedules what other threads have asked for: reading the mailbox and running worker jobs.
+    func wakeUp() {
+        for ticket in workers.takeNewTickets() {
+            let delay = isFaulty ? context.delayRandom.heavyTailed(200_000) : 100_000
+            runInBackground(after: delay) { self.workers.run(ticket) }
+        }
+        guard !isDrainScheduled, !mailbox.isEmpty else { return }
+        isDrainScheduled = true
+        let isSlow = isFaulty && options.has(.shardStalls) && node.volumes.count > 1
+        let delay =
+            isSlow
+            ? context.delayRandom.heavyTailed(100_000)
+            : context.delayRandom.between(UInt64(1_000)...100_000)
+        run(after: delay) { [self] in
+            isDrainScheduled = false
+            runtime?.drainMailbox()
+        }
     }
 
     private func tick() {
         tickedAt = now
+        for group in nodeHost.monitors.catalog.keyspaceGroups where owns(group) {
+            shard.keyspace(group)?.watches.pace = options.watchPace
+        }
         run(after: node.clock.trueDuration(options.shard.tickNanoseconds)) { self.tick() }
-        call { _ in }
+        if id == .home, options.changesMembers { node.process?.reportConnections(nodeHost.network) }
+        hasReadMailbox = false
+        runtime?.tick()
+        hasReadMailbox = true
+    }
+}
+
+/// The clocks, randomness and scheduler of one shard.
+private final class ShardDevices: ShardScheduler, Environment.Clock, WallClock, RandomSource {
+    private unowned let host: ShardHost
+    private var random: SeededGenerator
+
+    init(_ host: ShardHost) {
+        self.host = host
+        random = SeededGenerator(
+            seed: host.options.seed &+ host.node.starts << 32,
+            subsystem: "process",
+            number: 100 * host.node.index + host.id.number
+        )
     }
 
-    func requestTurn() {
-        guard !isTurnDue else { return }
-        isTurnDue = true
-        run(after: context.delayRandom.between(UInt64(1_000)...100_000)) { try self.turn() }
-    }
+    var now: Instant { host.node.clock.reading(at: host.now) }
 
-    private func turn() throws(Violation) {
-        isTurnDue = false
-        shard.advance(to: node.clock.reading(at: now))
-        shard.turn(into: &effects)
-        for fact in effects.facts {
-            log("\(self): \(fact)")
-            context.mix(fact.fingerprint)
-            if let probe = fact.mark { mark(probe) }
-        }
-        for observer in nodeHost.turnObservers { try observer.turnComputed(effects, on: self) }
-        for fact in effects.facts { try nodeHost.stopIfFatal(fact, on: node) }
-        guard let storage, !nodeHost.crashIfArmed(node, at: .turnBegun) else { return }
-        observed.wasAppending = storage.isAppending
-        for job in effects.journalJobs { try storage.submit(job) }
-        for job in effects.snapshotJobs { storage.submit(job) }
-        for read in effects.recordReads {
-            run(after: options.diskLatency) { [self] in
-                shard.completed(RecordReader(on: volume.disk, in: "groups").run(read))
-                requestTurn()
-            }
-        }
-        for (number, frame) in effects.frames.enumerated() {
-            let isPastHalf = 2 * number >= effects.frames.count
-            if isPastHalf, nodeHost.crashIfArmed(node, at: .halfOfFrames) { return }
-            let bytes = frame.bytes.joined
-            try nodeHost.monitors.raft.sends(bytes, from: node.id)
-            nodeHost.network.send(bytes, from: node, to: frame.target)
-        }
-        try nodeHost.monitors.streams.observeDeletions(in: effects, on: self)
-        if nodeHost.crashIfArmed(node, at: .framesSent) { return }
-        for observer in nodeHost.turnObservers { try observer.turnEnded(effects, on: self) }
-        if !nodeHost.crashIfArmed(node, at: .answersGiven), shard.hasWork { requestTurn() }
-    }
+    /// Virtual time begins after the timestamp that all simulated records have.
+    var milliseconds: Int64 { 1_000_000 + Int64(host.now / 1_000_000) }
+
+    func next() -> UInt64 { random.next() }
+
+    func scheduleTurn(afterIO: Bool) { host.scheduleTurn() }
 }

@@ -89,3 +89,7 @@ extension SimulatedNode {
 
     func keyspace(_ group: GroupID) -> Keyspace? { shard(of: group)?.keyspace(group)?.keyspace }
 }
+
+extension SimulatedNode: Equatable {
+    static func == (left: SimulatedNode, right: SimulatedNode) -> Bool { left === right }
+}

@@ -25,6 +25,8 @@ final class SimulatedVolume {
     var slowdown: UInt64 = 1
     /// Nanoseconds that are added to the next write.
     var stall: UInt64 = 0
+    /// Whether the journal was wiped or rolled back, so that its replicas must never vote again.
+    var isOutdated = false
     /// Every path that was ever corrupted.
     ///
     /// A damaged file stays until nothing needs it.

@@ -1,56 +1,85 @@
 internal import Bytes
 internal import Checkers
+internal import DequeModule
 internal import Groups
 internal import Journal
 internal import Model
+internal import NodeRuntime
 
 /// The journal and snapshot threads of one shard.
 ///
 /// A journal job is written at one moment and becomes durable at a later one, so a crash can fall
 /// between the two. The power can also fail in the middle of either step.
-final class StorageModel: SimulationComponent {
+final class StorageModel: SimulationComponent, ShardStorage {
     let context: SimulationContext
     private unowned let host: ShardHost
     private let journal: JournalThread<SimulatedDisk>
     private let snapshots: SnapshotThread<SimulatedDisk>
     /// The first job is running while `isJournalBusy`.
-    private var journalJobs: [JournalJob] = []
+    private var journalJobs = Deque<JournalJob>()
     private var isJournalBusy = false
     private var snapshotJobs: [SnapshotJob] = []
+    /// Completions in the mailbox.
+    private var posted: [StorageCompletion] = []
     /// Whether the next append repeats the previous one, which found the disk full.
     private var isAppendRetried = false
+    /// Whether the journal is to be sealed after the queued jobs.
+    private var isSealRequested = false
     /// Whether the shard waits for an append, behind which it may be collecting more entries.
-    private(set) var isAppending = false
+    private var isAppending = false
 
-    init(
-        host: ShardHost,
-        journal: JournalThread<SimulatedDisk>,
-        snapshots: SnapshotThread<SimulatedDisk>
-    ) {
+    init(_ host: ShardHost) {
         context = host.context
         self.host = host
-        self.journal = journal
-        self.snapshots = snapshots
+        journal = host.recovery.journal
+        snapshots = host.recovery.snapshots
     }
-
-    /// The number of the last journal batch that is on disk.
-    var durableBatchNumber: UInt64 { journal.durableBatchNumber }
 
     private var node: SimulatedNode { host.node }
     private var nodeHost: NodeHost { host.nodeHost }
 
-    func submit(_ job: JournalJob) throws(Violation) {
-        host.observed.isStorageChanged = true
-        if case .append(let batch) = job {
+    /// Shows a turn's journal jobs to the monitors, before the turn's frames are checked.
+    func observe(_ jobs: [JournalJob]) throws(Violation) {
+        noteCompletions()
+        host.observed.wasAppending = isAppending
+        if !jobs.isEmpty { host.observed.isStorageChanged = true }
+        for case .append(let batch) in jobs {
             log("\(host) appends \(batch.summary)")
             if !isAppendRetried { try nodeHost.monitors.raft.wrote(batch, on: node.id) }
             try nodeHost.monitors.keyspaces.wrote(batch, on: host.shard)
+            nodeHost.monitors.streams.wrote(batch)
             isAppending = true
         }
-        journalJobs.append(job)
+    }
+
+    func submit(_ jobs: [JournalJob]) {
+        journalJobs += jobs
         guard !isJournalBusy else { return }
         isJournalBusy = true
-        host.run(after: 5_000) { self.beginJournalJob() }
+        host.runInBackground(after: 5_000) { self.beginJournalJob() }
+    }
+
+    func sealJournal() {
+        isSealRequested = true
+        host.runInBackground(after: 5_000) { if !self.isJournalBusy { self.rest() } }
+    }
+
+    func submit(_ read: RecordRead) -> Bool {
+        guard !isFaulty || !context.delayRandom.happens(permille: 10) else { return false }
+        host.runInBackground(after: options.diskLatency) { [self] in
+            mark(.recordsReadFromDisk)
+            host.mailbox.post(.records(RecordReader(on: host.volume.disk, in: "groups").run(read)))
+        }
+        return true
+    }
+
+    func measureDiskSpace() {
+        host.runInBackground(after: 100_000) { [self] in
+            let free = node.volumes.map(\.disk).compactMap { disk in
+                disk.faults.capacity.map { $0 - disk.usedBytes }
+            }
+            host.mailbox.post(.diskSpace(availableBytes: UInt64(max(0, free.min() ?? 1 << 40))))
+        }
     }
 
     private func beginJournalJob() {
@@ -58,7 +87,7 @@ final class StorageModel: SimulationComponent {
         let completion = journal.begin(job)
         guard !crashIfPowerFailed(), !crashBeforeSync(job) else { return }
         if let completion { return finishJournalJob(completion) }
-        host.run(after: nextLatency()) { self.sync(job) }
+        host.runInBackground(after: nextLatency()) { self.sync(job) }
     }
 
     private func sync(_ job: JournalJob) {
@@ -73,20 +102,28 @@ final class StorageModel: SimulationComponent {
     private func finishJournalJob(_ completion: StorageCompletion?) {
         journalJobs.removeFirst()
         if let completion { deliver(completion) }
-        guard journalJobs.isEmpty else { return host.run(after: 1_000) { self.beginJournalJob() } }
+        guard journalJobs.isEmpty else {
+            return host.runInBackground(after: 1_000) { self.beginJournalJob() }
+        }
         isJournalBusy = false
-        // Production seals the journal after an idle period. Here any pause may count as one.
-        let isIdle = context.delayRandom.happens(permille: 300)
+        rest()
+    }
+
+    private func rest() {
+        // The runtime asks for a seal after an idle period. Here any pause may count as one.
+        let isIdle = isSealRequested || context.delayRandom.happens(permille: 300)
+        isSealRequested = false
         if let completion = journal.rest() ?? (isIdle ? journal.seal() : nil) {
             deliver(completion)
         }
         _ = crashIfPowerFailed()
     }
 
-    func submit(_ job: SnapshotJob) {
-        snapshotJobs.append(corrupting(job))
+    func submit(_ jobs: [SnapshotJob]) {
+        let wasIdle = snapshotJobs.isEmpty
+        snapshotJobs += jobs.map(corrupting)
         if snapshotJobs.count > 2 { mark(.snapshotsCrossed) }
-        if snapshotJobs.count == 1 { scheduleSnapshotJobs() }
+        if wasIdle { scheduleSnapshotJobs() }
     }
 
     /// Flips a bit of some received chunks where no frame checksum covers it, as bad memory would.
@@ -101,7 +138,7 @@ final class StorageModel: SimulationComponent {
     }
 
     private func scheduleSnapshotJobs() {
-        host.run(after: 2 * nextLatency()) { try self.runSnapshotJobs() }
+        host.runInBackground(after: 2 * nextLatency()) { try self.runSnapshotJobs() }
     }
 
     private func runSnapshotJobs() throws(Violation) {
@@ -121,12 +158,20 @@ final class StorageModel: SimulationComponent {
     }
 
     private func deliver(_ completion: StorageCompletion) {
-        host.run(after: 10_000) { [self] in
-            host.observed.isStorageChanged = true
+        host.mailbox.post(.storage(completion))
+        // The monitors must learn of the completion in the same turn as the shard.
+        posted.append(completion)
+    }
+
+    /// Notes the completions that the shard has read from its mailbox before the current turn.
+    private func noteCompletions() {
+        guard !posted.isEmpty, host.hasReadMailbox else { return }
+        host.observed.isStorageChanged = true
+        for completion in posted {
             if case .appended = completion { (isAppending, isAppendRetried) = (false, false) }
             if case .full = completion { isAppendRetried = true }
-            host.complete(completion)
         }
+        posted.removeAll(keepingCapacity: true)
     }
 
     private func nextLatency() -> UInt64 {

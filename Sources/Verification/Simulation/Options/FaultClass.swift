@@ -5,10 +5,10 @@ public enum FaultClass: String, CaseIterable, Sendable {
     case shortReads, resets, halfOpenConnections, garbledChunks
     case partitions, flapping, sieges
     case kill, powerLoss, powerLossWithinWrite, powerLossBeforeSync, everybodyDies, pause,
-        quickRestart, crashLoops, faultPoints
+        quickRestart, crashLoops, faultPoints, shardStalls
     case diskFull, spaceErrors, readOnlyDisk, slowDisk, diskStalls, syncError, readError, bitRot
     case tornParts, garbageSectors
-    case diskWiped, diskRolledBack, journalEndHurt
+    case diskWiped, diskRolledBack, journalRolledBack, journalEndHurt
     case clockDrift, clockLeaps, clockStops
     case compaction, leases, stalledWatchers, transfers, quota, alarms, keyspaces
     case versions, settings
@@ -21,5 +21,7 @@ public enum FaultClass: String, CaseIterable, Sendable {
     var absencePermille: Int { self == .access ? 1_000 : 300 }
 
     /// Exchanges of disks, which strike in some runs only: a node is lost by each.
-    static let exchanges: [FaultClass] = [.diskWiped, .diskRolledBack, .journalEndHurt]
+    static let exchanges: [FaultClass] = [
+        .diskWiped, .diskRolledBack, .journalRolledBack, .journalEndHurt,
+    ]
 }

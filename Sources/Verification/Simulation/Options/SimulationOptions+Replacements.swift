@@ -35,6 +35,18 @@ extension SimulationOptions {
         }
     }
 
+    /// A run that combines Kafka clients, node replacements and authentication on both ports.
+    public init(combinedSeed seed: UInt64) {
+        self.init(replacementSeed: seed)
+        var random = SeededGenerator(seed: seed, subsystem: "combined")
+        faults.append(.access)
+        streams.requiresLogin = true
+        proposesMemberChanges = false
+        clients = random.between(2...4)
+        // The front accepts a membership change only while the cluster is healthy.
+        faultPause = random.pick([600_000_000, 2_000_000_000])
+    }
+
     /// Whether replicas of partitions move between nodes in this run.
     var movesReplicas: Bool { streams.movePause > 0 || replacesNodes }
 }

@@ -41,6 +41,10 @@ public struct SimulationOptions: Sendable {
 
     /// Whether those changes are replacements, after which the old node never runs again.
     var replacesNodes = false
+    /// Whether half of those changes bypass the etcd front and its health checks.
+    var proposesMemberChanges = true
+    /// The largest number of shards on a node.
+    public var shardsMax = 4
 
     /// How long between two things that are done with keyspaces that come and go, in nanoseconds;
     /// zero: there are none.
@@ -286,7 +290,14 @@ public struct SimulationOptions: Sendable {
 
     var changesMembers: Bool { memberPause > 0 }
 
-    func shardCount(ofNode index: Int) -> Int { 1 }
+    /// The number of shards on a node, which differs between nodes.
+    func shardCount(ofNode index: Int) -> Int {
+        var random = SeededGenerator(seed: seed, subsystem: "shards", number: index)
+        return min(shardsMax, random.pick([1, 1, 2, 2, 3, 4]))
+    }
+
+    /// The time after which a node fails a request, in nanoseconds.
+    var requestTimeout: UInt64 { shard.tickNanoseconds * UInt64(shard.requestTimeoutTicks) }
 
     /// The shard settings of a binary of the given level, which lacks newer settings.
     func shard(at level: FeatureLevel) -> ShardSettings {
@@ -303,7 +314,7 @@ extension SimulationOptions: CustomStringConvertible {
     public var description: String {
         let raft = shard.raft
         return """
-            seed \(seed): \(nodes) nodes, \(keyspaces) keyspaces, \(clients) clients, \
+            seed \(seed): \(nodes) nodes with \((0..<nodes).map(shardCount)) shards, \(keyspaces) keyspaces, \(clients) clients, \
             \(watchers) watchers, \(keys) keys, \(faultSeconds) s of \
             \(faults.map(\.rawValue).joined(separator: " "))
               clients: rest \(clientPause / 1_000_000) ms, patience \

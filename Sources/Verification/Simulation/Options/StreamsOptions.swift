@@ -29,6 +29,8 @@ struct StreamsOptions: Sendable {
 
     /// Of the consumer protocol.
     var consumers = 0
+    /// Whether the listener requires SASL.
+    var requiresLogin = false
 
     /// Of a thousand requests, how many come a second time, later.
     var repeatsPermille = 30
@@ -76,6 +78,8 @@ struct StreamsOptions: Sendable {
         hastyProducers = haste.pick([0, 1])
         var nearness = SeededGenerator(seed: seed, subsystem: "streams' near readers")
         nearPermille = nearness.pick([0, 300])
+        var logins = SeededGenerator(seed: seed, subsystem: "SASL")
+        requiresLogin = logins.happens(permille: 200)
         var chance = SeededGenerator(seed: seed, subsystem: "whether streams have keys")
         if chance.happens(permille: 500) { addKeys(seed: seed) }
     }
@@ -108,7 +112,7 @@ extension SimulationOptions {
         shard.snapshotAgeInRecordMemories = random.pick([200, shard.snapshotAgeInRecordMemories])
         // Days that pass at once end everything that a coordinator or a partition remembers.
         faults.removeAll { $0 == .clockLeaps }
-        level = max(level, .streams)
+        level = max(level, streams.requiresLogin ? .access : .streams)
         var chance = SeededGenerator(seed: seed, subsystem: "whether partitions move")
         if chance.happens(permille: 400) { addMoves() }
         var haste = SeededGenerator(seed: seed, subsystem: "whether partitions move all the time")

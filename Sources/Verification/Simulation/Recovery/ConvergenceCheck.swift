@@ -18,7 +18,7 @@ final class ConvergenceCheck {
     }
 
     func pending() throws(Violation) -> Violation? {
-        for group in monitors.catalog.fixedGroups {
+        for group in monitors.catalog.permanentGroups {
             if let pending = pendingReplication(of: group) { return pending }
         }
         for keyspace in monitors.keyspaces.all {
@@ -69,8 +69,8 @@ final class ConvergenceCheck {
     /// Compares all replicas in full, and requires every lease to have expired.
     private func remainingLeases(in observed: ObservedKeyspace) throws(Violation) -> Violation? {
         for node in cluster.healedMembers {
-            guard let keyspace = node.keyspace(observed.group),
-                let index = node.status(observed.group)?.appliedIndex
+            guard let group = observed.group, let keyspace = node.keyspace(group),
+                let index = node.status(group)?.appliedIndex
             else { continue }
             try observed.compare(keyspace, at: index, on: node.id, isThorough: true)
             guard keyspace.leases.isEmpty else {
@@ -96,7 +96,7 @@ final class ConvergenceCheck {
         let moving = monitors.catalog.streamGroups.filter(\.moves.areUnderWay).map(\.group)
         return cluster.nodes.flatMap { node -> [String] in
             guard node.isRunning else { return ["  node \(node.id): down"] }
-            return (monitors.catalog.fixedGroups + moving).compactMap { group in
+            return (monitors.catalog.permanentGroups + moving).compactMap { group in
                 guard let status = node.status(group), let members = node.members(group) else {
                     return nil
                 }

@@ -1,24 +1,16 @@
-internal import Access
 internal import Checkers
 internal import KeyspaceModel
-internal import Model
 
-/// As whom a client calls, where users are made.
-///
-/// It logs in where it must, at the node that it then calls, and keeps the login, on other nodes too, until
-/// it is refused for it.
+/// The user that a client calls as, in runs with authentication.
 struct ClientIdentity {
     /// The users; each has a role of the same name.
     enum User: String, CaseIterable {
         case root, keeper, guest
     }
 
-    private let user: User
+    let user: User
     private let caller: Caller
     private var random: SeededGenerator
-
-    /// As it was told when it logged in; it may have ended since.
-    private var known = Login.none
 
     init(place: Int, options: SimulationOptions) {
         random = SeededGenerator(seed: options.seed, subsystem: "identity", number: place)
@@ -51,21 +43,5 @@ struct ClientIdentity {
         }
         let nested = TxnRequest(success: [RequestOp(request: hidden)])
         return .txn(TxnRequest(success: [RequestOp(request: .requestTxn(nested))]))
-    }
-
-    /// What the call bears; nothing while nobody must log in.
-    mutating func login(as caller: Caller, by access: AccessTable) -> Login {
-        guard caller != .stranger else { return .none }
-        if known == .none, access.isEnabled {
-            known = access.user(named: user.rawValue).map { Login($0.login) } ?? .none
-        }
-        return known
-    }
-
-    mutating func learn(_ outcome: OperationOutcome) {
-        switch outcome {
-        case .rejected(.notLoggedIn, _), .rejected(.loginEnded, _): known = .none
-        case .succeeded, .rejected, .notApplied, .unknown: return
-        }
     }
 }

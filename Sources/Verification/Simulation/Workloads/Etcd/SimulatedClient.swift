@@ -1,18 +1,12 @@
 internal import Bytes
 internal import Checkers
 internal import KeyspaceModel
-internal import Model
 
-/// One client: calls one thing at a time on some node, and remembers what it learned.
+/// Generates the requests of one client from what its earlier responses told it.
 struct SimulatedClient {
     let place: Int
 
-    /// Which of the keyspaces it uses.
-    let keyspace: Int
     var random: SeededGenerator
-    var call: Call?
-    var nextRequest: UInt64 = 1
-    var successesSinceHeal = 0
 
     /// What it has seen: the newest revision, and of each key the newest mod revision.
     private var revision: Int64 = 1
@@ -27,30 +21,9 @@ struct SimulatedClient {
     private var valueCount = 0
     private let compacts: Bool
 
-    /// The node that it called last, if that one answered.
-    var home: Int?
-
-    /// The node that it calls whatever happens, and until when.
-    var stay: (node: Int, until: UInt64)?
-
-    struct Call {
-        var request: UInt64
-        var node: Int
-        var boot: UInt64
-
-        /// How often a leader had been elected before.
-        var elections: Int
-
-        /// Its place in the history.
-        var operation: Int
-
-        /// With which the node was asked.
-        var login = Login.none
-    }
-
     init(place: Int, options: SimulationOptions) {
         self.place = place
-        keyspace = place % options.keyspaces
+
         random = SeededGenerator(seed: options.seed, subsystem: "client", number: place)
         modRevisions = [Int64](repeating: 0, count: options.keys)
         lessee = Lessee(place: place, options: options)
@@ -215,7 +188,7 @@ extension SimulatedClient {
     ) {
         lessee.learn(request, outcome, invoked: invoked)
         lockUser.learn(request, outcome)
-        identity.learn(outcome)
+
         switch (request, outcome) {
         case (_, .succeeded(.put(let response), _)):
             see(response.header)

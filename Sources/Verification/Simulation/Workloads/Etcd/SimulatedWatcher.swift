@@ -1,28 +1,16 @@
 internal import Bytes
 internal import Checkers
-internal import Keyspace
 internal import KeyspaceModel
 
 /// One watcher: follows some keys, and resumes on another node when it is cut off.
 struct SimulatedWatcher {
-    let place: Int
-    let keyspace: Int
     var random: SeededGenerator
     var history: WatchHistory
 
-    /// Where it is attached; nil while it looks for a node.
-    var node: Int?
-
     /// The next revision it has not heard of; nil before its first creation.
     private(set) var position: Int64?
-    var isWritable = true
-
-    /// Streams of earlier lives are not taken for this one's.
-    private var streamBase: UInt64 = 0
 
     init(place: Int, options: SimulationOptions) {
-        self.place = place
-        keyspace = place % options.keyspaces
         var random = SeededGenerator(seed: options.seed, subsystem: "watcher", number: place)
         let first = random.below(options.keys)
         let isWhole = place < options.keyspaces || random.happens(permille: 400)
@@ -43,24 +31,14 @@ struct SimulatedWatcher {
     mutating func beginAnew(at revision: Int64) -> WatchHistory {
         defer {
             history.sessions = []
-            streamBase += 1_000
+
             position = revision
         }
         return history
     }
 
-    var stream: WatchStreamID {
-        WatchStreamID(
-            client: UInt32(1_000_000 + place),
-            request: streamBase + UInt64(history.sessions.count)
-        )
-    }
-
-    /// The request of the next session, which it begins.
-    mutating func attach(to node: Int) -> WatchCreateRequest {
-        self.node = node
-        isWritable = true
-        history.sessions.append(WatchSession(startRevision: position ?? 0))
+    /// The request that resumes the watch where it stopped.
+    mutating func nextRequest() -> WatchCreateRequest {
         var filters: [WatchCreateRequest.FilterType] = []
         if !history.wantsPuts { filters.append(.noPut) }
         if !history.wantsDeletes { filters.append(.noDelete) }
@@ -76,6 +54,8 @@ struct SimulatedWatcher {
 
     /// Notes what it was told; false if that ended the watch.
     mutating func take(_ response: WatchResponse) -> Bool {
+        if response.created { history.sessions.append(WatchSession(startRevision: position ?? 0)) }
+        guard !history.sessions.isEmpty else { return false }
         history.sessions[history.sessions.count - 1].responses.append(response)
         let revision = response.header?.revision ?? 0
         if response.created {

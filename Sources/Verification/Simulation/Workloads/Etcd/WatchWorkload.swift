@@ -1,158 +1,149 @@
+internal import Bytes
 internal import Checkers
-internal import Groups
+internal import EtcdWire
+internal import HTTP2Wire
 internal import Keyspace
 internal import KeyspaceModel
 internal import Model
 
-/// Runs the watchers and checks what they receive.
-final class WatchWorkload: SimulationComponent, Workload, NodeObserver, TurnObserver {
-    let context: SimulationContext
-    let host: NodeHost
-    var nodes: [SimulatedNode] { host.cluster.nodes }
-    var keyspaces: [ObservedKeyspace] { host.monitors.keyspaces.all }
-    var reachableNodes: [Int] { host.cluster.reachableNodes.map(\.index) }
-    private var watchers: [SimulatedWatcher]
-    private var finishedWatches: [(keyspace: Int, history: WatchHistory)] = []
+/// Runs watchers that stall, request progress and move between nodes, and checks what they receive.
+final class WatchWorkload: SimulationComponent, Workload {
+    private final class Watcher {
+        let keyspace: ObservedKeyspace
+        /// Logs in for the watcher.
+        let library: EtcdClient
+        var state: SimulatedWatcher
+        /// Each watch has a connection of its own, so that it can stop reading.
+        weak var connection: GRPCConnection?
+        var stream: StreamID?
+        var isLoggingIn = false
 
-    init(_ host: NodeHost) {
-        context = host.context
-        self.host = host
-        watchers = (0..<host.options.watchers).map {
-            SimulatedWatcher(place: $0, options: host.options)
+        init(_ number: Int, _ keyspaces: [ObservedKeyspace], _ network: ClientNetwork) {
+            keyspace = keyspaces[number % keyspaces.count]
+            state = SimulatedWatcher(place: number, options: network.options)
+            library = EtcdClient(network, name: "watcher \(number)", keyspace: keyspace.name)
+        }
+
+        var name: String { state.history.name }
+    }
+
+    let context: SimulationContext
+    private let network: ClientNetwork
+    private let watchers: [Watcher]
+    /// What watchers received before they started over at a compaction.
+    private var finished: [(keyspace: ObservedKeyspace, history: WatchHistory)] = []
+
+    init(_ network: ClientNetwork, monitors: Monitors) {
+        context = network.context
+        self.network = network
+        watchers = (0..<network.options.watchers).map {
+            Watcher($0, monitors.keyspaces.all, network)
         }
     }
 
     func start() {
-        for place in watchers.indices {
-            schedule(after: 1_000_000 * UInt64(place + 1)) { self.wakeWatcher(place) }
+        for (number, watcher) in watchers.enumerated() {
+            schedule(after: 1_000_000 * UInt64(number + 1)) { self.wake(watcher) }
         }
     }
 
-    func turnEnded(_ effects: ShardEffects, on host: ShardHost) {
-        for delivery in effects.watches { take(delivery, from: host.node.index) }
-    }
-
-    func faultsEnded() { for node in nodes where node.isLeftBroken { nodeStopped(node) } }
-
-    func pendingConvergence() -> Violation? { watchers.compactMap(lateness).first }
-
-    func checkResults() throws(Violation) {
-        for (keyspace, history) in watchers.map({ ($0.keyspace, $0.history) }) + finishedWatches {
-            try WatchChecker(keyspaces[keyspace].history).check(history)
+    private func wake(_ watcher: Watcher) {
+        let pause = watcher.state.random.between(UInt64(20_000_000)...options.watcherPauseMax)
+        schedule(after: pause) { self.wake(watcher) }
+        guard let connection = watcher.connection, let stream = watcher.stream else {
+            return connect(watcher)
         }
-    }
-
-    private func lateness(of watcher: SimulatedWatcher) -> Violation? {
-        let history = keyspaces[watcher.keyspace].history
-        guard let position = watcher.position else {
-            return Violation(.catchUp, "\(watcher.history.name) was never created")
+        guard isFaulty || network.cluster.reachableNodes.contains(connection.node) else {
+            return disconnect(watcher)
         }
-        let checker = WatchChecker(history)
-        guard
-            checker.isOwed(watcher.history, from: position, upTo: history.lastRevision)
-        else { return nil }
-        return Violation(
-            .catchUp,
-            "\(watcher.history.name) waits for \(position) of \(history.lastRevision)"
-        )
-    }
-}
-
-// Watchers: attach to a node's hub, are told, stall, ask for progress, move on.
-extension WatchWorkload {
-    /// Now and then each watcher does something; more seldom once everything is to settle.
-    func wakeWatcher(_ place: Int) {
-        guard context.phase != .finished else { return }
-        defer {
-            let pause = watchers[place].random.between(UInt64(20_000_000)...options.watcherPauseMax)
-            schedule(after: pause) { self.wakeWatcher(place) }
-        }
-        guard let node = watchers[place].node, let running = nodes[node].process?.home else {
-            return attach(place)
-        }
-        guard let machine = running.shard.keyspace(keyspaces[watchers[place].keyspace].group) else {
-            return
-        }
-        let stream = watchers[place].stream
-        guard isFaulty || host.cluster.isMember(nodes[node]) else {
-            machine.watches.close(stream)
-            return detach(place)
-        }
-        switch watchers[place].random.below(10) {
-        case 0 where isFaulty:
-            machine.watches.close(stream)
-            detach(place)
+        switch watcher.state.random.below(10) {
+        case 0 where isFaulty: disconnect(watcher)
         case 1, 2:
-            let answer = machine.watches.requestProgress(on: stream, in: machine.keyspace)
-            if let answer { take(answer, from: node) } else { wakeWatches(place, on: node) }
+            let request = WatchRequest(requestUnion: .progressRequest(WatchProgressRequest()))
+            connection.send(request.encoded, on: stream, isLast: false)
         case 3,
             4 where isFaulty && options.has(.stalledWatchers):
             mark(.watchStalled)
-            watchers[place].isWritable = false
-            machine.watches.setWritable(stream, false)
-        default:
-            guard !watchers[place].isWritable else { return }
-            watchers[place].isWritable = true
-            machine.watches.setWritable(stream, true)
-            wakeWatches(place, on: node)
+            connection.isReading = false
+        default: connection.isReading = true
         }
     }
 
-    private func attach(_ place: Int) {
-        let running = reachableNodes
-        guard !running.isEmpty else { return }
-        let node = watchers[place].random.pick(running)
-        let group = keyspaces[watchers[place].keyspace].group
-        guard let machine = nodes[node].process?.home.shard.keyspace(group) else { return }
-        if watchers[place].position != nil { mark(.watchResumed) }
-        let oldest = machine.keyspace.compactRevision.number
-        if isFaulty, oldest > 0, watchers[place].random.happens(permille: 500) {
-            finishedWatches.append(
-                (watchers[place].keyspace, watchers[place].beginAnew(at: oldest))
-            )
+    private func connect(_ watcher: Watcher) {
+        guard !watcher.isLoggingIn, let group = watcher.keyspace.group,
+            let node = network.cluster.reachableNodes.randomElement(using: &watcher.state.random)
+        else { return }
+        watcher.isLoggingIn = true
+        watcher.library.logInIfNeeded(on: node) {
+            watcher.isLoggingIn = false
+            self.createWatch(for: watcher, on: node, group)
+        }
+    }
+
+    private func createWatch(for watcher: Watcher, on node: SimulatedNode, _ group: GroupID) {
+        guard let connection = GRPCConnection(network, to: node, from: watcher.name) else { return }
+        if watcher.state.position != nil { mark(.watchResumed) }
+        let oldest = node.keyspace(group)?.compactRevision.number ?? 0
+        if isFaulty, oldest > 0, watcher.state.random.happens(permille: 500) {
+            finished.append((watcher.keyspace, watcher.state.beginAnew(at: oldest)))
             mark(.watchBegunAtCompaction)
         }
-        let request = watchers[place].attach(to: node)
-        log("watcher \(place) on node \(nodes[node].id): \(request)")
-        let deliveries = machine.watches.create(
-            request,
-            on: watchers[place].stream,
-            in: machine.keyspace
-        )
-        for delivery in deliveries { take(delivery, from: node) }
-        wakeWatches(place, on: node)
+        let library = watcher.library
+        watcher.connection = connection
+        watcher.stream = connection.start(.watch, keyspace: library.keyspace, token: library.token)
+        {
+            self.receive(try WatchResponse(response: $0), by: watcher)
+        } onEnd: { outcome in
+            self.log("\(watcher.name): \(outcome)")
+            if case .status(_, let message) = outcome { library.note(error: message) }
+            self.disconnect(watcher)
+        }
+        guard let stream = watcher.stream else { return disconnect(watcher) }
+        let request = watcher.state.nextRequest()
+        log("\(watcher.name) on node \(node.id): \(request)")
+        let message = WatchRequest(requestUnion: .createRequest(request)).encoded
+        connection.send(message, on: stream, isLast: false)
     }
 
-    private func wakeWatches(_ place: Int, on node: Int) {
-        nodes[node].process?.home.shard.wakeWatches(of: keyspaces[watchers[place].keyspace].group)
-        nodes[node].process?.home.requestTurn()
-    }
-
-    func take(_ delivery: WatchDelivery, from node: Int) {
-        guard
-            let place = watchers.firstIndex(where: {
-                $0.node == node && $0.stream == delivery.stream
-            })
-        else { return }
-        log("watcher \(place): \(delivery.response.line)")
-        context.mix(delivery.response.header?.revision ?? 0)
-        context.mix(delivery.response.events.count)
-        let response = delivery.response
+    private func receive(_ response: WatchResponse, by watcher: Watcher) {
+        log("\(watcher.name): \(response.line)")
+        if response.created, response.canceled {
+            watcher.library.note(error: response.cancelReason)
+            return disconnect(watcher)
+        }
         if response.events.isEmpty, !response.created, !response.canceled {
             mark(.watchToldOfProgress)
         }
         if response.events.count > 100 { mark(.watchToldOfMany) }
-        guard !watchers[place].take(response) else { return }
+        guard !watcher.state.take(response) else { return }
         mark(.watchCompacted)
-        detach(place)
+        disconnect(watcher)
     }
 
-    private func detach(_ place: Int) {
-        log("watcher \(place) leaves")
-        watchers[place].node = nil
+    private func disconnect(_ watcher: Watcher) {
+        watcher.connection?.close()
+        watcher.connection = nil
+        watcher.stream = nil
     }
 
-    func nodeStopped(_ node: SimulatedNode) {
-        for place in watchers.indices where watchers[place].node == node.index { detach(place) }
+    /// Requires every watcher to have received the last event that concerns it.
+    func pendingConvergence() -> Violation? {
+        for watcher in watchers {
+            let history = watcher.keyspace.history
+            guard let position = watcher.state.position else {
+                return Violation(.catchUp, "\(watcher.name) was never created")
+            }
+            let last = history.lastRevision
+            if WatchChecker(history).isOwed(watcher.state.history, from: position, upTo: last) {
+                return Violation(.catchUp, "\(watcher.name) waits for \(position) of \(last)")
+            }
+        }
+        return nil
+    }
+
+    func checkResults() throws(Violation) {
+        for (keyspace, history) in watchers.map({ ($0.keyspace, $0.state.history) }) + finished {
+            try WatchChecker(keyspace.history).check(history)
+        }
     }
 }

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Checkers
 internal import Coordinators
+internal import KafkaWire
 internal import Model
 
 /// A member of a group of the consumer protocol (KIP-848): one request after the other says what it
@@ -12,14 +13,16 @@ struct ConsumerMember: StreamsClient {
     private static let offsets: Int32 = 2_000
 
     /// Of a session, how much passes for certain on clocks that run half as fast again; in nanoseconds.
-    private static let session = UInt64(StreamsBroker.consumerSession) * 1_000_000 * 6 / 10
+    private static let session =
+        UInt64(SimulatedFronts.consumerSessionMilliseconds) * 1_000_000 * 6 / 10
 
     private let number: Int
 
     /// A new one for each life.
     private var member: UInt64 = 0
     private var epoch = ConsumerEpoch.joining
-    private var held: [TopicPartition] = []
+    private var held: [Int32] = []
+    private var topicID = KafkaUUID.zero
 
     /// What it holds has changed since it last said so.
     private var hasNews = true
@@ -46,9 +49,9 @@ struct ConsumerMember: StreamsClient {
             return
         }
         if world.random.happens(permille: 500) {
-            fetch(partition.partition, &world)
+            fetch(partition, &world)
         } else {
-            commit(partition.partition, &world)
+            commit(partition, &world)
         }
     }
 
@@ -58,65 +61,58 @@ struct ConsumerMember: StreamsClient {
         letGo(held, &world)
         if epoch > 0, world.random.happens(permille: 500) {
             epoch = ConsumerEpoch.leaving
-            _ = ask(request(isJoining: false), &world)
+            _ = world.ask(request(isJoining: false), group: Self.group)
         }
         self = ConsumerMember(number: number)
     }
 
-    private mutating func letGo(_ partitions: [TopicPartition], _ world: inout StreamsWorld) {
-        world.holders.letGo(partitions.map(\.partition), member)
+    private mutating func letGo(_ partitions: [Int32], _ world: inout StreamsWorld) {
+        world.holders.letGo(partitions, member)
         held.removeAll(where: partitions.contains)
     }
 
-    private func ask(_ request: GroupRequest, _ world: inout StreamsWorld) -> UInt64 {
-        world.ask(.coordinate(Self.group, request))
-    }
-
     private mutating func sendBeat(_ world: inout StreamsWorld) {
-        let request = ask(request(isJoining: epoch == ConsumerEpoch.joining), &world)
+        let request = world.ask(
+            request(isJoining: epoch == ConsumerEpoch.joining),
+            group: Self.group
+        )
         beat = (request, world.now)
         hasNews = false
     }
 
-    /// Whoever serves it says which topics there are.
-    private func request(isJoining: Bool) -> GroupRequest {
-        .consumerHeartbeat(
-            ConsumerHeartbeatRequest(
-                group: Self.group,
-                member: ByteSlice("consumer \(member)"),
-                epoch: epoch,
-                rebalanceTimeout: isJoining ? 1_000_000 : -1,
-                subscription: isJoining ? [ByteSlice(SimulatedTopic.name)] : nil,
-                owned: isJoining ? [] : hasNews ? held : nil,
-                catalog: TopicCatalog(version: 0, [])
-            )
-        )
-    }
+    private var memberID: ByteSlice { ByteSlice("consumer \(member)") }
 
-    private func identity() -> MemberIdentity {
-        MemberIdentity(
-            group: Self.group,
-            member: ByteSlice("consumer \(member)"),
-            generation: GroupGeneration(epoch)
+    private func request(isJoining: Bool) -> ConsumerGroupHeartbeatRequest {
+        let owned = ConsumerGroupHeartbeatRequest.TopicPartitions(
+            topicID: topicID,
+            partitions: held
+        )
+        return ConsumerGroupHeartbeatRequest(
+            groupID: Self.group,
+            memberID: memberID,
+            memberEpoch: epoch,
+            rebalanceTimeoutMs: isJoining ? 1_000_000 : -1,
+            subscribedTopicNames: isJoining ? [ByteSlice(SimulatedTopic.name)] : nil,
+            topicPartitions: isJoining || hasNews && held.isEmpty ? [] : hasNews ? [owned] : nil
         )
     }
 
     private mutating func commit(_ partition: Int32, _ world: inout StreamsWorld) {
         let number = world.newNumber()
         world.offsets.begin(number, of: Self.offsets + partition, at: world.now)
-        let commit = OffsetCommit(
-            place: SimulatedTopic.place(Int(partition)),
-            offset: Offset(Int64(number)),
-            metadata: ByteSlice("\(number)")
+        let demand = OffsetCommitRequest(
+            number,
+            partition: partition,
+            group: Self.group,
+            member: memberID,
+            generation: epoch
         )
-        let demand = CommitOffsetsRequest(identity: identity(), commits: [commit])
-        question = (ask(.commitOffsets(demand), &world), world.now, number)
+        question = (world.ask(demand, group: Self.group), world.now, number)
     }
 
     private mutating func fetch(_ partition: Int32, _ world: inout StreamsWorld) {
-        let places = [SimulatedTopic.place(Int(partition))]
-        let demand = FetchOffsetsRequest(group: Self.group, places: places)
-        question = (ask(.fetchOffsets(demand), &world), world.now, nil)
+        let demand = OffsetFetchRequest(group: Self.group, partitions: [partition])
+        question = (world.ask(demand, group: Self.group), world.now, nil)
     }
 
     func unfinished(in world: StreamsWorld) -> String? {
@@ -141,50 +137,44 @@ extension ConsumerMember {
         if let beat, beat.request == number {
             self.beat = nil
             // What was said may not have been heard.
-            guard case .group(.consumerHeartbeat(let answer)) = answer, world.now >= deafUntil
+            guard case .coordinator(let answer as ConsumerGroupHeartbeatResponse, _) = answer,
+                world.now >= deafUntil
             else { return hasNews = true }
             return try hear(answer, sentAt: beat.time, &world)
         }
         guard let question, question.request == number else { return }
         self.question = nil
         guard world.now >= deafUntil else { return }
-        switch answer {
-        case .group(.commitOffsets(let results)):
-            guard let commit = question.commit else { return }
-            hearCommit(commit, results.first?.error, &world)
-        case .group(.fetchOffsets(nil, let offsets)):
-            for found in offsets where found.error == nil {
-                try world.offsets.found(
-                    UInt64(found.metadata.text),
-                    in: Self.offsets + found.place.partition,
-                    from: question.time,
-                    to: world.now
-                )
-            }
-        default: return
+        guard case .coordinator(let response, let error) = answer else { return }
+        if let commit = question.commit {
+            hearCommit(commit, error, &world)
+        } else if let response = response as? OffsetFetchResponse {
+            try world.found(response, base: Self.offsets, since: question.time)
         }
     }
 
     private mutating func hear(
-        _ answer: ConsumerHeartbeatAnswer,
+        _ answer: ConsumerGroupHeartbeatResponse,
         sentAt time: UInt64,
         _ world: inout StreamsWorld
     ) throws(Violation) {
-        if let error = answer.error {
+        if answer.errorCode != .none {
             hasNews = true
-            guard !error.isPassing else { return }
+            guard !answer.errorCode.isRetriable else { return }
             letGo(held, &world)
             return epoch = ConsumerEpoch.joining
         }
+        let assignment = answer.assignment?.topicPartitions.flatMap(\.partitions)
+        topicID = answer.assignment?.topicPartitions.first?.topicID ?? topicID
         // The answer whose loss matters most: it goes on with what it is to let go.
-        if let assignment = answer.assignment, !held.allSatisfy(assignment.contains), !world.isCalm,
+        if let assignment, !held.allSatisfy(assignment.contains), !world.isCalm,
             world.random.happens(permille: 250)
         {
             deafUntil = world.now + Self.session / 2
             return hasNews = true
         }
-        epoch = answer.epoch
-        if let assignment = answer.assignment {
+        epoch = answer.memberEpoch
+        if let assignment {
             let revoked = held.filter { !assignment.contains($0) }
             if !revoked.isEmpty { world.marks.append(.partitionRevoked) }
             letGo(revoked, &world)
@@ -192,7 +182,7 @@ extension ConsumerMember {
             hasNews = true
         }
         try world.holders.holds(
-            held.map(\.partition),
+            held,
             member,
             at: world.now,
             until: time + Self.session
@@ -201,15 +191,15 @@ extension ConsumerMember {
 
     private mutating func hearCommit(
         _ commit: UInt64,
-        _ error: CoordinatorError?,
+        _ error: KafkaErrorCode,
         _ world: inout StreamsWorld
     ) {
-        guard let error else {
+        guard error != .none else {
             world.offsets.end(commit, isTaken: true, at: world.now)
             if world.isCalm { committedInCalm = true }
             return
         }
-        if error.isPassing {
+        if error.isRetriable {
             world.offsets.leftOpen(commit, at: world.now)
         } else {
             world.offsets.end(commit, isTaken: false, at: world.now)

@@ -1,8 +1,6 @@
 internal import Bytes
 internal import Checkers
-internal import Coordinators
-internal import Model
-internal import Streams
+internal import KafkaWire
 
 /// A member of the run's one group: joins, is given partitions, and commits how far it has come.
 struct GroupMember: StreamsClient {
@@ -46,10 +44,21 @@ struct GroupMember: StreamsClient {
         case .joined(let generation, let members): sync(generation, members, &world)
         case .member(let generation):
             switch world.random.below(10) {
-            case 0...2: request = ask(.heartbeat(identity(generation)), &world)
+            case 0...2:
+                let beat = HeartbeatRequest(
+                    groupID: Self.group,
+                    generationID: generation,
+                    memberID: member,
+                    groupInstanceID: instance
+                )
+                request = world.ask(beat, group: Self.group)
             case 3...5: fetch(&world)
             case 6 where !world.isCalm && world.random.happens(permille: 150):
-                _ = ask(.leave(group: Self.group, [LeavingMember(member: member)]), &world)
+                let leave = LeaveGroupRequest(
+                    groupID: Self.group,
+                    members: [.init(memberID: member)]
+                )
+                _ = world.ask(leave, group: Self.group)
                 die()
             default: commit(generation, &world)
             }
@@ -62,35 +71,17 @@ struct GroupMember: StreamsClient {
         request = nil
     }
 
-    private func ask(_ request: GroupRequest, _ world: inout StreamsWorld) -> UInt64 {
-        world.ask(.coordinate(Self.group, request))
-    }
-
-    private func identity(_ generation: Int32) -> MemberIdentity {
-        MemberIdentity(
-            group: Self.group,
-            member: member,
-            instance: instance,
-            generation: GroupGeneration(generation)
-        )
-    }
-
     private mutating func join(_ world: inout StreamsWorld) {
-        let range = JoinProtocol(name: "range", metadata: .empty)
-        let join = JoinRequest(
-            group: Self.group,
-            member: member,
-            newMember: ByteSlice("member \(number), \(world.newNumber())"),
-            instance: instance,
-            clientID: "simulated",
-            clientHost: "simulated",
-            sessionTimeout: 1_500,
-            rebalanceTimeout: 1_500,
+        let join = JoinGroupRequest(
+            groupID: Self.group,
+            sessionTimeoutMs: 1_500,
+            rebalanceTimeoutMs: 1_500,
+            memberID: member,
+            groupInstanceID: instance,
             protocolType: "consumer",
-            protocols: [range],
-            catalog: TopicCatalog(version: 0, [])
+            protocols: [.init(name: "range", metadata: .empty)]
         )
-        request = ask(.join(join), &world)
+        request = world.ask(join, group: Self.group)
     }
 
     private mutating func sync(
@@ -100,33 +91,43 @@ struct GroupMember: StreamsClient {
     ) {
         let assignments = members.enumerated().map { place, member in
             let own = (0..<Self.seats).filter { Int($0) % members.count == place }
-            return MemberAssignment(member: member, assignment: ByteSlice(own.map { UInt8($0) }))
+            return SyncGroupRequest.MemberAssignment(
+                memberID: member,
+                assignment: ByteSlice(own.map { UInt8($0) })
+            )
         }
-        let sync = SyncRequest(identity: identity(generation), assignments: assignments)
-        request = ask(.sync(sync), &world)
+        let sync = SyncGroupRequest(
+            groupID: Self.group,
+            generationID: generation,
+            memberID: member,
+            groupInstanceID: instance,
+            assignments: assignments
+        )
+        request = world.ask(sync, group: Self.group)
     }
 
     private mutating func commit(_ generation: Int32, _ world: inout StreamsWorld) {
         guard !partitions.isEmpty else { return }
         // Some were held up on their way, and come from the generation before.
         let generation = generation - (world.random.happens(permille: 100) ? 1 : 0)
-        let partition = world.random.pick(partitions)
+        let partition = world.random.pick(partitions) % Int32(world.partitions.count)
         let number = world.newNumber()
         world.offsets.begin(number, of: partition, at: world.now)
         commit = (number, generation, world.group.lastGeneration)
-        let commit = OffsetCommit(
-            place: SimulatedTopic.place(Int(partition)),
-            offset: Offset(Int64(number)),
-            metadata: ByteSlice("\(number)")
+        var demand = OffsetCommitRequest(
+            number,
+            partition: partition,
+            group: Self.group,
+            member: member,
+            generation: generation
         )
-        let demand = CommitOffsetsRequest(identity: identity(generation), commits: [commit])
-        request = ask(.commitOffsets(demand), &world)
+        demand.groupInstanceID = instance
+        request = world.ask(demand, group: Self.group)
     }
 
     private mutating func fetch(_ world: inout StreamsWorld) {
-        let places = (0..<Self.seats).map { SimulatedTopic.place(Int($0)) }
-        let fetch = FetchOffsetsRequest(group: Self.group, places: places)
-        request = ask(.fetchOffsets(fetch), &world)
+        let fetch = OffsetFetchRequest(group: Self.group, partitions: Array(0..<Self.seats))
+        request = world.ask(fetch, group: Self.group)
     }
 
     func unfinished(in world: StreamsWorld) -> String? {
@@ -143,44 +144,33 @@ extension GroupMember {
     ) throws(Violation) {
         guard number == request else { return }
         request = nil
-        guard case .group(let answer) = answer else { return }
-        switch answer {
-        case .join(let answer): hear(answer, &world)
-        case .sync(let answer): try hear(answer, &world)
-        case .heartbeat(let error?):
+        guard case .coordinator(let response, let error) = answer else { return }
+        switch response {
+        case let response as JoinGroupResponse: hear(response)
+        case let response as SyncGroupResponse: try hear(response, &world)
+        case is HeartbeatResponse where error != .none:
             world.marks.append(.memberSentAway)
             follow(error)
-        case .commitOffsets(let results): try hearCommit(results.first?.error, &world)
-        case .fetchOffsets(nil, let offsets):
-            for found in offsets where found.error == nil {
-                try world.offsets.found(
-                    UInt64(found.metadata.text),
-                    in: found.place.partition,
-                    from: requestedAt,
-                    to: world.now
-                )
-            }
+        case is OffsetCommitResponse: try hearCommit(error, &world)
+        case let response as OffsetFetchResponse:
+            try world.found(response, base: 0, since: requestedAt)
         default: return
         }
     }
 
-    private mutating func hear(_ answer: JoinAnswer, _ world: inout StreamsWorld) {
-        if let error = answer.error {
-            if error == .memberIDRequired { return member = answer.member }
-            return follow(error)
-        }
-        member = answer.member
-        state = .joined(
-            answer.generation.number,
-            members: answer.skipsAssignment ? [] : answer.members.map(\.member)
-        )
+    private mutating func hear(_ answer: JoinGroupResponse) {
+        if answer.errorCode == .memberIDRequired { return member = answer.memberID }
+        guard answer.errorCode == .none else { return follow(answer.errorCode) }
+        member = answer.memberID
+        let members = answer.skipAssignment ? [] : answer.members.map(\.memberID)
+        state = .joined(answer.generationID, members: members)
     }
 
     private mutating func hear(
-        _ answer: SyncAnswer,
+        _ answer: SyncGroupResponse,
         _ world: inout StreamsWorld
     ) throws(Violation) {
-        if let error = answer.error { return follow(error) }
+        guard answer.errorCode == .none else { return follow(answer.errorCode) }
         guard case .joined(let generation, _) = state else { return }
         partitions = answer.assignment.array.map { Int32($0) }
         state = .member(generation)
@@ -189,14 +179,14 @@ extension GroupMember {
     }
 
     private mutating func hearCommit(
-        _ error: CoordinatorError?,
+        _ error: KafkaErrorCode,
         _ world: inout StreamsWorld
     ) throws(Violation) {
         guard let commit else { return }
         self.commit = nil
-        if let error {
+        if error != .none {
             if commit.generation < commit.latest { world.marks.append(.lateCommitRefused) }
-            if error.isPassing {
+            if error.isRetriable {
                 world.offsets.leftOpen(commit.number, at: world.now)
             } else {
                 world.offsets.end(commit.number, isTaken: false, at: world.now)
@@ -210,8 +200,8 @@ extension GroupMember {
     }
 
     /// What clients do about errors.
-    private mutating func follow(_ error: CoordinatorError) {
-        guard !error.isPassing else { return }
+    private mutating func follow(_ error: KafkaErrorCode) {
+        guard !error.isRetriable else { return }
         state = .outside
         if error == .unknownMemberID || error == .fencedInstanceID { member = .empty }
     }

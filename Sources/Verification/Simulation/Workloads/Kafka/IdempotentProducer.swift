@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Checkers
 internal import Coordinators
+internal import KafkaWire
 internal import Model
 internal import Streams
 
@@ -17,6 +18,8 @@ struct IdempotentProducer: StreamsClient {
 
         /// Whether all before it were acknowledged when it was sent: it cannot be out of order.
         var isNext = false
+        /// The end of the log when it was last sent again.
+        var endWhenResent = Offset.zero
     }
 
     /// What is sent to one partition.
@@ -54,10 +57,8 @@ struct IdempotentProducer: StreamsClient {
         if !world.isCalm, world.random.happens(permille: 3) { die() }
         guard let identity else {
             guard request == nil else { return }
-            let demand = InitProducerRequest(transactionalID: nil, timeout: 1_000)
-            // Any coordinator has producer IDs to give.
-            let name = ByteSlice(world.random.pick(["a", "b", "c"]))
-            request = world.ask(.transact(name, .initProducer(demand)))
+            let demand = InitProducerIDRequest(transactionalID: nil, transactionTimeoutMs: 1_000)
+            request = world.ask(.coordinator(nil, demand))
             return
         }
         // The topic may have grown.
@@ -82,8 +83,10 @@ struct IdempotentProducer: StreamsClient {
         for number in lanes[place].open.indices where lanes[place].open[number].request == nil {
             guard number == 0 || lanes[place].isKnown else { return }
             lanes[place].open[number].isNext = number == 0
+            lanes[place].open[number].endWhenResent = world.partitions[place].log.endOffset
             lanes[place].open[number].request = world.ask(
-                .append(partition: place, lanes[place].open[number].bytes)
+                .produce(world.partitions[place].place, lanes[place].open[number].bytes),
+                mayRepeat: true
             )
         }
     }
@@ -109,8 +112,12 @@ struct IdempotentProducer: StreamsClient {
         lanes[place].sequence = (lane.sequence &+ Int32(count)) & .max
         lanes[place].written += UInt64(count)
         lanes[place].batches += 1
-        let request = world.ask(.append(partition: place, bytes))
-        if !lane.isKnown, !lane.open.isEmpty { world.unrepeated.insert(request) }
+        // A client never repeats a later batch before the partition knows the producer.
+        let mayRepeat = lane.isKnown || lane.open.isEmpty
+        let request = world.ask(
+            .produce(world.partitions[place].place, bytes),
+            mayRepeat: mayRepeat
+        )
         lanes[place].open.append(
             Batch(
                 number: lane.batches,
@@ -139,11 +146,12 @@ struct IdempotentProducer: StreamsClient {
         _ world: inout StreamsWorld
     ) throws(Violation) {
         request = nil
-        guard case .transaction(.initProducer(let answer)) = answer, answer.error == nil else {
+        guard case .coordinator(let answer as InitProducerIDResponse, .none) = answer else {
             return
         }
-        try world.given(answer.producer, answer.epoch)
-        identity = (answer.producer, answer.epoch)
+        let (id, epoch) = (ProducerID(answer.producerID), ProducerEpoch(answer.producerEpoch))
+        try world.given(id, epoch)
+        identity = (id, epoch)
         source = world.newNumber()
         lanes = world.partitions.map { _ in
             // Sequences go in a circle, and nobody lives to see its end.
@@ -159,23 +167,26 @@ struct IdempotentProducer: StreamsClient {
     ) throws(Violation) {
         let batch = lanes[place].open[number]
         switch answer {
-        case .partition(.success(.appended(let appended))):
-            let offset = appended.baseOffset
+        case .produced(let result) where result.errorCode == .none:
+            let offset = Offset(result.baseOffset)
             try world.partitions[place].log.acknowledged(batch.first, of: source, at: offset)
             lanes[place].open.remove(at: number)
-            world.marks.append(appended.isDuplicate ? .recordsKnownAlready : .recordsAcknowledged)
+            world.marks.append(
+                offset < batch.endWhenResent ? .recordsKnownAlready : .recordsAcknowledged
+            )
             lanes[place].isKnown = true
             if world.isCalm { acknowledgedInCalm += 1 }
-        case .partition(.failure(.outOfOrderSequence)) where !batch.isNext:
+        case .produced(let result)
+        where result.errorCode == .outOfOrderSequenceNumber && !batch.isNext:
             world.marks.append(.recordsOutOfOrder)
             lanes[place].open[number].request = nil
-        case .partition(let result):
+        case .produced(let result) where !result.errorCode.isRetriable:
             throw Violation(
                 .recordOrder,
                 "record \(batch.first) of source \(source), all before which are acknowledged, is "
                     + "answered with \(result)"
             )
-        case .fetched, .group, .transaction, .refused, .unknown:
+        case .produced, .fetched, .coordinator, .unknown:
             lanes[place].open[number].request = nil
         }
     }

@@ -1,4 +1,6 @@
+internal import Bytes
 internal import Checkers
+internal import KafkaWire
 internal import Model
 internal import Streams
 
@@ -9,8 +11,8 @@ struct PartitionReader: StreamsClient {
     private struct Position {
         var offset = Offset.zero
 
-        /// The latest leader's that it has heard of.
-        var epoch = Term.zero
+        /// The fetch in progress.
+        var request: UInt64?
 
         /// What it was told last.
         var ends = PartitionEnds.none
@@ -22,7 +24,8 @@ struct PartitionReader: StreamsClient {
     /// Of a thousand fetches, how many are to whoever has a replica.
     private let nearPermille: Int
     private var positions: [Position] = []
-    private var call: (request: UInt64, partition: Int)?
+    /// `StreamsWorld.diskReads` when the current request was sent.
+    private var diskReadsBefore = 0
 
     /// Once everything is healed it reads all that is left of a compacted topic.
     private var hasBegunAgain = false
@@ -34,36 +37,40 @@ struct PartitionReader: StreamsClient {
     }
 
     mutating func wake(_ world: inout StreamsWorld) throws(Violation) {
-        guard call == nil, !world.partitions.isEmpty else { return }
-        while positions.count < world.partitions.count { positions.append(Position()) }
+        guard positions.allSatisfy({ $0.request == nil }) else { return }
+        while positions.count < world.allPartitions.count { positions.append(Position()) }
         if world.isCalm, world.keys > 0, !hasBegunAgain {
             hasBegunAgain = true
             for place in positions.indices { positions[place].offset = .zero }
         }
         let place = nextPartition(&world)
         if !world.isCalm, world.random.happens(permille: 20) { goBack(place, &world) }
-        if deletes, !world.isCalm, world.random.happens(permille: 10) {
+        if deletes, !world.isCalm, world.random.happens(permille: 30) {
             let offset = Offset(Int64(world.random.below(Int(positions[place].offset.number) + 1)))
-            _ = world.ask(.change(partition: place, .deleteRecords(before: offset)))
+            _ = world.ask(.deleteRecords(world.allPartitions[place].place, before: offset))
         }
-        var fetch = FetchCall(
-            partition: place,
-            offset: positions[place].offset,
-            epoch: positions[place].epoch,
-            isolation: isolation,
-            bytesMax: world.random.pick([1, 300, 10_000])
-        )
-        if nearPermille > 0, !world.isCalm {
-            fetch.isNear = world.random.happens(permille: nearPermille)
+        diskReadsBefore = world.diskReads
+        let isFromFollower = !world.isCalm && world.random.happens(permille: nearPermille)
+        // Half of the requests name other partitions too, which may be on other shards.
+        let others =
+            world.random.happens(permille: 500) ? positions.indices.filter { $0 != place } : []
+        for index in [place] + others {
+            let fetch = FetchCall(
+                place: world.allPartitions[index].place,
+                offset: positions[index].offset,
+                isolation: isolation,
+                bytesMax: world.random.pick([1, 300, 10_000]),
+                isFromFollower: isFromFollower
+            )
+            positions[index].request = world.ask(.fetch(fetch))
         }
-        call = (world.ask(.fetch(fetch)), place)
     }
 
     /// Any; once everything is healed one that it has not read to its end.
     private func nextPartition(_ world: inout StreamsWorld) -> Int {
         guard world.isCalm else { return world.random.below(positions.count) }
         let unread = positions.indices.first {
-            positions[$0].offset < world.partitions[$0].log.endOffset
+            positions[$0].offset < world.allPartitions[$0].log.endOffset
         }
         return unread ?? world.random.below(positions.count)
     }
@@ -81,27 +88,40 @@ struct PartitionReader: StreamsClient {
         to number: UInt64,
         _ world: inout StreamsWorld
     ) throws(Violation) {
-        guard let call, number == call.request else { return }
-        self.call = nil
-        guard case .fetched(let answer) = answer else { return }
-        let place = call.partition
-        let log = world.partitions[place].log
-        positions[place].epoch = max(positions[place].epoch, answer.term)
-        try log.checkEnds(answer.ends, after: positions[place].ends)
-        positions[place].ends = answer.ends
-        guard let batches = answer.batches else {
-            // What is not out of range at the end is at the beginning: it was deleted.
-            world.marks.append(.recordsDeleted)
-            return positions[place].offset = max(positions[place].offset, answer.logStart)
+        guard let place = positions.firstIndex(where: { $0.request == number }) else { return }
+        positions[place].request = nil
+        guard case .fetched(let answer, let isResponseEmpty) = answer, !answer.errorCode.isRetriable
+        else { return }
+        let log = world.allPartitions[place].log
+        guard answer.errorCode == .none || answer.errorCode == .offsetOutOfRange else {
+            throw Violation(
+                .wireProtocol,
+                "a fetch from \(log.name) fails with \(answer.errorCode)"
+            )
         }
-        let end = answer.ends.end(for: isolation)
-        if batches.isEmpty { try log.checkNothing(upTo: end, for: positions[place].offset) }
-        var found: [ObservedBatch] = []
-        for stored in batches { found.append(try ObservedBatch(observing: stored)) }
-        let bounds = world.partitions[place].compactionBounds(at: world.now)
+        let ends = PartitionEnds(
+            highWatermark: Offset(answer.highWatermark),
+            lastStableOffset: Offset(answer.lastStableOffset)
+        )
+        try log.checkEnds(ends, after: positions[place].ends)
+        positions[place].ends = ends
+        guard answer.errorCode == .none else {
+            // The offset is not beyond the end, so its records were deleted.
+            world.marks.append(.recordsDeleted)
+            return positions[place].offset = max(
+                positions[place].offset,
+                Offset(answer.logStartOffset)
+            )
+        }
+        // A read from disk may fail or be rejected, and the consumer then fetches again.
+        if isResponseEmpty, world.diskReads == diskReadsBefore {
+            try log.checkNothing(upTo: ends.end(for: isolation), for: positions[place].offset)
+        }
+        let found = try ObservedBatch.all(in: answer.records?.joined ?? .empty)
+        let bounds = world.allPartitions[place].compactionBounds(at: world.now)
         let goneCount = try log.checkRead(found, for: positions[place].offset, bounds)
         if goneCount > 0 { world.marks.append(.compactedRecordsSkipped) }
-        var aborted = AbortedFilter(answer.aborted)
+        var aborted = AbortedFilter(answer.abortedTransactions ?? [])
         for batch in found {
             positions[place].offset = batch.lastOffset.next
             if isolation == .readCommitted { try log.checkVisible(batch, aborted.lets(batch)) }
@@ -112,10 +132,10 @@ struct PartitionReader: StreamsClient {
     }
 
     func unfinished(in world: StreamsWorld) -> String? {
-        guard positions.count == world.partitions.count, world.keys == 0 || hasBegunAgain else {
+        guard positions.count == world.allPartitions.count, world.keys == 0 || hasBegunAgain else {
             return "a reader has read nothing"
         }
-        for (position, partition) in zip(positions, world.partitions)
+        for (position, partition) in zip(positions, world.allPartitions)
         where position.offset < partition.log.endOffset {
             return "a reader (\(isolation)) of \(partition.log.name) is at \(position.offset) of "
                 + "\(partition.log.endOffset)"
@@ -137,18 +157,18 @@ extension PartitionEnds {
 /// What Kafka's consumers do with the list of aborted transactions that comes with records.
 private struct AbortedFilter {
     /// By first offset.
-    private var coming: [AbortedTransaction]
+    private var coming: [FetchResponse.AbortedTransaction]
     private var aborted: [ProducerID] = []
 
-    init(_ transactions: [AbortedTransaction]) {
+    init(_ transactions: [FetchResponse.AbortedTransaction]) {
         coming = transactions.sorted { $0.firstOffset > $1.firstOffset }
     }
 
     /// Whether a reader of what is committed sees the batch; they come in the log's order.
     mutating func lets(_ batch: ObservedBatch) -> Bool {
-        while let next = coming.last, next.firstOffset <= batch.lastOffset {
+        while let next = coming.last, next.firstOffset <= batch.lastOffset.number {
             coming.removeLast()
-            aborted.append(next.producerID)
+            aborted.append(ProducerID(next.producerID))
         }
         if case .marker(isCommitted: false) = batch.content {
             aborted.removeAll { $0 == batch.producer }

@@ -1,27 +1,23 @@
 internal import Bytes
-internal import Coordinators
+internal import CoordinatorService
 internal import Model
 internal import Streams
 
-/// The run's one topic.
+/// The topics of a run, and the records that clients write to them.
 enum SimulatedTopic {
     static let name = "records"
 
-    /// As coordinators know it.
-    static let id: ByteSlice = "topic"
+    /// The topic whose writes are acknowledged before they are synced.
+    static let unsyncedName = "unsynced"
 
     /// All names for which clients ask coordinators.
     static let coordinatedNames: [ByteSlice] = [
-        "a", "b", "c", "group", "producer 0", "producer 1", "offsets 0", "offsets 1", "consumers",
+        "group", "producer 0", "producer 1", "offsets 0", "offsets 1", "consumers",
     ]
 
     /// The coordinator of a group or transactional ID.
     static func coordinator(of name: ByteSlice, in all: [GroupID]) -> GroupID {
-        all[Int(CRC32C.of(name)) % min(4, all.count)]
-    }
-
-    static func place(_ partition: Int) -> TopicPartition {
-        TopicPartition(topic: ByteSlice(name), partition: Int32(partition))
+        all[CoordinatorService.position(of: name, among: all.count)]
     }
 
     /// Who writes a batch, and where in its order.

@@ -1,104 +1,51 @@
 internal import Bytes
 internal import Checkers
 internal import Coordinators
-internal import Groups
+internal import KafkaWire
 internal import Model
-internal import Streams
 
-/// What Kafka's clients ask, as the front hands it on: no wire, no connections.
+/// A Kafka application.
 ///
-/// Partitions are those of the run's one topic; a coordinator is found by a name.
-enum StreamsRequest {
-    case append(partition: Int, ByteSlice, once: Durability = .synced)
-    case fetch(FetchCall)
-    case change(partition: Int, PartitionCommand)
-    case coordinate(ByteSlice, GroupRequest)
-    case transact(ByteSlice, TransactionRequest)
-}
-
-struct FetchCall {
-    var partition: Int
-    var offset: Offset
-
-    /// The latest term of a leader that the client has heard of: no earlier one may answer.
-    var epoch: Term
-    var isolation: Isolation
-    var bytesMax: Int
-
-    /// Whether it would rather read near by than from the leader.
-    var isNear = false
-}
-
-enum StreamsAnswer {
-    case partition(Result<PartitionResponse, PartitionRefusal>)
-    case fetched(FetchAnswer)
-    case group(GroupAnswer)
-    case transaction(TransactionAnswer)
-
-    /// Certainly not done; to be tried again.
-    case refused
-
-    /// Nobody knows: the answer is late, or the node has gone.
-    case unknown
-}
-
-struct FetchAnswer {
-    var term: Term
-    var logStart: Offset
-    var ends: PartitionEnds
-
-    /// Nil if the offset is out of range.
-    var batches: [StoredBatch]?
-    var aborted: [AbortedTransaction] = []
-}
-
-/// A client that only decides: the simulation carries its requests to nodes and back.
+/// It only decides; `StreamWorkload` carries its calls and their answers.
 protocol StreamsClient {
-    /// Time has passed; called again and again.
+    /// Called repeatedly as time passes.
     mutating func wake(_ world: inout StreamsWorld) throws(Violation)
-
     mutating func hear(
         _ answer: StreamsAnswer,
         to request: UInt64,
         _ world: inout StreamsWorld
     ) throws(Violation)
-
-    /// What is still to happen once everything is healed; nil if nothing.
+    /// What the application must still achieve after the faults have ended, or nil if nothing.
     func unfinished(in world: StreamsWorld) -> String?
 }
 
-/// What all clients share: time, chance, what they want done, and who judges what they are told.
+/// What all applications share: time, randomness, their outgoing calls and the checkers.
 struct StreamsWorld {
     var now: UInt64 = 0
     var random: SeededGenerator
-
-    /// Whether everything is healed: clients come to their end.
+    /// Whether the faults have ended, so that applications finish their work.
     var isCalm = false
-
-    /// How many processes have died.
+    /// How many processes have crashed.
     var deaths = 0
-
-    /// How many keys the topic's records have; zero: none, and nothing is compacted.
+    /// How many reads of records from disk have begun.
+    var diskReads = 0
+    /// The number of distinct record keys.
+    ///
+    /// With zero the topics are not compacted.
     let keys: Int
-    var partitions: [ObservedPartition] = []
+    /// The partitions of both topics, in the order in which they were created.
+    private(set) var allPartitions: [ObservedPartition] = []
+    /// The partitions of the main topic, by partition index.
+    private(set) var partitions: [ObservedPartition] = []
     var transactions = TransactionChecker()
     var group = GroupChecker()
     var offsets = OffsetsChecker()
     var holders = HoldersChecker()
-
-    /// What InitProducerId gave: no two clients get the same.
-    private var identities: Set<String> = []
-
-    /// What clients have met since this was last looked at.
+    /// The coverage probes that were reached since the workload last collected them.
     var marks: [Mark] = []
-
-    /// What clients want sent, in this order.
-    private(set) var requests: [(number: UInt64, request: StreamsRequest)] = []
-
-    /// Those of them that their clients would not send again by themselves, and which so never come twice.
-    var unrepeated: Set<UInt64> = []
-
-    /// Numbers of requests, of sources of records and of commits: none is used twice.
+    /// The producer IDs and epochs that were handed out.
+    private var identities: Set<[Int64]> = []
+    private var calls: [StreamsCall] = []
     private var lastNumber: UInt64 = 0
 
     init(seed: UInt64, keys: Int) {
@@ -106,28 +53,78 @@ struct StreamsWorld {
         random = SeededGenerator(seed: seed, subsystem: "streams' clients")
     }
 
+    mutating func update(partitions all: [ObservedPartition]) {
+        guard all.count > allPartitions.count else { return }
+        allPartitions = all
+        partitions = all.filter { $0.place.topic.text == SimulatedTopic.name }
+    }
+
+    /// Returns a number that is unique among calls, record sources and commits.
     mutating func newNumber() -> UInt64 {
         lastNumber += 1
         return lastNumber
     }
 
-    mutating func ask(_ request: StreamsRequest) -> UInt64 {
-        let number = newNumber()
-        requests.append((number, request))
-        return number
+    /// Queues a call and returns its number.
+    mutating func ask(_ request: StreamsRequest, mayRepeat: Bool = false) -> UInt64 {
+        calls.append(StreamsCall(number: newNumber(), request: request, mayRepeat: mayRepeat))
+        return lastNumber
     }
 
-    mutating func takeRequests() -> [(number: UInt64, request: StreamsRequest)] {
-        defer { requests = [] }
-        return requests
+    mutating func ask(_ request: some CoordinatorRequest, group: ByteSlice) -> UInt64 {
+        ask(.coordinator(CoordinatorKey(name: group), request))
     }
 
+    mutating func takeCalls() -> [StreamsCall] {
+        defer { calls = [] }
+        return calls
+    }
+
+    /// Checks that no other producer was given the same ID and epoch.
     mutating func given(_ producer: ProducerID, _ epoch: ProducerEpoch) throws(Violation) {
-        guard identities.insert("\(producer) \(epoch)").inserted else {
+        guard identities.insert([producer.number, Int64(epoch.number)]).inserted else {
             throw Violation(
                 .producerIdentity,
-                "producer \(producer) of epoch \(epoch) was given twice"
+                "producer \(producer), epoch \(epoch) was given twice"
             )
         }
+    }
+
+    /// Checks fetched offsets, whose partitions are numbered from `base` in the checker.
+    mutating func found(
+        _ response: OffsetFetchResponse,
+        base: Int32,
+        since start: UInt64
+    ) throws(Violation) {
+        guard response.errorCode == .none else { return }
+        for found in response.topics.flatMap(\.partitions) where found.errorCode == .none {
+            let commit = found.metadata.flatMap { UInt64($0.text) }
+            try offsets.found(commit, in: base + found.index, from: start, to: now)
+        }
+    }
+}
+
+extension OffsetCommitRequest {
+    /// Commits `number` as both offset and metadata, by which the checker recognizes it.
+    init(_ number: UInt64, partition: Int32, group: ByteSlice, member: ByteSlice, generation: Int32)
+    {
+        let commit = Partition(
+            index: partition,
+            committedOffset: Int64(number),
+            committedMetadata: ByteSlice("\(number)")
+        )
+        self.init(
+            groupID: group,
+            generationIDOrMemberEpoch: generation,
+            memberID: member,
+            topics: [Topic(name: ByteSlice(SimulatedTopic.name), partitions: [commit])]
+        )
+    }
+}
+
+extension OffsetFetchRequest {
+    init(group: ByteSlice, partitions: [Int32], requireStable: Bool = false) {
+        let topic = Topic(name: ByteSlice(SimulatedTopic.name), partitions: partitions)
+        self.init(groupID: group, topics: [topic], requireStable: requireStable)
     }
 }

@@ -1,6 +1,6 @@
 internal import Bytes
 internal import Checkers
-internal import Coordinators
+internal import KafkaWire
 internal import Model
 internal import Streams
 
@@ -11,7 +11,7 @@ struct TransactionalProducer: StreamsClient {
     private enum State {
         case idle
         case ready
-        case adding
+
         case writing
         case committingOffset
         case ending(isCommitted: Bool)
@@ -37,7 +37,7 @@ struct TransactionalProducer: StreamsClient {
     private let isRival: Bool
     private var transactionsLeft: Int
     private var state = State.idle
-    private var identity: ProducerIdentity
+    private var identity = (producer: ProducerID.none, epoch: ProducerEpoch.none)
     private var request: UInt64?
     private var transaction: UInt64 = 0
     private var writes: [Write] = []
@@ -46,8 +46,6 @@ struct TransactionalProducer: StreamsClient {
     private var commit: UInt64?
     private var offset: Int64 = 0
 
-    /// By which offsets that come late are known; the front asks the coordinator for it.
-    private var stamp = TransactionStamp.none
     private var committedInCalm = 0
 
     private var fetchedAt: UInt64 = 0
@@ -58,7 +56,6 @@ struct TransactionalProducer: StreamsClient {
         group = ByteSlice("offsets \(id)")
         offsetPartition = Int32(1_000 + id)
         transactionsLeft = transactions
-        identity = ProducerIdentity(transactionalID: self.id, producer: .none, epoch: .none)
     }
 
     mutating func wake(_ world: inout StreamsWorld) throws(Violation) {
@@ -70,13 +67,13 @@ struct TransactionalProducer: StreamsClient {
             guard isWanted(in: world), !isRival || world.random.happens(permille: 40) else {
                 return
             }
-            let demand = InitProducerRequest(
-                transactionalID: id,
-                timeout: Int32(world.random.pick([500, 3_000]))
+            let timeout = Int32(world.random.pick([500, 3_000]))
+            request = ask(
+                InitProducerIDRequest(transactionalID: id, transactionTimeoutMs: timeout),
+                &world
             )
-            request = world.ask(.transact(id, .initProducer(demand)))
         case .ready: begin(&world)
-        case .adding: add(&world)
+
         case .writing: write(&world)
         case .committingOffset: commitOffset(&world)
         case .ending(let isCommitted): end(isCommitted, &world)
@@ -100,7 +97,7 @@ struct TransactionalProducer: StreamsClient {
         transaction = world.newNumber()
         world.transactions.begin(transaction)
         commit = nil
-        stamp = .none
+
         writes = []
         for partition in world.partitions.indices where world.random.happens(permille: 600) {
             var written: UInt64 = 0
@@ -122,19 +119,8 @@ struct TransactionalProducer: StreamsClient {
                 writes.append(Write(partition: partition, bytes: bytes, count: count))
             }
         }
-        state = .adding
-        add(&world)
-    }
-
-    private mutating func add(_ world: inout StreamsWorld) {
-        let places = writes.map(\.partition).map(SimulatedTopic.place)
-        let demand = AddToTransactionRequest(
-            identity: identity,
-            partitions: places,
-            groups: [group],
-            raisesEpoch: true
-        )
-        request = world.ask(.transact(id, .add(demand)))
+        state = .writing
+        write(&world)
     }
 
     /// One batch after the other in each partition.
@@ -145,56 +131,57 @@ struct TransactionalProducer: StreamsClient {
             defer { busy.append(partition) }
             guard !busy.contains(partition), writes[place].request == nil else { continue }
             writes[place].request = world.ask(
-                .append(partition: partition, writes[place].bytes)
+                .produce(
+                    world.partitions[partition].place,
+                    writes[place].bytes,
+                    transactionalID: id
+                ),
+                mayRepeat: true
             )
         }
         if busy.isEmpty { state = .committingOffset }
     }
 
     private mutating func commitOffset(_ world: inout StreamsWorld) {
-        guard stamp != .none else {
-            request = world.ask(.transact(id, .describe(transactionalID: id)))
-            return
-        }
         let number = world.newNumber()
         world.offsets.begin(number, of: offsetPartition, at: world.now)
         offset += 1
         commit = number
-        let commit = OffsetCommit(
-            place: SimulatedTopic.place(0),
-            offset: Offset(offset),
-            metadata: ByteSlice("\(number)")
+        let partition = TxnOffsetCommitRequest.Partition(
+            index: 0,
+            committedOffset: offset,
+            committedMetadata: ByteSlice("\(number)")
         )
-        let demand = TransactionalCommitRequest(
-            identity: MemberIdentity(group: group, member: .empty, generation: .none),
-            offsets: OffsetsInTransaction(
-                producer: identity.producer,
-                epoch: identity.epoch,
-                commits: [commit],
-                stamp: stamp
-            )
+        let demand = TxnOffsetCommitRequest(
+            transactionalID: id,
+            groupID: group,
+            producerID: identity.producer.number,
+            producerEpoch: identity.epoch.number,
+            topics: [.init(name: ByteSlice(SimulatedTopic.name), partitions: [partition])]
         )
-        request = world.ask(.coordinate(group, .commitInTransaction(demand)))
+        request = world.ask(demand, group: group)
+    }
+
+    private func ask(_ request: some CoordinatorRequest, _ world: inout StreamsWorld) -> UInt64 {
+        let key = CoordinatorKey(name: id, isTransactional: true)
+        return world.ask(.coordinator(key, request), mayRepeat: request is EndTxnRequest)
     }
 
     private mutating func end(_ isCommitted: Bool, _ world: inout StreamsWorld) {
         if isCommitted { world.transactions.note(transaction) { $0.wasToBeCommitted = true } }
-        let demand = EndTransactionRequest(
-            identity: identity,
-            isCommitted: isCommitted,
-            raisesEpoch: true
+        let demand = EndTxnRequest(
+            transactionalID: id,
+            producerID: identity.producer.number,
+            producerEpoch: identity.epoch.number,
+            committed: isCommitted
         )
-        request = world.ask(.transact(id, .end(demand)))
+        request = ask(demand, &world)
     }
 
     private mutating func fetchOffset(_ world: inout StreamsWorld) {
         fetchedAt = world.now
-        let demand = FetchOffsetsRequest(
-            group: group,
-            places: [SimulatedTopic.place(0)],
-            requiresStable: true
-        )
-        request = world.ask(.coordinate(group, .fetchOffsets(demand)))
+        let demand = OffsetFetchRequest(group: group, partitions: [0], requireStable: true)
+        request = world.ask(demand, group: group)
     }
 
     func unfinished(in world: StreamsWorld) -> String? {
@@ -214,42 +201,29 @@ extension TransactionalProducer {
         }
         guard number == request else { return }
         request = nil
-        switch answer {
-        case .transaction(.initProducer(let answer)): try goOn(answer, &world)
-        case .transaction(.add(let error)):
-            guard let error else { return state = .writing }
-            if !error.isPassing { state = .idle }
-        case .transaction(.describe(nil, let record?)):
-            let isOurs = record.producer == identity.producer && record.epoch == identity.epoch
-            guard isOurs, record.phase == .ongoing else { return state = .idle }
-            stamp = record.stamp
-        case .transaction(.end(let answer)): try hearEnd(answer, &world)
-        case .group(.commitOffsets(let results)):
-            let error = results.first?.error
-            guard error?.isPassing != true else { return }
-            let mayCommit = error == nil && !world.random.happens(permille: 300)
-            state = .ending(isCommitted: mayCommit)
-        case .group(.fetchOffsets(nil, let offsets)):
-            guard let found = offsets.first, found.error == nil else { return }
+        guard case .coordinator(let response, let error) = answer, !error.isRetriable else {
+            return
+        }
+        switch response {
+        case let response as InitProducerIDResponse where error == .none:
+            try adopt(response.producerID, response.producerEpoch, &world)
+        case let response as EndTxnResponse: try hearEnd(response, &world)
+        case is TxnOffsetCommitResponse:
+            state = .ending(isCommitted: error == .none && !world.random.happens(permille: 300))
+        case let response as OffsetFetchResponse:
             world.marks.append(.transactionsOffsetFound)
-            try world.offsets.found(
-                UInt64(found.metadata.text),
-                in: offsetPartition,
-                from: fetchedAt,
-                to: world.now
-            )
-        case .transaction, .group, .partition, .fetched, .refused, .unknown: return
+            try world.found(response, base: offsetPartition, since: fetchedAt)
+        default: return
         }
     }
 
-    private mutating func goOn(
-        _ answer: ProducerAnswer,
+    private mutating func adopt(
+        _ producer: Int64,
+        _ epoch: Int16,
         _ world: inout StreamsWorld
     ) throws(Violation) {
-        guard answer.error == nil else { return }
-        try world.given(answer.producer, answer.epoch)
-        identity.producer = answer.producer
-        identity.epoch = answer.epoch
+        identity = (ProducerID(producer), ProducerEpoch(epoch))
+        try world.given(identity.producer, identity.epoch)
         state = .ready
     }
 
@@ -259,9 +233,9 @@ extension TransactionalProducer {
         _ world: inout StreamsWorld
     ) throws(Violation) {
         writes[place].request = nil
-        guard case .partition(let result) = answer else { return }
+        guard case .produced(let result) = answer, !result.errorCode.isRetriable else { return }
         // Whoever is fenced off begins anew.
-        guard case .success(.appended(let appended)) = result else {
+        guard result.errorCode == .none else {
             world.marks.append(.producerFenced)
             return abandon()
         }
@@ -272,7 +246,7 @@ extension TransactionalProducer {
         try world.partitions[partition].log.acknowledged(
             UInt64(count),
             of: transaction,
-            at: appended.baseOffset
+            at: Offset(result.baseOffset)
         )
         writes[place].isDone = true
         let whole = UInt64(count + writes[place].count)
@@ -280,31 +254,16 @@ extension TransactionalProducer {
     }
 
     private mutating func hearEnd(
-        _ answer: ProducerAnswer,
+        _ answer: EndTxnResponse,
         _ world: inout StreamsWorld
     ) throws(Violation) {
         guard case .ending(let isCommitted) = state else { return }
-        if let error = answer.error {
-            // The fate of what was decided by others is theirs to know.
-            if !error.isPassing { state = .idle }
-            return
-        }
+        // After an error the coordinator has decided, and the producer cannot know how.
+        guard answer.errorCode == .none else { return state = .idle }
         world.marks.append(isCommitted ? .transactionCommitted : .transactionAborted)
         world.transactions.note(transaction) { $0.isCommitted = isCommitted }
         if let commit { world.offsets.end(commit, isTaken: isCommitted, at: world.now) }
         if isCommitted, world.isCalm { committedInCalm += 1 }
-        try goOn(answer, &world)
-    }
-}
-
-extension CoordinatorError {
-    /// To be tried again as it was; nothing is decided by it, and it may have been done.
-    var isPassing: Bool {
-        switch self {
-        case .concurrentTransactions, .coordinatorNotAvailable, .coordinatorLoadInProgress,
-            .notCoordinator, .unstableOffsetCommit:
-            true
-        default: false
-        }
+        try adopt(answer.producerID, answer.producerEpoch, &world)
     }
 }

@@ -9,11 +9,16 @@ final class AlarmWorkload: SimulationComponent, Workload {
     let context: SimulationContext
     private let cluster: Cluster
     private let catalog: GroupCatalog
+    /// One client per keyspace, in the order of `GroupCatalog.keyspaceGroups`.
+    private let clients: [EtcdClient]
 
-    init(_ cluster: Cluster, catalog: GroupCatalog) {
-        context = cluster.context
-        self.cluster = cluster
-        self.catalog = catalog
+    init(_ network: ClientNetwork, monitors: Monitors) {
+        context = network.context
+        cluster = network.cluster
+        catalog = monitors.catalog
+        clients = monitors.keyspaces.all.map {
+            EtcdClient(network, name: "alarms", keyspace: $0.name)
+        }
     }
 
     func raise() {
@@ -49,15 +54,9 @@ final class AlarmWorkload: SimulationComponent, Workload {
     }
 
     private func send(_ request: AlarmRequest, _ group: GroupID, to node: SimulatedNode) {
-        guard node.isAwake(at: now) else { return }
-        log("node \(node.id) proposes \(request)")
-        node.process?.owner(of: group).call {
-            $0.propose(
-                .alarm,
-                body: request.encoded,
-                to: group,
-                for: DirectCaller.anonymous.waiter()
-            )
+        guard node.isAwake(at: now), let index = catalog.keyspaceGroups.firstIndex(of: group) else {
+            return
         }
+        clients[index].send(.alarm, request, to: node)
     }
 }

@@ -18,7 +18,7 @@ final class LeadershipWorkload: SimulationComponent, Workload, NodeObserver, Tur
     /// Asks a leader, or sometimes any node, to give up one group or all of them.
     func requestRandomTransfer() {
         let nodes = host.cluster.nodes
-        let group = faultRandom.pick(host.monitors.catalog.fixedGroups)
+        let group = faultRandom.pick(host.monitors.catalog.permanentGroups)
         let leader = host.cluster.awakeNodes.first { $0.status(group)?.isLeader ?? false }
         guard let node = faultRandom.happens(permille: 100) ? faultRandom.pick(nodes) : leader,
             node.isAwake(at: now), let process = node.process
@@ -70,6 +70,7 @@ final class LeadershipWorkload: SimulationComponent, Workload, NodeObserver, Tur
 
     private func transfer(_ group: GroupID, from node: SimulatedNode, to successor: SimulatedNode) {
         log("node \(node.id) is to transfer group \(group) to node \(successor.id)")
+        guard node.status(group) != nil, node.shard(of: group)?.isReady == true else { return }
         lastNumber += 1
         pending.append((lastNumber, node))
         let waiter = DirectCaller.leadership.waiter(lastNumber)

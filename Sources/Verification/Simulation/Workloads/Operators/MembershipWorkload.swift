@@ -1,6 +1,8 @@
 internal import Checkers
 internal import Controller
+internal import EtcdWire
 internal import Groups
+internal import KeyspaceModel
 internal import Model
 
 /// Adds, promotes and removes members without waiting for earlier changes to finish.
@@ -11,8 +13,10 @@ final class MembershipWorkload: SimulationComponent, Workload {
     let context: SimulationContext
     private let host: NodeHost
     private let disruptor: MembershipDisruptor
+    private let client: EtcdClient
 
-    init(_ host: NodeHost, disruptor: MembershipDisruptor) {
+    init(_ host: NodeHost, disruptor: MembershipDisruptor, network: ClientNetwork) {
+        client = EtcdClient(network, name: "member administrator")
         context = host.context
         self.host = host
         self.disruptor = disruptor
@@ -41,8 +45,14 @@ final class MembershipWorkload: SimulationComponent, Workload {
     }
 
     private func request(_ change: ClusterRecord, on node: SimulatedNode) {
-        log("node \(node.id) is asked for \(change)")
-        node.process?.home.call { $0.propose(change) }
+        // The front rejects changes while the cluster is unhealthy. A direct proposal stands for a
+        // request that passed this check just before a failure.
+        if options.proposesMemberChanges, faultRandom.happens(permille: 500) {
+            log("node \(node.id) proposes \(change)")
+            node.process?.home.call { $0.propose(change) }
+        } else {
+            send(change, to: node)
+        }
         if case .memberAdded(let member) = change, !member.isLearner {
             host.budget.noteVoterRequest(for: member.id)
         }
@@ -51,9 +61,30 @@ final class MembershipWorkload: SimulationComponent, Workload {
         disruptor.promoteStaleNode(duringRemovalOf: member)
     }
 
+    private func send(_ change: ClusterRecord, to node: SimulatedNode) {
+        mark(.memberChangeSent)
+        switch change {
+        case .memberAdded(let member):
+            client.send(
+                .memberAdd,
+                MemberAddRequest(peerURLs: member.peerURLs, isLearner: member.isLearner),
+                to: node
+            )
+        case .memberPromoted(let id):
+            client.send(.memberPromote, MemberPromoteRequest(id: id.number), to: node)
+        case .memberUpdated(let id, let urls):
+            client.send(.memberUpdate, MemberUpdateRequest(id: id.number, peerURLs: urls), to: node)
+        case .memberRemoval(let id, .cancel):
+            client.send(.cancelRemoval, CancelRemovalRequest(id: id.number), to: node)
+        case .memberRemoved(let id), .memberRemoval(let id, _):
+            client.send(.memberRemove, MemberRemoveRequest(id: id.number), to: node)
+        default: preconditionFailure("\(change) is not a membership change")
+        }
+    }
+
     /// Picks a change that is valid for the image, or nil if there is none of the drawn kind.
     private func nextChange(of image: MetadataImage) -> ClusterRecord? {
-        guard image.isFounded else { return .membersFounded(cluster.founderRecords) }
+        guard image.isFounded else { return nil }
         if options.replacesNodes { return nextReplacementStep(image) }
         if let lost = memberWithReplacedDisk(in: image), faultRandom.happens(permille: 500) {
             return .memberRemoved(lost)
@@ -77,7 +108,8 @@ final class MembershipWorkload: SimulationComponent, Workload {
     }
 
     private func nextReplacementStep(_ image: MetadataImage) -> ClusterRecord? {
-        guard image.topic(named: SimulatedTopic.name) != nil else { return nil }
+        guard image.topics.count > options.streams.hastyProducers, !image.coordinators.isEmpty
+        else { return nil }
         if image.leavingMembers.count > 1 { mark(.removalsOverlapped) }
         if let leaving = image.leavingMembers.first, faultRandom.happens(permille: 30) {
             return .memberRemoval(leaving.id, .cancel)

@@ -1,9 +1,10 @@
 internal import Controller
 internal import Groups
 internal import Model
+internal import NodeRuntime
 
 /// Writes node records to the control group, which gives runs without clients a log.
-final class RegistrationWorkload: SimulationComponent, Workload, NodeObserver {
+final class RegistrationWorkload: SimulationComponent, Workload {
     let context: SimulationContext
     private let cluster: Cluster
 
@@ -24,22 +25,12 @@ final class RegistrationWorkload: SimulationComponent, Workload, NodeObserver {
         register(context.delayRandom.pick(awake), address: "record at \(now)")
     }
 
-    func nodeStarted(_ node: SimulatedNode, _ process: NodeProcess) {
-        register(node, address: "boot-\(node.boots)")
-    }
-
-    /// Proposes the node's record with a new peer address.
+    /// Proposes the node's record with another peer address, which the runtime later corrects.
     func register(_ node: SimulatedNode, address: String) {
-        node.process?.home.call { shard in
-            let record = NodeRecord(
-                id: node.id,
-                name: "node-\(node.id)",
-                peerAddress: address,
-                clientURLs: [],
-                life: shard.life,
-                level: node.level
-            )
-            shard.propose(.nodeRegistered(record))
-        }
+        guard let process = node.process else { return }
+        var record = process.runtime.settings.record
+        record.peerAddress = address
+        record.life = process.home.shard.life
+        process.home.call { $0.propose(.nodeRegistered(record)) }
     }
 }

@@ -58,9 +58,8 @@ final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserv
             return
         }
         let name = random.pick(Self.names)
-        if !image.isFounded {
-            process.home.call { $0.propose(.membersFounded(cluster.founderRecords)) }
-        } else if let keyspace = image.keyspace(named: name) {
+        guard image.isFounded else { return }
+        if let keyspace = image.keyspace(named: name) {
             use(keyspace, on: process)
         } else {
             process.home.call { $0.propose(.keyspaceCreated(name), for: begin(.create(name))) }
@@ -95,7 +94,7 @@ final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserv
     func turnComputed(_ effects: ShardEffects, on host: ShardHost) throws(Violation) {
         guard options.keyspacePause > 0, let image = host.shard.metadata else { return }
         for group in effects.droppedGroups { catalog.dropKeyspace(group) }
-        for keyspace in image.keyspaces where keyspace.group > .lastReserved {
+        for keyspace in image.keyspaces where Self.names.contains(keyspace.name) {
             try note(keyspace)
             if host.owns(keyspace.group) { try checkInitialVoters(of: keyspace.group, host.shard) }
         }
@@ -202,7 +201,7 @@ final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserv
     }
 
     private func isTransient(_ group: GroupID) -> Bool {
-        group > .lastReserved && !catalog.isStream(group)
+        group > .lastReserved && !catalog.isStream(group) && !catalog.keyspaceGroups.contains(group)
     }
 
     /// Whether the path is a snapshot of a dropped keyspace.

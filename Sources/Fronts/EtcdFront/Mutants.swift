@@ -1,0 +1,25 @@
+#if MARTLET_MUTANTS
+/// A deliberate bug in the etcd front, which the simulator must find.
+public enum EtcdMutant: CaseIterable, Sendable {
+    /// A linearizable range is served from the local replica without a read index.
+    case linearizableRangeIsLocal
+
+    /// A range is served without checking the caller's permissions.
+    case rangeIsNotAuthorized
+
+    /// A proposal that timed out is reported as one that had no effect.
+    case timeoutIsReportedAsNoLeader
+
+    /// A watch whose client has stalled is never resumed.
+    case stalledWatchIsNotResumed
+
+    /// A stream on another shard gets no credit when its client reads again.
+    case remoteStreamGetsNoCredit
+
+    /// A call that is routed to another shard loses its keyspace.
+    case routedCallLosesKeyspace
+
+    /// The messages of one hop between shards arrive in reverse order.
+    case routedBatchIsReversed
+}
+#endif

@@ -1,0 +1,19 @@
+#if MARTLET_MUTANTS
+/// A deliberate bug in the Kafka front, which the simulator must find.
+public enum KafkaMutant: CaseIterable, Sendable {
+    /// A transactional batch is appended without adding its partition to the transaction.
+    case transactionalBatchIsNotVerified
+
+    /// A replica that may be behind reports its own end of the log.
+    case fetchSkipsConfirmation
+
+    /// Records that are read from disk come without their aborted transactions.
+    case diskReadOmitsAbortedTransactions
+
+    /// The results of a request that was split by shard are joined in shard order.
+    case resultsAreJoinedInShardOrder
+
+    /// A listener that requires SASL serves clients that have not logged in.
+    case loginIsNotRequired
+}
+#endif

@@ -1,0 +1,130 @@
+internal import Controller
+internal import Environment
+internal import Groups
+internal import Journal
+internal import Keyspace
+internal import Model
+internal import RaftCore
+
+/// A shard as recovery has built it from its volume, and what recovery found there.
+struct ShardRecovery {
+    enum Failure: Error {
+        case storage(StorageError)
+        case recovery(RecoveryError)
+    }
+
+    let id: ShardID
+    let shard: Shard
+    let journal: JournalThread<SimulatedDisk>
+    let snapshots: SnapshotThread<SimulatedDisk>
+    /// The replicas of the groups that exist from the start.
+    private(set) var fixed: [RecoveredReplica]
+    /// The replicas that the shard opens once the metadata names them.
+    let dynamic: [RecoveredReplica]
+    let hasTornSnapshot: Bool
+    private let isJournalDamaged: Bool
+
+    var hasDamagedGroups: Bool { fixed.contains(where: \.isDamaged) }
+    var mayLackDynamicGroups: Bool { isJournalDamaged || dynamic.contains(where: \.isDamaged) }
+
+    init(
+        _ id: ShardID,
+        of node: SimulatedNode,
+        _ host: NodeHost,
+        _ resources: NodeResources,
+        _ options: SimulationOptions
+    ) throws(Failure) {
+        self.id = id
+        let peers = host.cluster.nodes.map(\.id)
+        let map = ShardMap(count: node.volumes.count)
+        let (journal, index, store) = try Self.open(node.volumes[id.number].disk, options)
+        isJournalDamaged = !journal.damages.isEmpty
+        let disk = DiskCondition(hasPeers: peers.count > 1, isJournalDamaged: isJournalDamaged)
+        let seeds = id == .home ? Self.seeds(of: node, in: host.cluster) : []
+        snapshots = SnapshotThread(
+            store,
+            chunkBytes: options.snapshotChunkBytes,
+            segments: options.streams.segments
+        )
+        let held: HeldReplicas
+        do throws(RecoveryError) {
+            var found = try Recovery.snapshots(of: seeds, in: store, hasPeers: disk.hasPeers)
+            let recordBytes = options.shard.recordMemoryBytes / map.count
+            let groups = try snapshots.replay(
+                index,
+                over: &found,
+                recordBytes: recordBytes,
+                hasPeers: disk.hasPeers
+            )
+            fixed = try Recovery.replicas(
+                of: seeds,
+                journal: groups,
+                snapshots: found.loaded,
+                on: disk
+            )
+            let dropped = groups.filter(\.isDropped).map(\.group)
+            let kept = host.monitors.catalog.dynamicSeeds(on: id, of: map).filter {
+                !dropped.contains($0.id)
+            }
+            dynamic = try Recovery.replicas(of: kept, journal: groups, snapshots: found.loaded)
+            held = HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk)
+        } catch {
+            throw .recovery(error)
+        }
+        hasTornSnapshot = !store.torn.isEmpty
+        #if MARTLET_MUTANTS
+        for index in fixed.indices {
+            guard case .keyspace(var keyspace) = fixed[index].source else { continue }
+            keyspace.mutant = options.mutant?.keyspace
+            fixed[index].source = .keyspace(keyspace)
+        }
+        #endif
+        shard = Shard(
+            node: node.id,
+            peers: peers,
+            boots: node.boots,
+            settings: options.shard(at: node.level),
+            recovered: fixed,
+            held: held,
+            life: NodeLife(incarnation: node.incarnation, batch: journal.durableBatchNumber),
+            seed: options.seed &+ node.id.number &* 7919 &+ node.starts &+ UInt64(id.number) << 32,
+            id: id,
+            map: map,
+            resources: resources
+        )
+        self.journal = JournalThread(journal)
+
+        #if MARTLET_MUTANTS
+        shard.keyspace(.defaultKeyspace)?.watches.mutant = options.mutant?.watch
+        #endif
+    }
+
+    private static func open(
+        _ disk: SimulatedDisk,
+        _ options: SimulationOptions
+    ) throws(Failure) -> (Journal<SimulatedDisk>, JournalIndex, SnapshotStore<SimulatedDisk>) {
+        var settings = JournalSettings()
+        settings.fileBytes = options.journalFileBytes
+        settings.slotBytesMax = options.snapshotSlotBytesMax
+        settings.sparesMax = options.journalSparesMax
+        settings.isRepairable = options.nodes > 1
+        #if MARTLET_MUTANTS
+        settings.mutant = options.mutant?.journal
+        #endif
+        do throws(StorageError) {
+            let (journal, index) = try Journal.scan(on: disk, in: "journal", settings: settings)
+            return (journal, index, try SnapshotStore(on: disk, in: "groups", settings: settings))
+        } catch {
+            throw .storage(error)
+        }
+    }
+
+    /// The groups of a new data directory.
+    ///
+    /// A spare learns their members from their leaders.
+    private static func seeds(of node: SimulatedNode, in cluster: Cluster) -> [GroupSeed] {
+        let voters = cluster.founders.map { ReplicaID($0.id.number) }
+        let isFounder = cluster.founders.contains(node)
+        return GroupSeed.ofNewCluster(isFounder ? GroupConfiguration(voters: voters) : .unknown)
+    }
+}

@@ -1,0 +1,73 @@
+internal import Coordinators
+internal import EtcdFront
+internal import HTTP2Wire
+internal import KafkaFront
+internal import Model
+internal import NodeRuntime
+internal import Sessions
+
+/// The real etcd and Kafka fronts, with timeouts and buffers scaled down to the size of a run.
+enum SimulatedFronts {
+    /// How long a member of the consumer protocol may be silent.
+    static let consumerSessionMilliseconds: Int32 = 1_500
+
+    /// The fronts that a node serves.
+    ///
+    /// Runs without Kafka clients have no Kafka listener.
+    static func factories(_ options: SimulationOptions) -> [FrontFactory] {
+        [etcd(options)] + (options.streams.isOn ? [kafka(options)] : [])
+    }
+
+    static func makeSession(
+        on port: ClientNetwork.Port,
+        of runtime: ShardRuntime,
+        options: SimulationOptions
+    ) -> any ProtocolSession {
+        switch port {
+        case .etcd: return EtcdSession(runtime.front(EtcdFront.self))
+        case .kafka:
+            let listener = KafkaListener(
+                name: "default",
+                isEncrypted: true,
+                requiresPassword: options.streams.requiresLogin
+            )
+            return KafkaSession(runtime.front(KafkaFront.self), listener: listener)
+        }
+    }
+
+    /// Drops the sessions of a crashed process, which retain their front.
+    static func discardSessions(of runtime: ShardRuntime, options: SimulationOptions) {
+        if options.streams.isOn { runtime.front(KafkaFront.self).abortSessions() }
+    }
+
+    private static func etcd(_ options: SimulationOptions) -> FrontFactory {
+        var settings = EtcdFrontSettings()
+        settings.passwordIterations = 1
+        // A watcher that stops reading fills these buffers within a few events.
+        settings.http2.streamWritableBytes = 500
+        settings.http2.outputBytesMax = 2_000
+        // A spare already has its ID, which its peer URL names.
+        settings.chooseMemberID = { urls in
+            NodeID(UInt64(urls[0].drop { !$0.isNumber }.prefix(while: \.isNumber)) ?? 0)
+        }
+        #if MARTLET_MUTANTS
+        settings.mutant = options.mutant?.etcd
+        #endif
+        return EtcdFront.factory(settings)
+    }
+
+    private static func kafka(_ options: SimulationOptions) -> FrontFactory {
+        var settings = KafkaFrontSettings()
+        settings.groups.initialRebalanceDelay = 200
+        settings.groups.sessionTimeoutMin = 500
+        settings.groups.consumerSessionTimeout = consumerSessionMilliseconds
+        settings.transactions.timeoutCheckInterval = 300
+        settings.retentionCheckNanoseconds = 300_000_000
+        #if MARTLET_MUTANTS
+        settings.mutant = options.mutant?.kafka
+        settings.groups.mutant = options.mutant?.coordinator
+        settings.transactions.mutant = options.mutant?.coordinator
+        #endif
+        return KafkaFront.factory(settings: settings)
+    }
+}

@@ -1,0 +1,81 @@
+internal import Bytes
+internal import Checkers
+internal import Controller
+internal import Environment
+internal import Groups
+internal import Model
+internal import NodeRuntime
+
+/// Shows every turn of a shard to the observers, forwards its frames, and crashes the process at the
+/// fault points within a turn.
+final class TurnInterceptor: SimulationComponent, ShardObserver, Network {
+    let context: SimulationContext
+    private unowned let host: ShardHost
+    private let storage: StorageModel
+    /// The number of frames in the current turn, and how many of them were sent.
+    private var frames = (count: 0, sent: 0)
+    private var lastCounters = ShardCounters()
+
+    init(_ host: ShardHost, storage: StorageModel) {
+        context = host.context
+        self.host = host
+        self.storage = storage
+    }
+
+    private var nodeHost: NodeHost { host.nodeHost }
+
+    func willExecute(_ effects: ShardEffects, of shard: Shard) {
+        guard host.isAlive else { return }
+        for fact in effects.facts {
+            log("\(host): \(fact)")
+            context.mix(fact.fingerprint)
+            if let probe = fact.mark { mark(probe) }
+        }
+        frames = (effects.frames.count, 0)
+        host.observed.beginTurn(metadataVersion: shard.metadataVersion)
+        context.verify {
+            for observer in nodeHost.turnObservers { try observer.turnComputed(effects, on: host) }
+            guard !nodeHost.crashIfArmed(host.node, at: .turnBegun) else { return }
+            // The monitors see the shard before the fronts react to the turn with new proposals.
+            let monitors = nodeHost.monitors
+            try storage.observe(effects.journalJobs)
+            for frame in effects.frames {
+                try monitors.raft.sends(frame.bytes.joined, from: host.node)
+            }
+            try monitors.streams.observeDeletions(in: effects, on: host)
+            try monitors.raft.observeProgress(on: host)
+        }
+    }
+
+    func send(_ frame: ByteSlices, to target: NodeID) {
+        let isPastHalf = 2 * frames.sent >= frames.count
+        guard host.isAlive, !(isPastHalf && nodeHost.crashIfArmed(host.node, at: .halfOfFrames))
+        else { return }
+        nodeHost.network.send(frame.joined, from: host.node, to: target)
+        frames.sent += 1
+        if frames.sent == frames.count { _ = nodeHost.crashIfArmed(host.node, at: .framesSent) }
+    }
+
+    func didExecute(_ effects: ShardEffects, of shard: Shard) {
+        guard host.isAlive else { return }
+        let counters = shard.counters
+        if counters.appendsDeclined > lastCounters.appendsDeclined { mark(.followerLackedMemory) }
+        if counters.entriesCarried > lastCounters.entriesCarried { mark(.entriesCarriedForward) }
+        lastCounters = counters
+        context.verify {
+            for observer in nodeHost.turnObservers { try observer.turnEnded(effects, on: host) }
+            for fact in effects.facts { try nodeHost.stopIfFatal(fact, on: host.node) }
+        }
+        if host.isAlive { _ = nodeHost.crashIfArmed(host.node, at: .answersGiven) }
+    }
+
+    func report(_ event: RuntimeEvent) {
+        switch event {
+        case .outdated where host.node.level < .newest:
+            host.run(after: 0) { [nodeHost, node = host.node] in nodeHost.upgrade(node) }
+        case .outdated, .kafkaListenerMissing:
+            context.verify { throw Violation(.orderlyStop, "\(host) reports \(event)") }
+        case .shard, .peer, .diskPressureChanged: return
+        }
+    }
+}

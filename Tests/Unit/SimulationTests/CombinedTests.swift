@@ -1,0 +1,25 @@
+import Simulation
+import Testing
+
+/// Streams, membership changes and authentication in one run; `make simulate COMBINED=1` has more.
+@Suite struct CombinedTests {
+    private func run(seed: UInt64) -> SimulationReport {
+        var options = SimulationOptions(combinedSeed: seed)
+        options.faults = [.access, .shortReads, .resets, .shardStalls]
+        options.faultSeconds = 4
+        return ClusterSimulation.run(options)
+    }
+
+    @Test func clientsLogInAndCrossShardsWhileMembersChange() {
+        var missing: Set<Mark> = [
+            .loggedIn, .saslLoggedIn, .memberChangeSent, .recordsAcknowledged,
+            .connectedToOtherShard, .clientBytesFragmented,
+        ]
+        for seed in 3...8 as ClosedRange<UInt64> where !missing.isEmpty {
+            let report = run(seed: seed)
+            #expect(report.violation == nil, "seed \(seed)")
+            missing.subtract(report.marks.filter { $0.count > 0 }.map(\.mark))
+        }
+        #expect(missing == [])
+    }
+}
