@@ -57,7 +57,7 @@ extension EffectBuffer: ReplicationOutput {
         }
     }
 
-    func report(_ event: ShardEvent) { effects.facts.append(event) }
+    func report(_ event: ShardEvent) { effects.events.append(event) }
 }
 
 extension EffectBuffer: ControlPlaneOutput {

@@ -44,12 +44,12 @@ struct NodeVoice {
         state = life.isKnown ? .unproven(since: .zero) : .proven
     }
 
-    var isProven: Bool { if case .proven = state { true } else { false } }
+    var isJournalConfirmed: Bool { if case .proven = state { true } else { false } }
 
     /// More of the journal is durable.
     mutating func advance(to batch: UInt64) {
         durableBatch = max(durableBatch, batch)
-        if isProven { life.batch = max(life.batch, durableBatch) }
+        if isJournalConfirmed { life.batch = max(life.batch, durableBatch) }
     }
 
     /// Another node's disk, as far as anybody has heard of it.

@@ -49,8 +49,6 @@ extension Shard {
         engine.replicas.count { $0.raft.isDamaged && !$0.isArriving }
     }
 
-    public var hasOpenProposals: Bool { engine.replicas.contains { $0.openProposalCount > 0 } }
-
     /// Whether writes are refused until the disk has space again.
     public var isStorageFull: Bool { engine.journal.isFull }
 
@@ -119,31 +117,29 @@ extension Shard {
         engine.replicas[group]?.raft.isCaughtUp(ReplicaID(node.number)) ?? false
     }
 
-    /// Whether this node is a learner of the cluster, or of the group before the members are founded.
-    public func isLearner(in group: GroupID) -> Bool {
-        metadata?.member(node)?.isLearner ?? members(group)?.learners.contains(node) ?? false
-    }
-
+    /// How long a stopping node should keep calling `resignForShutdown`.
     public var handoverTicks: Int { engine.transfers.shutdownTicks }
 
-    public func handOverLeaderships() -> Bool { engine.transfers.transferAll() }
+    /// Starts transfers of all groups led here, and returns whether any is in progress.
+    public func transferAllLeaderships() -> Bool { engine.transfers.transferAll() }
 
-    public func leaveOfficeForGood() -> Bool { engine.eligibility.resignForShutdown() }
+    /// Like `transferAllLeaderships`, and declines leadership from now on.
+    public func resignForShutdown() -> Bool { engine.eligibility.resignForShutdown() }
 }
 
 // Shortcuts to the control plane, whose components document them.
 extension Shard {
     public var peers: [NodeID] { controlPlane.cluster.peers }
-    public var strangers: [NodeID] { controlPlane.cluster.removedNodes }
+    public var removedNodes: [NodeID] { controlPlane.cluster.removedNodes }
     public var life: NodeLife { controlPlane.disks.life }
-    public var isProven: Bool { controlPlane.disks.isConfirmed }
+    public var isJournalConfirmed: Bool { controlPlane.disks.isConfirmed }
     public var downMembers: [NodeID] { controlPlane.monitor.downMembers }
     public var reachesMajority: Bool { controlPlane.monitor.reachesMajority }
 
     /// Whether every registered node understands `ClusterRecord.memberRemoval` and `withLiveness`.
     public var supportsHandover: Bool { controlPlane.cluster.commonLevel >= .lifecycle }
 
-    public func refuses(_ node: NodeID) -> Bool { strangers.contains(node) }
+    public func refuses(_ node: NodeID) -> Bool { removedNodes.contains(node) }
 
     public func isDown(_ peer: NodeID) -> Bool { controlPlane.monitor.isDown(peer) }
 

@@ -34,7 +34,7 @@ public struct ShardEffects {
     /// Notes from the fronts of other nodes; only the home shard has any.
     public var notes: [PeerNote] = []
     public var watches: [WatchDelivery] = []
-    public var facts: [ShardEvent] = []
+    public var events: [ShardEvent] = []
 
     /// Groups that have left this shard; fronts must end their streams for them.
     public var droppedGroups: [GroupID] = []
@@ -44,7 +44,7 @@ public struct ShardEffects {
     public var isEmpty: Bool {
         frames.isEmpty && shardMessages.isEmpty && journalJobs.isEmpty && snapshotJobs.isEmpty
             && recordReads.isEmpty && completions.isEmpty && streamCompletions.isEmpty
-            && advancedGroups.isEmpty && notes.isEmpty && watches.isEmpty && facts.isEmpty
+            && advancedGroups.isEmpty && notes.isEmpty && watches.isEmpty && events.isEmpty
             && droppedGroups.isEmpty
     }
 
@@ -60,7 +60,7 @@ public struct ShardEffects {
         advancedGroups.removeAll(keepingCapacity: true)
         notes.removeAll(keepingCapacity: true)
         watches.removeAll(keepingCapacity: true)
-        facts.removeAll(keepingCapacity: true)
+        events.removeAll(keepingCapacity: true)
         droppedGroups.removeAll(keepingCapacity: true)
     }
 }

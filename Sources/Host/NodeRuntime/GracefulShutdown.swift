@@ -29,7 +29,7 @@ struct GracefulShutdown {
             stage = .transferring(ticksLeft: transfersLeadership ? shard.handoverTicks : 0)
         }
         if case .transferring(let ticksLeft) = stage {
-            if ticksLeft > 0, shard.leaveOfficeForGood() {
+            if ticksLeft > 0, shard.resignForShutdown() {
                 return stage = .transferring(ticksLeft: ticksLeft - 1)
             }
             barrier.finishTransfers()

@@ -96,7 +96,7 @@ extension ShardObserver {
 
 /// Something that an operator should know, or that must stop the node.
 public enum RuntimeEvent: Sendable, Equatable {
-    case shard(Fact)
+    case shard(ShardEvent)
     case peer(PeerFact)
     case diskPressureChanged(DiskPressure, availableBytes: UInt64)
 

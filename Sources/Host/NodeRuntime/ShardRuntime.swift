@@ -188,7 +188,7 @@ public final class ShardRuntime {
             shard.refused(read)
         }
         for front in fronts { front.deliver(effects) }
-        for event in effects.facts {
+        for event in effects.events {
             metrics.note(event)
             environment.observer?.report(.shard(event))
         }

@@ -68,7 +68,7 @@ extension FuzzTarget {
         isLearner: true
     )
 
-    /// The commands of the control group; then its image, a group's configuration and an in-sync report.
+    /// The commands of the control group; then its image, a group's configuration and two peer notes.
     private static let controlKinds: [CommandKind] = [
         .registerNode, .createKeyspace, .foundMembers, .addMember, .promoteMember, .removeMember,
         .updateMember, .dropKeyspace, .createTopic, .createPlacedTopic, .dropTopic, .addPartitions,
@@ -139,12 +139,14 @@ extension FuzzTarget {
             ControlRecordCodec.encode(image).prefixed(UInt8(records.count)),
             configuration.encoded.prefixed(UInt8(records.count + 1)),
             InSyncReport([GroupID(1024): [NodeID(1)]]).encoded.prefixed(UInt8(records.count + 2)),
+            ShardWatermarks(incarnation: Incarnation(7), batches: [0, 300])
+                .encoded(as: .ownWatermarks).prefixed(UInt8(records.count + 3)),
         ]
     }
 
     private static func controlRecords(_ input: ByteSlice, _ run: FuzzRun) {
         var choices = Choices(input)
-        let choice = Int(choices.byte()) % (controlKinds.count + 3)
+        let choice = Int(choices.byte()) % (controlKinds.count + 4)
         let bytes = choices.rest()
         if choice < controlKinds.count {
             let kind = controlKinds[choice]
@@ -163,6 +165,11 @@ extension FuzzTarget {
             guard let report = decoded else { return }
             let again = try? InSyncReport(decoding: report.encoded)
             run.expect(again == report, "\(report) came back changed")
+        } else if choice == controlKinds.count + 3 {
+            let decoded = run.decoding { try? ShardWatermarks(decoding: bytes) }
+            guard let watermarks = decoded else { return }
+            let again = try? ShardWatermarks(decoding: watermarks.encoded(as: .ownWatermarks))
+            run.expect(again == watermarks, "\(watermarks) came back changed")
         } else {
             let decoded = run.decoding { try? GroupConfiguration(decoding: bytes) }
             guard let configuration = decoded else { return }

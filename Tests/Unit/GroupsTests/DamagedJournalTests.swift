@@ -51,7 +51,11 @@ import Testing
     }
 
     /// The leader's image of the control group replaces what the node had applied.
-    private func facts(of shard: Shard, after image: MetadataImage, at index: UInt64) -> [Fact] {
+    private func facts(
+        of shard: Shard,
+        after image: MetadataImage,
+        at index: UInt64
+    ) -> [ShardEvent] {
         let mark = SnapshotMark(
             index: LogIndex(index),
             term: Term(1),
@@ -78,10 +82,10 @@ import Testing
         return facts
     }
 
-    private func turn(_ shard: Shard) -> [Fact] {
+    private func turn(_ shard: Shard) -> [ShardEvent] {
         var effects = ShardEffects()
         shard.turn(into: &effects)
-        return effects.facts
+        return effects.events
     }
 
     private func image(partitionOn replicas: [UInt64]) -> MetadataImage {
@@ -128,7 +132,7 @@ import Testing
     @Test func aPartitionThatNobodyElseHoldsStandsStillAlone() throws {
         let shard = try startedNode()
         _ = facts(of: shard, after: image(partitionOn: [3]), at: 20)
-        var facts: [Fact] = []
+        var facts: [ShardEvent] = []
         for tick in 1...(RaftSettings().electionTicks * 5) {
             shard.advance(to: Instant(1 + UInt64(tick) * shard.tickNanoseconds))
             facts += turn(shard)

@@ -46,11 +46,11 @@ import Testing
 
     @Test func nodesWithTheirOwnDisksTakePart() {
         let node = follower()
-        #expect((1...3).allSatisfy { cluster[$0].shard.isProven })
+        #expect((1...3).allSatisfy { cluster[$0].shard.isJournalConfirmed })
         let life = cluster[node].shard.life
         cluster.restart(node, life: life)
         cluster.tick(3)
-        #expect(cluster[node].shard.isProven)
+        #expect(cluster[node].shard.isJournalConfirmed)
         #expect(refusals(of: node) == 0)
     }
 
@@ -89,11 +89,11 @@ import Testing
         cluster.restart(node, life: cluster[node].shard.life)
         cluster[node].isCutOff = true
         cluster.tick(100)
-        #expect(!cluster[node].shard.isProven)
+        #expect(!cluster[node].shard.isJournalConfirmed)
         #expect(try promises(of: node) == 0)
         cluster[node].isCutOff = false
         cluster.tick(3)
-        #expect(cluster[node].shard.isProven)
+        #expect(cluster[node].shard.isJournalConfirmed)
     }
 
     @Test func afterAWhileAMajorityIsEnough() {
@@ -108,9 +108,9 @@ import Testing
         cluster[away].isCutOff = true
         cluster.restart(node, life: cluster[node].shard.life)
         cluster.tick(patience / 2)
-        #expect(!cluster[node].shard.isProven)
+        #expect(!cluster[node].shard.isJournalConfirmed)
         cluster.tick(patience)
-        #expect(cluster[node].shard.isProven)
+        #expect(cluster[node].shard.isJournalConfirmed)
     }
 
     /// What a node has said before is said again late: it is no answer to this start.
@@ -127,7 +127,7 @@ import Testing
             cluster[node].shard.receive(writer.finish().joined, from: NodeID(other))
         }
         cluster.tick(3 * patience)
-        #expect(!cluster[node].shard.isProven)
+        #expect(!cluster[node].shard.isJournalConfirmed)
     }
 
     /// The frame may be begun before a batch is durable that it promises to hold.
@@ -228,7 +228,7 @@ import Testing
         seeds[0].source = .control(MetadataImage(nodes: nodes))
         let cluster = TestCluster(nodes: 3, seeds: seeds, lives: Self.lives)
         cluster.tick(3)
-        #expect((1...3).map { cluster[$0].shard.isProven } == [true, true, false])
+        #expect((1...3).map { cluster[$0].shard.isJournalConfirmed } == [true, true, false])
         #expect(cluster[3].shard.isStopped)
     }
 }

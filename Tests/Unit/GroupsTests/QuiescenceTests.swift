@@ -173,7 +173,7 @@ import Testing
         cluster.tick(12)
         rest(cluster)
         let heir = 6 - leader - away
-        #expect(cluster[leader].shard.handOverLeaderships())
+        #expect(cluster[leader].shard.transferAllLeaderships())
         cluster.tick(3)
         #expect(cluster[heir].shard.status(.defaultKeyspace)?.isLeader == true)
     }

@@ -113,9 +113,9 @@ import Testing
         let leader = cluster.electLeader()
         cluster.tick(20)
         #expect(cluster[leader].shard.handoverTicks == 200)
-        #expect(cluster[leader].shard.leaveOfficeForGood())
+        #expect(cluster[leader].shard.resignForShutdown())
         cluster.tick(2)
-        #expect(!cluster[leader].shard.leaveOfficeForGood())
+        #expect(!cluster[leader].shard.resignForShutdown())
         #expect(leaders(cluster) == 1)
     }
 }

@@ -71,7 +71,7 @@ import Testing
     @Test func whoIsAboutToStopGetsNothingBack() {
         cluster.tick(120)
         var rounds = 0
-        while cluster[1].shard.leaveOfficeForGood(), rounds < 10 {
+        while cluster[1].shard.resignForShutdown(), rounds < 10 {
             cluster.tick()
             rounds += 1
         }

@@ -109,7 +109,7 @@ final class ShardedCluster {
         core.shard.turn(into: &core.effects)
         let effects = core.effects
         core.completions += effects.completions + effects.streamCompletions
-        core.events += effects.facts
+        core.events += effects.events
         if core.shard.isStopped { down.insert(node) }
         for (target, message) in effects.shardMessages {
             self[node, target.number].shard.receive(message, from: core.shard.id)

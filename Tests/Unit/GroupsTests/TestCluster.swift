@@ -19,7 +19,7 @@ final class TestCluster {
         var effects = ShardEffects()
         var completions: [Completion] = []
         var streamCompletions: [Completion] = []
-        var facts: [Fact] = []
+        var facts: [ShardEvent] = []
         var snapshotJobs: [SnapshotJob] = []
 
         /// What went to the journal, and for which groups it was to let files go.
@@ -210,7 +210,7 @@ final class TestCluster {
     private func carryOut(_ member: Member, _ node: NodeID) {
         member.completions += member.effects.completions
         member.streamCompletions += member.effects.streamCompletions
-        member.facts += member.effects.facts
+        member.facts += member.effects.events
         for job in member.effects.snapshotJobs {
             if case .scrub = job { member.scrubSteps += 1 } else { member.snapshotJobs.append(job) }
         }

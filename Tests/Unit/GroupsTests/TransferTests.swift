@@ -141,7 +141,7 @@ import Testing
         let old = cluster.electLeader()
         cluster.tick(20)
         var rounds = 0
-        while cluster[old].shard.handOverLeaderships(), rounds < 10 {
+        while cluster[old].shard.transferAllLeaderships(), rounds < 10 {
             cluster.tick()
             rounds += 1
         }
@@ -156,7 +156,7 @@ import Testing
     @Test func aNodeAloneHasNobodyToHandOverTo() {
         let cluster = TestCluster(nodes: 1)
         let leader = cluster.electLeader()
-        #expect(!cluster[leader].shard.handOverLeaderships())
+        #expect(!cluster[leader].shard.transferAllLeaderships())
     }
 
     @Test func aLeaderWhoseDiskIsFullLetsAnotherLead() {

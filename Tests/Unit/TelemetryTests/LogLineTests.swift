@@ -56,7 +56,7 @@ import PeerWire
     }
 
     @Test func factsBecomeRecordsWithoutWordsThatChange() {
-        let fact = Fact.followsLeader(GroupID(1), NodeID(0xabc), Term(7))
+        let fact = ShardEvent.followsLeader(GroupID(1), NodeID(0xabc), Term(7))
         #expect(
             fact.record
                 == LogRecord(
@@ -65,7 +65,7 @@ import PeerWire
                     [.number("group", 1), .text("leader", "abc"), .number("term", 7)]
                 )
         )
-        #expect(Fact.storageFailed("x").record.level == .error)
+        #expect(ShardEvent.storageFailed("x").record.level == .error)
         #expect(PeerFact.connected(to: NodeID(16)).record?.fields == [.text("peer", "10")])
         #expect(PeerFact.roundTrip(to: NodeID(16), 5).record == nil)
     }

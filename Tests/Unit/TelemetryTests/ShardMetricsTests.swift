@@ -50,7 +50,7 @@ import PeerWire
         var effects = ShardEffects()
         repeat {
             shard.turn(into: &effects)
-            for fact in effects.facts { metrics.note(fact) }
+            for fact in effects.events { metrics.note(fact) }
             for case .append in effects.journalJobs { shard.completed(.appended(upTo: 0)) }
         } while shard.hasWork
     }
@@ -78,7 +78,7 @@ import PeerWire
 
     @Test func leadershipOfAnotherGroupIsNotTheKeyspaces() {
         var metrics = ShardMetrics(of: .defaultKeyspace, peers: [])
-        metrics.note(Fact.becameLeader(.control, Term(1)))
+        metrics.note(ShardEvent.becameLeader(.control, Term(1)))
         #expect(samples(metrics, shard())["etcd_server_leader_changes_seen_total"] == 0)
     }
 

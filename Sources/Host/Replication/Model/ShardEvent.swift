@@ -41,5 +41,3 @@ public enum ShardEvent: Sendable, Equatable {
     /// The node must stop because its storage failed.
     case storageFailed(String)
 }
-
-public typealias Fact = ShardEvent

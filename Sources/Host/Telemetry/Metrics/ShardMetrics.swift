@@ -5,7 +5,7 @@ public import PeerWire
 
 // Telemetry: what a node tells people, as lines of a log and as metrics.
 //
-// Whatever happens is told as a value: the shard's `Fact`, the transport's `PeerFact`. This module
+// Whatever happens is told as a value: the shard's `ShardEvent`, the transport's `PeerFact`. This module
 // turns them into log records (Log/) and counts (Metrics/); nothing below it has a logger. A number
 // is a plain integer that belongs to whoever counts: the shard, the front, or `ShardMetrics` here,
 // which the driver of a shard keeps beside it. All of them live on the shard's event loop, which
@@ -63,7 +63,7 @@ public struct ShardMetrics {
         peers = nodes.map { node in peers.first { $0.node == node } ?? Peer(node) }
     }
 
-    public mutating func note(_ fact: Fact) {
+    public mutating func note(_ fact: ShardEvent) {
         switch fact {
         case .becameLeader(group, _), .followsLeader(group, _, _): leaderChanges += 1
         case .becameLeader, .followsLeader, .lostLeadership, .membersChanged, .snapshotTaken,

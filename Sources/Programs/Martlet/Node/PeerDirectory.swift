@@ -36,16 +36,16 @@ final class PeerDirectory {
 
     /// Updates the transport if the shard's peers or their addresses have changed.
     func passTick(of shard: Shard) {
-        let current = (shard.metadataVersion, shard.peers, shard.strangers)
+        let current = (shard.metadataVersion, shard.peers, shard.removedNodes)
         if let source, source == current { return }
-        let formerStrangers = source?.strangers ?? []
+        let formerStrangers = source?.removedNodes ?? []
         source = current
         let image = shard.metadata ?? MetadataImage()
         let peers = shard.peers.compactMap { address(of: $0, image) }
-        guard peers != shown || shard.strangers != formerStrangers else { return }
+        guard peers != shown || shard.removedNodes != formerStrangers else { return }
         if peers != shown { note(peers) }
         shown = peers
-        transport?.connect(to: peers, removed: shard.strangers)
+        transport?.connect(to: peers, removed: shard.removedNodes)
     }
 
     private func note(_ peers: [PeerAddress]) {

@@ -88,14 +88,14 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
     }
 
     func turnComputed(_ effects: ShardEffects, on host: ShardHost) throws(Violation) {
-        for fact in effects.facts { try observe(fact, on: host) }
+        for fact in effects.events { try observe(fact, on: host) }
         guard host.observed.hasNewMetadata, let removed = host.shard.metadata?.removed else {
             return
         }
         for member in removed { observer.removed(member.id) }
     }
 
-    private func observe(_ fact: Fact, on host: ShardHost) throws(Violation) {
+    private func observe(_ fact: ShardEvent, on host: ShardHost) throws(Violation) {
         let node = host.node.id
         switch fact {
         case .becameLeader(let group, let term):

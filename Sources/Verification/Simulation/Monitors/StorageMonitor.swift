@@ -50,7 +50,7 @@ final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {
     }
 
     func turnComputed(_ effects: ShardEffects, on host: ShardHost) throws(Violation) {
-        for case .rotFound(let error) in effects.facts where !host.node.mayStop {
+        for case .rotFound(let error) in effects.events where !host.node.mayStop {
             if case .damaged(let path, _, _) = error, host.volume.corruptedPaths.contains(path) {
                 continue
             }

@@ -88,7 +88,7 @@ final class NodeHost: SimulationComponent {
     }
 
     /// Stops a process that reported a fatal error, which only an injected fault may cause.
-    func stopIfFatal(_ fact: Fact, on node: SimulatedNode) throws(Violation) {
+    func stopIfFatal(_ fact: ShardEvent, on node: SimulatedNode) throws(Violation) {
         if case .storageFailed(let reason) = fact {
             guard node.mayStop else {
                 throw Violation(.orderlyStop, "node \(node.id) stopped on a good disk: \(reason)")

@@ -26,7 +26,7 @@ final class TurnInterceptor: SimulationComponent, ShardObserver, Network {
 
     func willExecute(_ effects: ShardEffects, of shard: Shard) {
         guard host.isAlive else { return }
-        for fact in effects.facts {
+        for fact in effects.events {
             log("\(host): \(fact)")
             context.mix(fact.fingerprint)
             if let probe = fact.mark { mark(probe) }
@@ -64,7 +64,7 @@ final class TurnInterceptor: SimulationComponent, ShardObserver, Network {
         lastCounters = counters
         context.verify {
             for observer in nodeHost.turnObservers { try observer.turnEnded(effects, on: host) }
-            for fact in effects.facts { try nodeHost.stopIfFatal(fact, on: host.node) }
+            for fact in effects.events { try nodeHost.stopIfFatal(fact, on: host.node) }
         }
         if host.isAlive { _ = nodeHost.crashIfArmed(host.node, at: .answersGiven) }
     }

@@ -26,7 +26,7 @@ final class LeadershipWorkload: SimulationComponent, Workload, NodeObserver, Tur
         mark(.transferAsked)
         guard !faultRandom.happens(permille: 200) else {
             log("node \(node.id) transfers all its leaderships")
-            for shard in process.shards { shard.call { _ = $0.handOverLeaderships() } }
+            for shard in process.shards { shard.call { _ = $0.transferAllLeaderships() } }
             return
         }
         let successor = faultRandom.pick(nodes)

@@ -22,7 +22,7 @@ final class MembershipDisruptor: SimulationComponent, TurnObserver {
 
     func turnComputed(_ effects: ShardEffects, on shard: ShardHost) {
         guard options.changesMembers else { return }
-        for case .becameLeader(let group, _) in effects.facts {
+        for case .becameLeader(let group, _) in effects.events {
             reinstate(after: shard.node, group)
         }
         interruptChange(on: shard)

@@ -1,7 +1,7 @@
 public import Groups
 internal import Model
 
-extension Fact {
+extension ShardEvent {
     /// What people are told of it.
     public var record: LogRecord {
         switch self {

@@ -1,7 +1,7 @@
 internal import Groups
 internal import Model
 
-extension Fact {
+extension ShardEvent {
     /// Tells it from others in a trace; a sentence would cost more than the turn that it comes of.
     var fingerprint: UInt64 {
         switch self {
@@ -37,7 +37,7 @@ extension Fact {
     }
 }
 
-extension Fact {
+extension ShardEvent {
     /// The coverage probe that the event counts for, if any.
     var mark: Mark? {
         switch self {
