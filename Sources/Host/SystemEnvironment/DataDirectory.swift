@@ -55,7 +55,7 @@ public final class DataDirectory: Sendable {
             throw .foreign(path, found)
         }
         try make(path)
-        if try !isUsed(path) { try checkSize(in: path) }
+        if try !isUsed(path) { try checkSize(in: path, shardCount: request.shardCount) }
         let lock = try take("\(path)/lock", in: path)
         do throws(DataDirectoryError) {
             for shard in try shards(in: path) { try checkAccess(to: "\(path)/\(shard)", in: path) }
@@ -169,8 +169,8 @@ public final class DataDirectory: Sendable {
         return descriptor
     }
 
-    /// Rejects a file system that could never hold a node.
-    private static func checkSize(in path: String) throws(DataDirectoryError) {
+    /// Rejects a file system that could never hold a node with this many shards.
+    private static func checkSize(in path: String, shardCount: Int) throws(DataDirectoryError) {
         var status = statvfs()
         // Some file systems, such as ramfs, report no size.
         guard statvfs(path, &status) == 0, status.f_blocks > 0, access(path, W_OK) == 0 else {
@@ -178,10 +178,11 @@ public final class DataDirectory: Sendable {
         }
         // A disk that is merely full is accepted: the node waits for space.
         let total = Int(clamping: status.f_blocks * status.f_frsize)
-        guard total < Limits.newDirectoryBytesMin else { return }
+        let needed = shardCount * Limits.newDirectoryBytesMin
+        guard total < needed else { return }
         throw .inaccessible(
             path,
-            .tooSmall(totalBytes: total, neededBytes: Limits.newDirectoryBytesMin)
+            .tooSmall(totalBytes: total, neededBytes: needed)
         )
     }
 
@@ -258,6 +259,9 @@ public final class DataDirectory: Sendable {
     ) throws(DataDirectoryError) {
         if case .exactly(let count) = request, count < layout.shardCount {
             throw .tooFewShards(path, requested: count, recorded: layout.shardCount)
+        }
+        if case .exactly(let count) = request, count > layout.shardCount {
+            try checkSize(in: path, shardCount: count)
         }
         let recorded = (0..<layout.shardCount).map { "shard-\($0)" }
         if let unknown = try shards(in: path).sorted().first(where: { !recorded.contains($0) }) {

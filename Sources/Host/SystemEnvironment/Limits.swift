@@ -59,6 +59,6 @@ enum Limits {
     /// others have if they ask for nothing.
     static let promptSliceNanoseconds: UInt64 = 500_000
 
-    /// The smallest file system for a new data directory: two journal files and the first snapshots.
+    /// The file system space that each shard needs at least: two journal files and the first snapshots.
     static let newDirectoryBytesMin = 4 << 20
 }

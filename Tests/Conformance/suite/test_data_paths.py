@@ -158,13 +158,17 @@ def test_a_read_only_mount_is_named(used):
         assert_refused(used, "read-only file system")
 
 
-def test_a_disk_that_is_too_small_is_named(node):
-    use_small_disk(node, 1)
-    assert_refused(node, "only 1024 KiB, and a node needs 4 MiB")
+@pytest.mark.parametrize("shards", [1, 3])
+def test_a_disk_that_is_too_small_is_named(node, shards):
+    node.flags += ["--shards", str(shards)]
+    use_small_disk(node, shards)
+    assert_refused(node, f"only {shards * 1024} KiB, and a node needs {shards * 4} MiB")
 
 
-def test_the_smallest_disk_accepts_writes(node):
-    use_small_disk(node, 4)
+@pytest.mark.parametrize("shards", [1, 3])
+def test_the_smallest_disk_accepts_writes(node, shards):
+    node.flags += ["--shards", str(shards)]
+    use_small_disk(node, shards * 4)
     write(node)
 
 

@@ -35,7 +35,7 @@ extension PathProblem {
         case .readOnly:
             "mount it read-write (with systemd, add it to ReadWritePaths=), or use another --data-dir"
         case .noSpace: "free some space, enlarge the volume, or use another --data-dir"
-        case .tooSmall: "enlarge the volume, or use another --data-dir"
+        case .tooSmall: "enlarge the volume, lower --shards, or use another --data-dir"
         case .invalidEncoding: "rename the directory, or pass a symbolic link to it"
         case .other: "correct the path, or use another --data-dir"
         }
