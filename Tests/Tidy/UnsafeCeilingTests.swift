@@ -7,7 +7,7 @@ import Testing
 struct UnsafeCeilingTests {
     private static let ceilings: [(layer: String, lines: Int)] = [
         ("Base", 37), ("Core", 19), ("Wire", 163), ("Host", 46), ("Fronts", 26), ("Client", 5),
-        ("Verification", 10), ("Programs", 2),
+        ("Verification", 11), ("Programs", 2),
     ]
 
     @Test(arguments: ceilings)

@@ -151,14 +151,27 @@ extension Mutant {
         switch self {
         case .etcd(.timeoutIsReportedAsNoLeader):
             // Proposals outlast the request timeout, and clients wait for it.
-            options.faults = [.diskStalls, .slowDisk, .clogging]
+            options.concentrate(on: [.diskStalls, .slowDisk, .clogging])
             options.clientPatience = nil
             options.shard.requestTimeoutTicks = 20
         case .kafka(.loginIsNotRequired):
             options.streams.requiresLogin = true
             options.level = .newest
         case .kafka(.fetchSkipsConfirmation): options.streams.nearPermille = 300
-        case .kafka(.resultsAreJoinedInShardOrder): options.streams.hastyProducers = 1
+        case .etcd(.remoteStreamGetsNoCredit):
+            options.concentrate(on: [.stalledWatchers])
+            options.watchers = 4
+            options.watcherPauseMax = 800_000_000
+        case .kafka(.resultsAreJoinedInShardOrder):
+            // Clients find a partition by its index, so only two topics can be confused.
+            options.concentrate(on: [])
+            options.streams.hastyProducers = 1
+        case .kafka(.transactionalBatchIsNotVerified), .kafka(.diskReadOmitsAbortedTransactions):
+            options.concentrate(on: [])
+            options.streams.transactionalProducers = 3
+            options.streams.keys = 0
+            options.streams.clientPause = 5_000_000
+            options.shard.recordMemoryBytes = 4_000
         default: return
         }
     }
@@ -329,6 +342,14 @@ extension SimulationOptions {
         options.shard.compactionMutant = mutant.compaction
         options.shard.raft.mutant = mutant.raft
         return options
+    }
+
+    /// A short run with only these faults and few writes.
+    fileprivate mutating func concentrate(on faults: [FaultClass]) {
+        self.faults = faults
+        network = .calm
+        faultSeconds = 5
+        clientPause = 10_000_000
     }
 
     /// No snapshot shortens a log, and few clients are in the way.

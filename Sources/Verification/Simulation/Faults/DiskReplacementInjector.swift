@@ -50,7 +50,10 @@ final class DiskReplacementInjector: SimulationComponent, NodeObserver, Workload
         case .diskWiped: wipe(node)
         case .journalEndHurt: damageJournalEnd(of: node)
         case .journalRolledBack where node.volumes.count > 1:
-            backUp(node, only: faultRandom.below(node.volumes.count))
+            // Only the journal of a shard with a busy group advances, so that a copy becomes older.
+            let groups = host.monitors.catalog.busyGroups
+            let group = faultRandom.happens(permille: 700) ? groups[groups.count - 1] : groups[0]
+            backUp(node, only: node.process?.owner(of: group).id.number)
         default: backUp(node, only: nil)
         }
     }

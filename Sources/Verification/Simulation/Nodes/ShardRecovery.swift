@@ -35,11 +35,10 @@ struct ShardRecovery {
         _ options: SimulationOptions
     ) throws(Failure) {
         self.id = id
-        let peers = host.cluster.nodes.map(\.id)
         let map = ShardMap(count: node.volumes.count)
         let (journal, index, store) = try Self.open(node.volumes[id.number].disk, options)
         isJournalDamaged = !journal.damages.isEmpty
-        let disk = DiskCondition(hasPeers: peers.count > 1, isJournalDamaged: isJournalDamaged)
+        let disk = DiskCondition(hasPeers: options.nodes > 1, isJournalDamaged: isJournalDamaged)
         let seeds = id == .home ? Self.seeds(of: node, in: host.cluster) : []
         snapshots = SnapshotThread(
             store,
@@ -49,11 +48,10 @@ struct ShardRecovery {
         let held: HeldReplicas
         do throws(RecoveryError) {
             var found = try Recovery.snapshots(of: seeds, in: store, hasPeers: disk.hasPeers)
-            let recordBytes = options.shard.recordMemoryBytes / map.count
             let groups = try snapshots.replay(
                 index,
                 over: &found,
-                recordBytes: recordBytes,
+                recordBytes: options.shard.recordMemoryBytes / map.count,
                 hasPeers: disk.hasPeers
             )
             fixed = try Recovery.replicas(
@@ -62,9 +60,8 @@ struct ShardRecovery {
                 snapshots: found.loaded,
                 on: disk
             )
-            let dropped = groups.filter(\.isDropped).map(\.group)
-            let kept = host.monitors.catalog.dynamicSeeds(on: id, of: map).filter {
-                !dropped.contains($0.id)
+            let kept = host.monitors.catalog.dynamicSeeds(on: id, of: map).filter { seed in
+                !groups.contains { $0.isDropped && $0.group == seed.id }
             }
             dynamic = try Recovery.replicas(of: kept, journal: groups, snapshots: found.loaded)
             held = HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk)
@@ -81,7 +78,7 @@ struct ShardRecovery {
         #endif
         shard = Shard(
             node: node.id,
-            peers: peers,
+            peers: host.cluster.nodes.map(\.id),
             boots: node.boots,
             settings: options.shard(at: node.level),
             recovered: fixed,
@@ -93,7 +90,6 @@ struct ShardRecovery {
             resources: resources
         )
         self.journal = JournalThread(journal)
-
         #if MARTLET_MUTANTS
         shard.keyspace(.defaultKeyspace)?.watches.mutant = options.mutant?.watch
         #endif

@@ -119,6 +119,8 @@ public struct SimulationOptions: Sendable {
         watchers = random.between(1...4)
         keys = random.between(2...12)
         faults = Self.faults(of: seed, exchangesDisks: exchangesDisks && nodes > 1)
+        // The second keyspace keeps a journal other than the home shard's busy.
+        if faults.contains(.journalRolledBack) { keyspaces = 2 }
         faultSeconds = random.between(UInt64(4)...30)
         clientPause = random.pick([1_000_000, 10_000_000, 50_000_000])
         journalFileBytes = random.pick([4_096, 16_384, 65_536, 1 << 20])

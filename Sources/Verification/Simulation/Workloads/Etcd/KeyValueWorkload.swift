@@ -229,6 +229,8 @@ final class KeyValueWorkload: SimulationComponent, Workload {
         if operation.response == nil, operation.returned ?? .max < operation.invoked + 1_000_000 {
             pause = max(pause, 10_000_000)
         }
+        // A client that is done keeps a light load while slower workloads finish.
+        if !isFaulty, client.successesSinceHealing > 100 { pause = max(pause, 50_000_000) }
         let untilRenewal = client.generator.lessee.nextBrink.map { max($0, now) - now } ?? .max
         wake(client, after: min(pause, untilRenewal))
     }
