@@ -152,7 +152,7 @@ probes: libraries ## report which coverage probes the simulation reaches: PROBE_
 
 mutants: ## plant each known bug and report the first seed that finds it
 	Tools/mutants apply
-	swift build $(subst .build-release,.build-mutants,$(RELEASE)) -Xswiftc -DMARTLET_MUTANTS \
+	swift build $(subst .build-release,.build-mutants,$(RELEASE)) \
 		$(MUTATED) --product Simulator
 	.build-mutants/release/Simulator --mutants --seeds $(MUTANT_SEEDS)
 

@@ -95,6 +95,14 @@ struct Tidy {
         #expect(stale.map { "\($0.path) no longer uses \($0.words)" } == [])
     }
 
+    /// Mutants are patches in Tests/Mutants, which `Tools/mutants` applies to a scratch copy.
+    @Test func sourcesContainNoMutants() {
+        let places = SourceFile.all.filter { $0.path.hasPrefix("Sources/") }.flatMap { file in
+            file.indices(holding: ["MARTLET_MUTANTS"]).map(file.place)
+        }
+        #expect(places == [])
+    }
+
     @Test func commentsGiveReasons() {
         let banners = /\/\/ MARK|\bFIXME\b|\bXXX\b/
         let todo = /\bTODO\b/

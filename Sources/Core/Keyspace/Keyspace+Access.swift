@@ -10,11 +10,7 @@ public import Model
 extension Keyspace {
     /// What the login allows; everything while authentication is off.
     public func permit(for login: Login) throws(KeyspaceError) -> Permit {
-        #if MARTLET_MUTANTS
-        var login = login
-        let access = accessAsPlanted(for: &login)
-        #endif
-        return try Self.check { () throws(AccessRefusal) in try access.permit(for: login) }
+        try Self.check { () throws(AccessRefusal) in try access.permit(for: login) }
     }
 
     /// Refuses whoever does not have the role `root`, where somebody must.
@@ -83,9 +79,6 @@ extension Keyspace {
         let permit = try permit(for: login)
         guard !permit.isUnlimited else { return }
         var rights = RequestRights(permit, leaseTable)
-        #if MARTLET_MUTANTS
-        rights.mutant = mutant
-        #endif
         try Self.check { () throws(AccessRefusal) in
             switch command {
             case .put(let request): try rights.check(request)
@@ -102,9 +95,6 @@ extension Keyspace {
 
     mutating func changeAccess(_ change: AccessChange) throws(KeyspaceError) -> ResponseHeader {
         try Self.check { () throws(AccessRefusal) in try access.apply(change) }
-        #if MARTLET_MUTANTS
-        accessChanged(by: change)
-        #endif
         return header
     }
 

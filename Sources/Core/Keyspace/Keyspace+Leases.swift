@@ -56,10 +56,7 @@ extension Keyspace {
     }
 
     private func isExpired(_ lease: Lease) -> Bool {
-        #if MARTLET_MUTANTS
-        if mutant == .expiryIgnoresKeepAlive { return true }
-        #endif
-        return lease.deadline <= time
+        lease.deadline <= time
     }
 
     /// Removes a lease and deletes its keys in their order; false if there is no such lease.
@@ -70,17 +67,6 @@ extension Keyspace {
             keys.append(key)
             return true
         }
-        #if MARTLET_MUTANTS
-        if mutant == .revokeForgetsAKey { _ = keys.popLast() }
-        if mutant == .revokeInHashOrder { keys = Array(Set(keys)) }
-        while mutant == .revokeInManyRevisions, keys.count > 1 {
-            var writes = Writes(after: revision)
-            if let version = history.liveVersion(of: keys.removeFirst()) {
-                delete(version, &writes)
-            }
-            finish(writes)
-        }
-        #endif
         var writes = Writes(after: revision)
         for key in keys {
             if let version = history.liveVersion(of: key) { delete(version, &writes) }

@@ -28,9 +28,6 @@ extension Keyspace {
     }
 
     func checkLease(of request: PutRequest) throws(KeyspaceError) {
-        #if MARTLET_MUTANTS
-        if mutant == .putIgnoresLeaseEnd { return }
-        #endif
         guard request.lease == 0 || leaseTable.contains(LeaseID(request.lease)) else {
             throw .leaseNotFound
         }
@@ -77,12 +74,7 @@ extension Keyspace {
 
     /// A key that comes into being, or again after its deletion, counts its versions from one.
     private func firstVersion(of key: ByteSlice) -> Int64 {
-        #if MARTLET_MUTANTS
-        if mutant == .versionSurvivesDeletion, let gone = history.newest.value(of: key) {
-            return (history.predecessor(of: gone)?.version ?? 0) + 1
-        }
-        #endif
-        return 1
+        1
     }
 
     mutating func deleteRange(
@@ -95,9 +87,6 @@ extension Keyspace {
             return true
         }
         for version in doomed { delete(version, &writes) }
-        #if MARTLET_MUTANTS
-        if mutant == .deletingNothingIsAWrite, doomed.isEmpty { _ = writes.nextPosition() }
-        #endif
         return DeleteRangeResponse(
             header: ResponseHeader(revision: writes.visibleRevision.number),
             deleted: Int64(doomed.count),

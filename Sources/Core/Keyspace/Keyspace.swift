@@ -53,14 +53,6 @@ public struct Keyspace: Sendable {
     /// From here on, changes up to the compact revision have yet to be swept.
     var sweepPosition = ChangePosition()
 
-    #if MARTLET_MUTANTS
-    /// The bug planted in this keyspace.
-    public var mutant: KeyspaceMutant?
-
-    /// Users of before a snapshot, by which `snapshotLeavesOldUsers` decides.
-    var oldAccess: AccessTable?
-    #endif
-
     public init() {}
 
     public var keyCount: Int { history.liveCount }

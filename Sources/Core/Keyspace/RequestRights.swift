@@ -11,10 +11,6 @@ struct RequestRights {
     /// A lease may have many keys, and a transaction many puts with it.
     private var allowed: Set<LeaseID> = []
 
-    #if MARTLET_MUTANTS
-    var mutant: KeyspaceMutant?
-    #endif
-
     init(_ permit: Permit, _ leases: LeaseTable) {
         self.permit = permit
         self.leases = leases
@@ -52,9 +48,6 @@ struct RequestRights {
         case .requestPut(let request): try check(request)
         case .requestDeleteRange(let request): try check(request)
         case .requestTxn(let request):
-            #if MARTLET_MUTANTS
-            if mutant == .nestedOperationsAreFree { return }
-            #endif
             try check(request)
         case nil: return
         }

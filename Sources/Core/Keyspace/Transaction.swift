@@ -43,9 +43,6 @@ extension Keyspace {
         try check(request, branches, &choice)
         var writes = Writes(after: revision)
         choice = branches.startIndex
-        #if MARTLET_MUTANTS
-        defer { if mutant == .readFailsAfterWrites { finish(writes) } }
-        #endif
         var response = try run(request, branches, &choice, &writes)
         finish(writes)
         response.header = header
@@ -85,9 +82,6 @@ extension Keyspace {
     /// A negative revision is latest in a range, but may be called compacted in a transaction: so
     /// does etcd.
     private func checkRevision(of request: RangeRequest) throws(KeyspaceError) {
-        #if MARTLET_MUTANTS
-        if mutant == .readFailsAfterWrites { return }
-        #endif
         guard request.revision != 0 else { return }
         guard request.revision <= revision.number else { throw .futureRevision }
         guard request.revision >= compactRevision.number else { throw .compacted }
@@ -132,10 +126,7 @@ extension Keyspace {
     }
 
     private func takes(_ request: TxnRequest, _ branches: [Bool], _ choice: Int) -> Bool {
-        #if MARTLET_MUTANTS
-        if mutant == .comparesSeeEarlierWrites { return request.compare.allSatisfy(holds) }
-        #endif
-        return branches[choice]
+        branches[choice]
     }
 }
 
@@ -149,30 +140,12 @@ extension Keyspace {
         var isEmpty = true
         var holds = true
         history.newest.visit(KeyRange(key: compare.key, rangeEnd: compare.rangeEnd)) { version in
-            #if MARTLET_MUTANTS
-            if mutant == .comparesSeeDeletedKeys, compare.target == .create, version.isTombstone,
-                let deleted = history.predecessor(of: version)
-            {
-                isEmpty = false
-                holds = compare.holds(for: deleted)
-                return holds
-            }
-            if mutant == .anyCreationIsEqual, !version.isTombstone, compare.result == .equal,
-                case .createRevision(1...)? = compare.targetUnion
-            {
-                isEmpty = false
-                return true
-            }
-            #endif
             guard !version.isTombstone else { return true }
             isEmpty = false
             holds = compare.holds(for: version)
             return holds
         }
         guard isEmpty else { return holds }
-        #if MARTLET_MUTANTS
-        if mutant == .missingKeysCompareFalse { return false }
-        #endif
         return compare.target != .value && compare.holds(for: nil)
     }
 }

@@ -114,11 +114,6 @@ extension WatchHub {
         var found = pass.events(for: watch.audience, from: next, in: keyspace)
         spend(found, on: watch.stream, &budget)
         let isCaughtUp = found.end >= position
-        #if MARTLET_MUTANTS
-        if isCaughtUp, mutant == .skipsRevisionOnGoingLive {
-            found.events.removeAll { $0.kv?.modRevision == position.number }
-        }
-        #endif
         if !found.events.isEmpty {
             watches.elements[ticket.watch]?.hadEvents = true
             let response = WatchResponse(
@@ -136,15 +131,6 @@ extension WatchHub {
             )
             return
         }
-        #if MARTLET_MUTANTS
-        if mutant == .deliversTwiceOnGoingLive, next < position {
-            watches.elements[ticket.watch]?.state = .lagging(
-                next: position,
-                ticket: ticket.number
-            )
-            return
-        }
-        #endif
         streams.elements[watch.stream]?.laggingCount -= 1
         goLive(ticket.watch)
     }

@@ -53,9 +53,6 @@ extension WatchHub {
             where !deliver(events, upTo: revision, to: member, into: &deliveries) {
                 slow.append(member)
             }
-            #if MARTLET_MUTANTS
-            if mutant == .slowStreamLosesEvents { continue }
-            #endif
             for member in slow { stopLive(member, needing: from) }
         }
     }
@@ -72,17 +69,6 @@ extension WatchHub {
             streams.elements[watch.stream]?.isWritable == true
         else { return false }
         watches.elements[number]?.hadEvents = true
-        #if MARTLET_MUTANTS
-        var events = events
-        if mutant == .splitsRevision, events.count > 1 {
-            let first = WatchResponse(
-                header: ResponseHeader(revision: revision.number),
-                watchID: watch.watchID,
-                events: [events.removeFirst()]
-            )
-            deliveries.append(WatchDelivery(stream: id, response: first))
-        }
-        #endif
         let response = WatchResponse(
             header: ResponseHeader(revision: revision.number),
             watchID: watch.watchID,

@@ -80,19 +80,13 @@ extension WatchHub {
     /// Whether all watches of the stream have everything, and the stream takes an answer.
     private func isSynced(_ number: Int) -> Bool {
         guard let stream = streams.elements[number], stream.isWritable else { return false }
-        #if MARTLET_MUTANTS
-        if mutant == .progressBeforeSync { return true }
-        #endif
         guard stream.laggingCount == 0 else { return false }
         return stream.watches.allSatisfy { watches.elements[$0].map(isSynced) ?? true }
     }
 
     /// A watch that starts in the future hears nothing of what is before (etcd #20221).
     private func isSynced(_ watch: Watch) -> Bool {
-        #if MARTLET_MUTANTS
-        if mutant == .futureHearsOfProgress, case .future = watch.state { return true }
-        #endif
-        return switch watch.state {
+        switch watch.state {
         case .live: watch.requestedStart <= position
         case .future: false
         case .lagging: false

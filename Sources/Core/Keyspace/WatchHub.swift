@@ -49,11 +49,6 @@ public struct WatchHub: Sendable {
     /// Whether one of them may be answered without anything new in the keyspace.
     var isProgressDue = false
 
-    #if MARTLET_MUTANTS
-    /// The bug planted in this hub.
-    public var mutant: WatchMutant?
-    #endif
-
     public init() {}
 
     /// Whether `collect` has something to do though the keyspace did not change.
@@ -92,9 +87,6 @@ public struct WatchHub: Sendable {
             streams.elements[number]?.isWritable != isWritable
         else { return }
         streams.elements[number]?.isWritable = isWritable
-        #if MARTLET_MUTANTS
-        if mutant == .writableStreamStaysParked { return }
-        #endif
         guard isWritable, let parked = streams.elements[number]?.parked else { return }
         streams.elements[number]?.parked = []
         for ticket in parked where next(of: ticket) != nil { queue.append(ticket) }
@@ -103,12 +95,6 @@ public struct WatchHub: Sendable {
 
     /// After a snapshot was restored: every watch goes on from what it has told its client.
     public mutating func reset(to keyspace: Keyspace) {
-        #if MARTLET_MUTANTS
-        if mutant == .restoreKeepsSynced {
-            position = keyspace.revision
-            return
-        }
-        #endif
         let next = position.next
         var waiting = futures.reversed().map { (watch: $0.watch, start: $0.start) }
         for (number, watch) in watches.elements.enumerated() {
@@ -133,9 +119,6 @@ public struct WatchHub: Sendable {
     /// Makes the watch what it is when it needs everything from `start` on.
     mutating func place(_ watch: Int, from start: Revision) {
         if start > position.next {
-            #if MARTLET_MUTANTS
-            if mutant == .futureGetsOlderEvents { return goLive(watch) }
-            #endif
             watches.elements[watch]?.state = .future(start: start)
             let future = WatchFuture(start: start, watch: watch)
             futures.insert(future, at: futures.firstPlace { $0 < future })

@@ -125,17 +125,6 @@ extension Raft {
     }
 
     private mutating func record(_ isGranted: Bool, by voter: ReplicaID) {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .duplicateVoteCounted, isGranted, voter != replica,
-            campaign?.tally.answer(of: voter) != nil,
-            let silent = configuration.voters.first(where: {
-                campaign?.tally.answer(of: $0) == nil
-            })
-        {
-            campaign?.tally.record(true, by: silent)
-            return
-        }
-        #endif
         campaign?.tally.record(isGranted, by: voter)
     }
 }
@@ -166,10 +155,7 @@ extension Raft {
 
     /// The election restriction (Raft §5.4.1): a leader's log holds all that was committed.
     private func isElectable(_ request: RequestVote) -> Bool {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .noUpToDateCheck { return true }
-        #endif
-        return log.isCovered(byLastIndex: request.lastIndex, lastTerm: request.lastTerm)
+        log.isCovered(byLastIndex: request.lastIndex, lastTerm: request.lastTerm)
     }
 
     /// A pre-vote is granted in the term that was asked about; all else is said in one's own term.
@@ -185,12 +171,6 @@ extension Raft {
             term: request.isPreVote && isGranted ? term : state.term,
             body: .voteReply(VoteReply(isPreVote: request.isPreVote, isGranted: isGranted))
         )
-        #if MARTLET_MUTANTS
-        if settings.mutant == .voteNotDurable {
-            messages.append(answer)
-            return
-        }
-        #endif
         guardedMessages.append(answer)
     }
 

@@ -32,12 +32,7 @@ extension Raft {
     /// Only what the append has shown to agree may be committed: entries beyond it may be another
     /// leader's (Raft figure 2, "index of last new entry").
     private func confirmedCommit(by append: AppendEntries) -> LogIndex {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .commitsBeyondLastNewEntry {
-            return min(append.commitIndex, log.lastIndex)
-        }
-        #endif
-        return min(append.commitIndex, append.lastIndex)
+        min(append.commitIndex, append.lastIndex)
     }
 
     /// Takes the entries that the log lacks.
@@ -45,11 +40,6 @@ extension Raft {
     /// It is cut only where it differs: an append that was overtaken by a later one must not undo what
     /// that one brought (Raft figure 2, AppendEntries, 3).
     private mutating func write(_ entries: ArraySlice<Entry>) {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .truncatesOnOverlap, let first = entries.first {
-            log.truncate(from: first.index)
-        }
-        #endif
         let news = entries.dropFirst(log.agreeingCount(of: entries))
         guard let first = news.first else { return }
         log.truncate(from: first.index)
@@ -65,19 +55,6 @@ extension Raft {
     mutating func acknowledge(_ agreed: LogIndex, to leader: ReplicaID) {
         if let progress = progress(upTo: agreed) { return say(progress, to: leader) }
         let matchIndex = max(agreed, repairedIndex ?? .zero)
-        #if MARTLET_MUTANTS
-        if settings.mutant == .followerAcknowledgesBeforeSync {
-            messages.append(
-                Message(
-                    source: replica,
-                    target: leader,
-                    term: state.term,
-                    body: .appendReply(.accepted(matchIndex: matchIndex))
-                )
-            )
-            return
-        }
-        #endif
         // One answer speaks for all appends of a turn.
         if let last = guardedMessages.last, last.target == leader,
             case .appendReply(.accepted(let earlier)) = last.body
@@ -112,11 +89,6 @@ extension Raft {
     /// have others in their place: to it only an append says what is committed.
     mutating func accept(_ heartbeat: Heartbeat, from leader: ReplicaID) {
         guard follow(leader) else { return }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .commitsBeyondLastNewEntry {
-            commit(upTo: min(heartbeat.commitIndex, log.lastIndex))
-        }
-        #endif
         if !isDamaged, heartbeat.commitIndex <= log.lastIndex {
             commit(upTo: heartbeat.commitIndex)
         }
@@ -140,11 +112,6 @@ extension Raft {
             "commit \(index) lies beyond the log's end \(log.lastIndex)"
         )
         commitIndex = index
-        #if MARTLET_MUTANTS
-        if settings.mutant == .configurationAppliedAtCommit {
-            use(configurations.configuration(at: index))
-        }
-        #endif
     }
 }
 

@@ -133,24 +133,14 @@ extension Raft {
 
     private func countedMatchIndex(of voter: ReplicaID) -> LogIndex {
         let matchIndex = leadership?.matchIndex(of: voter) ?? .zero
-        #if MARTLET_MUTANTS
-        return max(matchIndex, leadership?.strangersMatchIndex(configuration, settings) ?? .zero)
-        #else
         return matchIndex
-        #endif
     }
 
     private func isCommittable(_ index: LogIndex, _ firstIndexOfTerm: LogIndex) -> Bool {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .commitsOldTermEntry { return true }
-        #endif
-        return index >= firstIndexOfTerm
+        index >= firstIndexOfTerm
     }
 
     private var ownMatchIndex: LogIndex {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .leaderCountsItselfBeforeSync { return log.lastIndex }
-        #endif
-        return log.durableIndex
+        log.durableIndex
     }
 }

@@ -18,12 +18,6 @@ extension Raft {
         // Ongaro's message to raft-dev of July 2015); so it must be known what is committed.
         guard commitIndex >= leadership.firstIndexOfTerm else { return .tooEarly }
         guard isSettled, successor == nil else { return .changeUnderWay }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .jointChangeSkipped {
-            let next = GroupConfiguration(voters: voters, learners: learners)
-            return next == configuration ? .unchanged : .begun(appendConfiguration(next))
-        }
-        #endif
         let next = configuration.step(towards: voters, learners: learners)
         guard next != configuration else { return .unchanged }
         return .begun(appendConfiguration(next))
@@ -90,11 +84,7 @@ extension Raft {
     }
 
     private var leavesTooEarly: Bool {
-        #if MARTLET_MUTANTS
-        return settings.mutant == .leavesJointBeforeCommit && configuration.isJoint
-        #else
-        return false
-        #endif
+        false
     }
 
     /// Its own removal is committed.
@@ -128,27 +118,16 @@ extension Raft {
     mutating func rollBackConfigurations(from index: LogIndex) {
         guard configurations.latest.index >= index else { return }
         configurations.truncate(from: index)
-        #if MARTLET_MUTANTS
-        if settings.mutant == .truncationKeepsConfiguration { return }
-        #endif
         useLatestConfiguration()
     }
 
     mutating func useLatestConfiguration() {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .configurationAppliedAtCommit {
-            return use(configurations.configuration(at: commitIndex))
-        }
-        #endif
         use(configurations.latest.configuration)
     }
 
     mutating func use(_ latest: GroupConfiguration) {
         configuration = latest
         quorum = JointQuorum(latest)
-        #if MARTLET_MUTANTS
-        if settings.mutant == .jointQuorumWrong { quorum = JointQuorum(latest.settled) }
-        #endif
         if leadership != nil {
             followConfiguration()
         } else if campaign == nil, !isOnlyVoter, electionTimeoutTicks < settings.electionTicks {
@@ -161,9 +140,6 @@ extension Raft {
     mutating func followConfiguration() {
         let nextIndex = log.lastIndex.next
         let settings = settings
-        #if MARTLET_MUTANTS
-        leadership?.keepsDeparted = settings.mutant == .removedNodeVotes
-        #endif
         leadership?.follow(configuration.replicas.filter { $0 != replica }) {
             Progress(
                 replica: $0,

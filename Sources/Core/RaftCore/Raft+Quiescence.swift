@@ -25,9 +25,6 @@ extension Raft {
         else { return false }
         let isHeard = quorum.outcome { $0 == replica || !isSilent($0) }
         guard isHeard == .won else { return false }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .quiescesOverLaggingFollowers { return true }
-        #endif
         return leadership.followers.allSatisfy {
             $0.isSettled(at: log.lastIndex) || isSilent($0.replica)
         }

@@ -18,18 +18,12 @@ extension Raft {
     /// entry of the own term is committed it can be (thesis §6.4, step 1).
     private var knowsCommitIndex: Bool {
         guard let leadership else { return false }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .readBeforeOwnTermCommits { return true }
-        #endif
         return commitIndex >= leadership.firstIndexOfTerm
     }
 
     /// Puts the reads that wait into a round, and asks the voters.
     mutating func beginReadRound() {
         guard leadership?.reads.canOpenRound ?? false, knowsCommitIndex else { return }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .readJoinsOpenRound { leadership?.reads.joinsOpenRound = true }
-        #endif
         leadership?.reads.beginRound(at: commitIndex)
         leadership?.dueHeartbeat()
         confirmReads()
@@ -42,9 +36,6 @@ extension Raft {
         var confirmed = quorum.reached {
             $0 == replica ? lastRound : leadership?.confirmedRound(of: $0) ?? 0
         }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .readWithoutQuorum { confirmed = lastRound }
-        #endif
         confirmed = min(confirmed, lastRound)
         leadership?.reads.confirm(upTo: confirmed, into: &readable)
         leadership?.wake()

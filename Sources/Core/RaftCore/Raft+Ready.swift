@@ -22,9 +22,6 @@ extension Raft {
             settings: settings,
             messages: messages
         )
-        #if MARTLET_MUTANTS
-        broadcast.mutant = settings.mutant
-        #endif
         leadership?.emit(from: log, snapshot: snapshot, into: &broadcast)
         ready.messages = broadcast.messages
         messages = []
@@ -39,9 +36,6 @@ extension Raft {
     /// A write is synced, and with it all before it.
     public mutating func persisted(_ receipt: PersistReceipt) {
         log.completeWrite(receipt.number)
-        #if MARTLET_MUTANTS
-        if settings.mutant == .receiptCoversRewrittenEntries { log.believe(receipt) }
-        #endif
         finishRepair()
         countOwnVote()
         advanceCommit()
@@ -124,11 +118,6 @@ extension Raft {
         guard !isStateWritten || (withEntries && writtenState != state) else { return nil }
         writtenState = state
         isNewlyWhole = false
-        #if MARTLET_MUTANTS
-        if settings.mutant == .votesTwiceAfterRestart {
-            return HardState(term: state.term, votedFor: nil, commitIndex: state.commitIndex)
-        }
-        #endif
         return state
     }
 

@@ -73,27 +73,18 @@ extension Raft {
     /// only one that holds the entry that says so, and then nobody else can win (thesis §4.2.2).
     var mayLead: Bool {
         let isVoter = isVoter || configuration(at: commitIndex).isVoter(replica)
-        #if MARTLET_MUTANTS
-        if settings.mutant == .damagedReplicaLeads { return isVoter }
-        #endif
         return isVoter && repair == nil
     }
 
     /// Whether it may give its vote, or tell anybody that it would.
     var mayVote: Bool {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .damagedReplicaVotes { return true }
-        #endif
-        return repair == nil
+        repair == nil
     }
 
     /// How far its log agrees with the leader's, said so that it counts for nothing; nil if it is
     /// not damaged.
     func progress(upTo index: LogIndex) -> Message.Body? {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .damagedReplicaCounts { return nil }
-        #endif
-        return repair.map { .repairing(RepairProgress(repair: $0.id, heldIndex: index)) }
+        repair.map { .repairing(RepairProgress(repair: $0.id, heldIndex: index)) }
     }
 
     /// Wakes the others when nobody leads, or none that has noticed.
@@ -137,9 +128,6 @@ extension Raft {
     private func holdsDurably(_ index: LogIndex, _ term: Term) -> Bool {
         // What is committed and compacted is part of this replica's snapshot.
         guard index > log.baseIndex else { return true }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .repairedBeforeSync { return log.term(at: index) == term }
-        #endif
         return index <= log.durableIndex && log.term(at: index) == term
     }
 }
@@ -176,9 +164,6 @@ extension Raft {
 
     /// An entry from after the damaged replica's restart.
     private mutating func repairPoint() -> LogIndex {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .repairEndsAtCommitIndex { return commitIndex }
-        #endif
-        return appendOwn(.empty, payload: .empty)
+        appendOwn(.empty, payload: .empty)
     }
 }

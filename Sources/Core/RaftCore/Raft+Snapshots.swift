@@ -83,28 +83,15 @@ extension Raft {
     }
 
     private func isInLog(_ mark: SnapshotMark) -> Bool {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .snapshotKeepsConflictingEntries {
-            return mark.index <= log.lastIndex
-        }
-        #endif
-        return log.term(at: mark.index) == mark.term
+        log.term(at: mark.index) == mark.term
     }
 
     private func configured(_ mark: SnapshotMark) -> SnapshotMark {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .snapshotLosesConfiguration {
-            return SnapshotMark(index: mark.index, term: mark.term, configuration: configuration)
-        }
-        #endif
-        return mark
+        mark
     }
 
     private func termAfterRestoring(_ mark: SnapshotMark) -> Term {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .snapshotLosesTerm { return .zero }
-        #endif
-        return mark.term
+        mark.term
     }
 
     /// Leader's Host has ended the stream of a snapshot to `replica`, or has given it up.

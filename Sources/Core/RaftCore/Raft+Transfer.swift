@@ -81,13 +81,6 @@ extension Raft {
     /// The leader of this term wants this replica to lead the next.
     mutating func succeed(_ leader: ReplicaID) {
         guard follow(leader), mayLead else { return }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .successorSkipsElection {
-            enter(state.term.next)
-            state.votedFor = replica
-            return becomeLeader()
-        }
-        #endif
         campaign(.transfer)
     }
 }

@@ -135,9 +135,6 @@ public struct Raft: Sendable {
         appliedIndex = snapshot.index
         repair = restored.repair.map { Repair(id: $0) }
         resetElectionTimer()
-        #if MARTLET_MUTANTS
-        if settings.mutant == .restartForgetsConfiguration { return }
-        #endif
         adopt(configurationsOf: restored.entries[...])
     }
 

@@ -32,9 +32,5 @@ public struct RaftSettings: Sendable {
 
     public var readsWaitingMax = Limits.readsWaitingMax
 
-    #if MARTLET_MUTANTS
-    public var mutant: RaftMutant?
-    #endif
-
     public init() {}
 }

@@ -34,10 +34,6 @@ public struct EtcdFrontSettings: Sendable {
     /// Chooses the ID of an added member from its peer URLs; by default the ID is random.
     public var chooseMemberID: (@Sendable ([String]) -> NodeID)?
 
-    #if MARTLET_MUTANTS
-    public var mutant: EtcdMutant?
-
-    #endif
     public init() { http2.concurrentStreams = Limits.streamsPerConnectionMax }
 
     /// The response bytes that a call may have on their way to, or waiting on, another shard.

@@ -57,9 +57,6 @@ final class ShardContext {
         self.budgets = budgets
         random = context.random
         router = Router(context.routes)
-        #if MARTLET_MUTANTS
-        router.reversesBatches = settings.mutant == .routedBatchIsReversed
-        #endif
         clusterID = context.cluster
         host = context.host
         clock = context.clock

@@ -29,9 +29,5 @@ public struct KafkaFrontSettings: Sendable, Equatable {
     public var groups = GroupSettings()
     public var transactions = TransactionSettings()
 
-    #if MARTLET_MUTANTS
-    public var mutant: KafkaMutant?
-
-    #endif
     public init() {}
 }

@@ -236,9 +236,6 @@ public final class ControlPlane {
 
     func didRestoreMetadata(in control: Replica) {
         membersChanged()
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .snapshotsKeyspacesAreMissed { return }
-        #endif
         compareImageOnAllShards(from: control.raft.appliedIndex.next)
         for record in cluster.image.nodes { disks.learn(from: record) }
         features.update()
@@ -274,9 +271,6 @@ public final class ControlPlane {
     ///
     /// A log that has become shorter since has lost only uncommitted entries.
     private var hasReplayed: Bool {
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .pastPlacesAreFollowed { return true }
-        #endif
         guard let raft = cluster.controlReplica?.raft else { return true }
         return !raft.isDamaged && raft.appliedIndex >= min(cluster.startIndex, raft.lastIndex)
     }
@@ -310,13 +304,8 @@ public final class ControlPlane {
             return
         }
         let image = cluster.image
-        for member in image.leavingMembers {
-            #if MARTLET_MUTANTS
-            if engine.context.settings.mutant == .removalSkipsHandover {
-                return propose(.memberRemoved(member.id), for: .none)
-            }
-            #endif
-            guard image.canFinishRemoval(of: member, down: monitor.downMembers) else { continue }
+        for member in image.leavingMembers
+        where image.canFinishRemoval(of: member, down: monitor.downMembers) {
             // Live nodes may have damaged replicas. Only a leader proves that a group has a majority.
             let survives =
                 !monitor.isDown(member.id)

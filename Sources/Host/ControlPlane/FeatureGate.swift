@@ -30,9 +30,6 @@ final class FeatureGate {
     func support(for payload: ByteSlice) -> CommandSupport {
         let level = level(of: payload)
         guard cluster.knowsAllNodes else { return level > .first ? .undetermined : .supported }
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .olderNodesAreForgotten { return .supported }
-        #endif
         return level > cluster.commonLevel ? .unsupported : .supported
     }
 
@@ -42,9 +39,6 @@ final class FeatureGate {
     func update() {
         let image = cluster.image
         var level = image.level(amongPeers: cluster.peers)
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .formerNodesAreForgotten { level = image.level }
-        #endif
         cluster.local.commonLevel = min(level ?? ownLevel, ownLevel)
         if !cluster.knowsAllNodes, image.haveAllStarted { learnAllNodes() }
     }

@@ -77,9 +77,6 @@ extension Shard {
     /// A leader that was just elected may not have applied all that its predecessor acknowledged.
     public func servingTerm(_ group: GroupID) -> Term? {
         guard let replica = engine.replicas[group], replica.isLeader else { return nil }
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .newLeaderServesAtOnce { return replica.raft.term }
-        #endif
         return replica.appliedTerm == replica.raft.term ? replica.raft.term : nil
     }
 
@@ -89,11 +86,6 @@ extension Shard {
         guard let status = status(group), status.leader != nil, !status.isDamaged,
             status.isLeader || mayFollow
         else { return nil }
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .replicasTellTheirOwnEnd {
-            return .serves(status.term)
-        }
-        #endif
         return .mayLag(status.term)
     }
 

@@ -2,9 +2,6 @@ public import Controller
 public import KeyspaceService
 public import PartitionService
 public import Replication
-#if MARTLET_MUTANTS
-public import Streams
-#endif
 
 /// What an operator or the simulator may tune.
 ///
@@ -50,12 +47,6 @@ public struct ShardSettings: Sendable {
     /// Free disk space that records may not use, in bytes; zero reserves nothing.
     public var diskReserveBytes = 0
 
-    #if MARTLET_MUTANTS
-    /// Planted in every partition.
-    public var partitionMutant: PartitionMutant?
-    public var compactionMutant: CompactionMutant?
-    #endif
-
     public init() { replication.knownChecksum = { CommandHeader.knownChecksum(of: $0) } }
 
     public subscript<Value>(dynamicMember path: WritableKeyPath<ReplicationSettings, Value>)
@@ -79,19 +70,10 @@ public struct ShardSettings: Sendable {
     }
 
     var partitions: PartitionSettings {
-        #if MARTLET_MUTANTS
-        var settings = PartitionSettings(
-            recordMemoryBytes: recordMemoryBytes,
-            snapshotAgeInRecordMemories: snapshotAgeInRecordMemories
-        )
-        (settings.partitionMutant, settings.compactionMutant) = (partitionMutant, compactionMutant)
-        return settings
-        #else
         PartitionSettings(
             recordMemoryBytes: recordMemoryBytes,
             snapshotAgeInRecordMemories: snapshotAgeInRecordMemories
         )
-        #endif
     }
 }
 

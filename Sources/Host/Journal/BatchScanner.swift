@@ -68,9 +68,6 @@ final class BatchScanner {
     }
 
     private func isWhole(_ found: Found) -> Bool {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .bodyNotChecked { return true }
-        #endif
         var checksum = seed
         checksum.add(found.body)
         return checksum.value == found.header.bodyChecksum

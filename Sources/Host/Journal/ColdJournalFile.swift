@@ -35,15 +35,6 @@ extension Journal {
     }
 
     private func stretches(of file: JournalFile) -> [BatchStretch] {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .coldFileIsReadTooFar {
-            return file.stretches.map { stretch in
-                var stretch = stretch
-                stretch.end += BatchHeader.alignment
-                return stretch
-            }
-        }
-        #endif
-        return file.stretches
+        file.stretches
     }
 }

@@ -66,9 +66,6 @@ extension Journal {
         after end: (place: Int, position: Int)?,
         _ last: LastBatch
     ) throws(StorageError) -> StorageError? {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .truncatesAtAnyDamage { return nil }
-        #endif
         for place in files.indices.dropFirst(end?.place ?? 0) {
             let scanner = scanner(of: files[place])
             let start = files[place].position

@@ -236,10 +236,7 @@ extension Journal {
     }
 
     private var checksLinks: Bool {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .linksNotChecked { return false }
-        #endif
-        return true
+        true
     }
 
     private func decode(_ body: ByteSlice) throws(RecoveryGap) -> JournalBatch {

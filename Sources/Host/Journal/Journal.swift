@@ -150,17 +150,6 @@ public final class Journal<Storage: Disk> {
     /// succeeds would say nothing of it.
     public func sync() throws(StorageError) {
         try checkAlive()
-        #if MARTLET_MUTANTS
-        if settings.mutant == .acknowledgesWithoutSync { return }
-        if settings.mutant == .retriesFailedSync {
-            do throws(DiskError) {
-                if let file = files.last { try disk.sync(file.id) }
-            } catch {
-                return
-            }
-            return
-        }
-        #endif
         guard let file = files.last, syncedBatchNumber + 1 < nextBatchNumber else { return }
         try mortal { (disk) throws(DiskError) in try disk.sync(file.id) }
         syncedBatchNumber = nextBatchNumber - 1
@@ -213,10 +202,7 @@ public final class Journal<Storage: Disk> {
     }
 
     private func isPinned(_ file: JournalFile) -> Bool {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .releasesTooEarly { return false }
-        #endif
-        return file.lastIndexes.contains { $0.value > released[$0.key] ?? .zero }
+        file.lastIndexes.contains { $0.value > released[$0.key] ?? .zero }
     }
 
     /// Works on the file that will be rolled to, a megabyte at a time; for whenever nobody waits.
@@ -309,11 +295,7 @@ public final class Journal<Storage: Disk> {
     }
 
     private var isFullDiskFatal: Bool {
-        #if MARTLET_MUTANTS
-        settings.mutant == .fullDiskIsFatal
-        #else
         false
-        #endif
     }
 
     /// Files grow from a small first one, so that a small disk is not filled by an empty file.
@@ -334,10 +316,6 @@ public final class Journal<Storage: Disk> {
         batch.standings = damagedGroups.sorted().map {
             JournalStanding(group: $0, isWhole: false)
         }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .stateForgottenAtRoll { batch.states = [] }
-        if settings.mutant == .damageForgottenAtRoll { batch.standings = [] }
-        #endif
         return RecordCodec.encode(batch)
     }
 

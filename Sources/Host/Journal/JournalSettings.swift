@@ -22,9 +22,5 @@ public struct JournalSettings: Sendable {
     /// If so, damage is told, and what is lost can be had from them; if not, it is an error.
     public var isRepairable = false
 
-    #if MARTLET_MUTANTS
-    public var mutant: JournalMutant?
-    #endif
-
     public init() {}
 }

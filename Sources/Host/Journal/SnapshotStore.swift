@@ -375,16 +375,9 @@ public final class SnapshotStore<Storage: Disk> {
         for snapshot in snapshots { publications[snapshot.group, default: 0] += 1 }
         let named = snapshots.filter(\.isFirst)
         try attempt { (disk) throws(DiskError) in
-            #if MARTLET_MUTANTS
-            let unsynced = settings.mutant == .addedSnapshotNotSynced ? named : snapshots
-            #else
             let unsynced = snapshots
-            #endif
             try disk.sync(unsynced.map(\.id), [])
             for snapshot in named { try disk.rename(snapshot.path, to: snapshot.target) }
-            #if MARTLET_MUTANTS
-            if settings.mutant == .snapshotRenamedWithoutDirectorySync { return }
-            #endif
             try disk.sync([], named.map { folder(of: $0.group) })
         }
         for snapshot in snapshots {

@@ -1,9 +1,5 @@
 internal import Access
-#if MARTLET_MUTANTS
-public import Bytes
-#else
 internal import Bytes
-#endif
 internal import EtcdWire
 public import Keyspace
 internal import KeyspaceModel
@@ -70,10 +66,6 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     public func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
         guard let restored = snapshot as? Keyspace else { return false }
-        #if MARTLET_MUTANTS
-        let old = keyspace
-        defer { keyspace.inheritMutant(from: old) }
-        #endif
         keyspace = restored
         watches.reset(to: restored)
         hasChanges = true
@@ -117,10 +109,6 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     /// Every replica records the age of revisions, so that a new leader continues where the last one was.
     func expireHistory(_ policy: HistoryPolicy, in replica: Replica) {
-        #if MARTLET_MUTANTS
-        let isEarly = service.engine.context.settings.mutant == .historyGoesTooEarly
-        let policy = isEarly ? .period(ticks: 0) : policy
-        #endif
         let tick = service.engine.context.tick
         guard let revision = policy.expiredRevision(of: keyspace, &history, at: tick),
             revision > max(keyspace.compactRevision, .initial), replica.isLeader,
@@ -136,23 +124,3 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 }
 
 extension Keyspace: MachineSnapshot {}
-
-#if MARTLET_MUTANTS
-extension KeyspaceMachine: AnswersEarly {
-    /// Answers a command by what it would do now, whatever becomes of it.
-    public func answerEarly(_ payload: ByteSlice, _ waiter: Waiter) {
-        guard service.engine.context.settings.mutant == .answersBeforeCommit, waiter != .none,
-            let header = try? CommandHeader(decoding: payload),
-            let command = try? KeyspaceCommand(
-                header.kind,
-                decoding: CommandHeader.body(of: payload)
-            )
-        else { return }
-        var copy = keyspace
-        service.output.complete(
-            waiter,
-            with: copy.apply(command, at: header.time, by: header.login)
-        )
-    }
-}
-#endif

@@ -87,9 +87,6 @@ struct LeaseExpiry {
 
     private func isInFlight(_ replica: Replica, _ engine: ReplicationEngine) -> Bool {
         guard case .proposed(let sequence, let term) = state else { return false }
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .expiryIsProposedOnce { return true }
-        #endif
         return term == replica.raft.term && engine.proposals.isPending(sequence, in: replica)
     }
 }

@@ -65,18 +65,7 @@ struct PartitionAcknowledgements {
         _ service: PartitionService
     ) {
         let engine = service.engine
-        #if MARTLET_MUTANTS
-        var (end, base) = (replica.raft.replicatedIndex, replica.raft.appliedIndex)
-        if engine.context.settings.mutant == .receiptsAreNotAwaited, replica.isLeader {
-            end = replica.raft.lastIndex
-        }
-        if engine.context.settings.mutant == .forecastsForgetWhatIsUnderWay {
-            base = max(replica.raft.lastIndex.previous, base)
-            forecast = nil
-        }
-        #else
         let (end, base) = (replica.raft.replicatedIndex, replica.raft.appliedIndex)
-        #endif
         let unsyncedBytes = max(engine.journal.queuedBytes, replica.raft.uncommittedBytes)
         guard let end, !service.memory.isFilling, unsyncedBytes <= PartitionLimits.unsyncedBytesMax
         else {

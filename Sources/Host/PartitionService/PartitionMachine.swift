@@ -42,9 +42,6 @@ final class PartitionMachine: BulkStateMachine {
         retention = PartitionRetention(replica.partition)
         self.service = service
         partition.forgetCompacted(before: segments.compaction.end)
-        #if MARTLET_MUTANTS
-        plantMutants()
-        #endif
     }
 
     /// Consumers read from the leader; those in a follower's rack may see a record a tick later.
@@ -71,16 +68,7 @@ final class PartitionMachine: BulkStateMachine {
 
     func apply(_ command: CommittedCommand, in replica: Replica) {
         let service = service
-        #if MARTLET_MUTANTS
-        var (term, time) = (command.term, command.header.time)
-        let context = service.engine.context
-        if context.settings.mutant == .batchesHaveTheLatestEpoch { term = replica.raft.term }
-        if context.settings.mutant == .partitionsHaveTheirOwnTime {
-            time = replica.groupTime(at: context.now)
-        }
-        #else
         let (term, time) = (command.term, command.header.time)
-        #endif
         // A command that does not decode is skipped, on every replica alike.
         guard let result = partition.apply(command.header.kind, command.body, in: term, at: time)
         else {
@@ -100,9 +88,6 @@ final class PartitionMachine: BulkStateMachine {
     func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
         guard let restored = snapshot as? PartitionReplica else { return false }
         partition = restored.partition
-        #if MARTLET_MUTANTS
-        plantMutants()
-        #endif
         retention = PartitionRetention(partition, rollPolicy: retention.rollPolicy)
         segments = restored.segments
         partition.forgetCompacted(before: segments.compaction.end)
@@ -116,9 +101,6 @@ final class PartitionMachine: BulkStateMachine {
     }
 
     func validate(_ payload: ByteSlice, in replica: Replica) -> Refusal? {
-        #if MARTLET_MUTANTS
-        if service.engine.context.settings.mutant == .secondBatchMayBeFirst { return nil }
-        #endif
         let tick = service.engine.context.tick
         return service.firstBatches.admits(payload, to: self, in: replica, at: tick)
             ? nil : .unknownProducer
@@ -199,23 +181,3 @@ final class PartitionMachine: BulkStateMachine {
         return replica
     }
 }
-
-#if MARTLET_MUTANTS
-extension PartitionMachine: AnswersEarly {
-    fileprivate func plantMutants() {
-        partition.mutant = service.settings.partitionMutant
-        partition.compactionMutant = service.settings.compactionMutant
-    }
-
-    /// Answers a batch with the offset that it would get now, whatever becomes of it.
-    func answerEarly(_ payload: ByteSlice, _ waiter: Waiter) {
-        guard service.engine.context.settings.mutant == .recordsAreAnsweredBeforeCommit,
-            let header = try? CommandHeader(decoding: payload), header.kind == .append
-        else { return }
-        var copy = partition
-        let body = CommandHeader.body(of: payload)
-        let result = copy.append(body, epoch: copy.latestEpoch, at: header.time)
-        service.output.complete(waiter, with: .partition(result.map { .appended($0) }))
-    }
-}
-#endif

@@ -17,11 +17,6 @@ public struct PartitionSettings: Sendable {
     /// The journals grow by as much.
     public var snapshotAgeInRecordMemories: Int
 
-    #if MARTLET_MUTANTS
-    public var partitionMutant: PartitionMutant?
-    public var compactionMutant: CompactionMutant?
-    #endif
-
     public init(recordMemoryBytes: Int, snapshotAgeInRecordMemories: Int) {
         self.recordMemoryBytes = recordMemoryBytes
         self.snapshotAgeInRecordMemories = snapshotAgeInRecordMemories
@@ -48,10 +43,6 @@ public final class PartitionService {
     let table: PartitionTable
     let compactions: CompactionScheduler
     var firstBatches = FirstBatchGuard()
-
-    #if MARTLET_MUTANTS
-    private var lastRead: GroupID?
-    #endif
 
     public init(
         _ engine: ReplicationEngine,
@@ -225,11 +216,6 @@ extension PartitionService {
 extension PartitionService {
     /// Completes `waiter` with `StreamOutcome.records`, or refuses it.
     public func read(_ query: RecordQuery, of group: GroupID, for waiter: Waiter) {
-        #if MARTLET_MUTANTS
-        let isMixed = engine.context.settings.mutant == .answersChangePartitions
-        let (wanted, group) = (group, isMixed ? lastRead ?? group : group)
-        lastRead = wanted
-        #endif
         guard let machine = table[group]?.machine else {
             return engine.context.refuse(waiter, .unknownGroup)
         }

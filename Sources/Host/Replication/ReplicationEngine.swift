@@ -314,13 +314,6 @@ extension ReplicationEngine {
         let cluster = context.cluster
         var byteCount = 0
         for entry in entries {
-            #if MARTLET_MUTANTS
-            if context.settings.mutant == .entryBehindSnapshotIsSkipped, context.boots > 1,
-                entry.index == replica.raft.snapshot.index.next
-            {
-                continue
-            }
-            #endif
             // Skipping a command of a newer version would make this replica diverge.
             guard entry.kind != .command || cluster.canApply(entry.payload) else {
                 replica.raft.applied(upTo: entry.index.previous)
@@ -341,9 +334,6 @@ extension ReplicationEngine {
 
     private func apply(_ entry: Entry, in replica: Replica) {
         guard let header = try? CommandHeader(decoding: entry.payload) else { return }
-        #if MARTLET_MUTANTS
-        if context.settings.mutant == .commitsSetLeaseTimeBack { replica.time.stopLeading() }
-        #endif
         replica.time.observe(header.time, at: context.now)
         let command = CommittedCommand(
             header: header,
@@ -362,11 +352,6 @@ extension ReplicationEngine {
         replica.reportedLeadership = current
         replica.forwarding.heldBackUntil = .zero
         replica.reportedConfiguration.index = nil
-        #if MARTLET_MUTANTS
-        if context.settings.mutant == .slowCommandIsTakenForLost {
-            proposals.reproposeLost(before: current.term, in: replica)
-        }
-        #endif
         if previous.leads(unlike: current) {
             replica.time.stopLeading()
             replica.snapshots.outgoing = []

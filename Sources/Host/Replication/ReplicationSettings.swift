@@ -33,9 +33,5 @@ public struct ReplicationSettings: Sendable {
     /// Returns a payload's CRC-32C if it can be derived without reading all of it.
     public var knownChecksum: @Sendable (ByteSlice) -> UInt32? = { _ in nil }
 
-    #if MARTLET_MUTANTS
-    public var mutant: GroupsMutant?
-    #endif
-
     public init() {}
 }

@@ -17,9 +17,6 @@ public final class Router<Front: ProtocolFront> {
 
     /// The buffered messages, indexed by target shard.
     private var outboxes: [[Message]]
-    #if MARTLET_MUTANTS
-    public var reversesBatches = false
-    #endif
     private var isFlushScheduled = false
 
     public init(_ hub: RouterHub) {
@@ -78,9 +75,6 @@ public final class Router<Front: ProtocolFront> {
     private func flush() {
         isFlushScheduled = false
         for number in outboxes.indices where !outboxes[number].isEmpty {
-            #if MARTLET_MUTANTS
-            if reversesBatches { outboxes[number].reverse() }
-            #endif
             let work = FrontWork(Front.self, outboxes[number])
             outboxes[number] = []
             hub.mailbox(of: ShardID(number)).post(work)

@@ -86,29 +86,11 @@ struct Simulator: AsyncParsableCommand {
         if leases { campaign.options = { SimulationOptions(leaseSeed: $0) } }
         if replacements { campaign.options = { SimulationOptions(replacementSeed: $0) } }
         if combined { campaign.options = { SimulationOptions(combinedSeed: $0) } }
-        #if MARTLET_MUTANTS
-        if mutants {
-            let table = MutantTable(
-                seedsMax: seeds ?? 300,
-                firstSeed: seed,
-                jobs: campaign.jobs,
-                places: mutant.map { [$0] } ?? Array(Mutant.all.indices)
-            )
-            guard await table.run() else { throw ExitCode.failure }
-            return
-        }
-        if let mutant = try mutant.map(Self.mutant) {
-            campaign.options = { [control] in
-                control ? mutant.control(seed: $0) : mutant.options(seed: $0)
-            }
-        }
-        #else
         guard !mutants, mutant == nil else {
             throw ValidationError(
                 "This build has no mutants: use the one that `make mutants` builds."
             )
         }
-        #endif
         if let shards {
             guard shards > 0 else { throw ValidationError("--shards must be at least 1.") }
             campaign.options = { [options = campaign.options] seed in
@@ -123,13 +105,4 @@ struct Simulator: AsyncParsableCommand {
         print(tally.report(cost))
         if tally.failed > 0 { throw ExitCode.failure }
     }
-
-    #if MARTLET_MUTANTS
-    private static func mutant(_ number: Int) throws -> Mutant {
-        guard Mutant.all.indices.contains(number) else {
-            throw ValidationError("Mutants are numbered 0 to \(Mutant.all.count - 1).")
-        }
-        return Mutant.all[number]
-    }
-    #endif
 }

@@ -76,11 +76,7 @@ extension ConsumerGroup {
     }
 
     private func isHasty(_ step: ConsumerStep) -> Bool {
-        #if MARTLET_MUTANTS
-        return step.settings.mutant == .revocationNeedNotBeSaid
-        #else
-        return false
-        #endif
+        false
     }
 
     private mutating func advance(_ member: inout ConsumerMember, _ step: ConsumerStep) {
@@ -92,11 +88,6 @@ extension ConsumerGroup {
             return limitRevocation(of: member, now: step.now)
         }
         var free = member.target.filter { holders[$0] == nil }
-        #if MARTLET_MUTANTS
-        if step.settings.mutant == .partitionsAreGivenAtOnce {
-            free = member.target.filter { !member.assigned.contains($0) }
-        }
-        #endif
         for partition in free { holders[partition] = member.id }
         member.assigned = (member.assigned + free).sorted()
         guard member.epoch != record.assignmentEpoch else { return }

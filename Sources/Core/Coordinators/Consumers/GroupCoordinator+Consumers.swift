@@ -94,11 +94,6 @@ extension GroupCoordinator {
         _ id: ByteSlice,
         _ turn: inout GroupTurn
     ) {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .heartbeatsDoNotWaitForTheLog {
-            return turn.answer(waiter, answer.answer)
-        }
-        #endif
         let group = consumerGroups[id]
         guard let change = group?.gathered?.number ?? group?.underWay, !answer.isRefusal else {
             return turn.answer(waiter, answer.answer)

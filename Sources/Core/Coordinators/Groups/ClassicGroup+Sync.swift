@@ -52,9 +52,6 @@ extension ClassicGroup {
             members[given.member]?.assignment = given.assignment.compacted
         }
         turn.propose(.storeGroup(id, record), then: .assignment(group: id, generation))
-        #if MARTLET_MUTANTS
-        if turn.settings.mutant == .assignsBeforeTheLog { become(stableIn: generation, &turn) }
-        #endif
     }
 
     /// The log has the generation, so its members may begin.

@@ -100,11 +100,6 @@ extension GroupCoordinator {
                 isTransactional: isTransactional,
                 now: now
             )
-            #if MARTLET_MUTANTS
-            if settings.mutant == .commitsOfAnyGeneration, error == .illegalGeneration {
-                return nil
-            }
-            #endif
             return error ?? nil
         }
         guard request.identity.generation < .zero else {
@@ -124,10 +119,6 @@ extension GroupCoordinator {
         }
         let group = state.group(request.group)
         let places = request.places ?? group?.offsets.sorted.map(\.place) ?? []
-        #if MARTLET_MUTANTS
-        var request = request
-        if settings.mutant == .pendingOffsetsAreIgnored { request.requiresStable = false }
-        #endif
         return .fetchOffsets(
             nil,
             places.map { place in

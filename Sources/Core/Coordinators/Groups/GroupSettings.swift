@@ -30,10 +30,6 @@ public struct GroupSettings: Sendable, Equatable {
     public var sessionTimeoutMax = Limits.sessionTimeoutMax
     public var membersMax = Limits.membersMax
 
-    #if MARTLET_MUTANTS
-    public var mutant: CoordinatorMutant?
-    #endif
-
     public init() {}
 
     /// The timing of groups without settings of their own.

@@ -75,9 +75,6 @@ extension TransactionCoordinator {
         else { return }
         for place in partitions { telling[id]?.untoldPartitions.remove(place) }
         for group in heardGroups { telling[id]?.untoldGroups.remove(group) }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .completeTooEarly { telling[id]?.untoldPartitions = [] }
-        #endif
         goOn(id, &turn)
     }
 

@@ -41,9 +41,6 @@ extension TransactionCoordinator {
         in identity: ProducerIdentity,
         _ record: TransactionRecord
     ) -> CoordinatorError? {
-        #if MARTLET_MUTANTS
-        if settings.mutant == .fencedProducerGoesOn { return nil }
-        #endif
         // EndTxn hands out the next producer ID before the markers of the previous one are written.
         if record.nextProducer != .none, identity.producer == record.nextProducer {
             return .concurrentTransactions
@@ -105,11 +102,6 @@ extension TransactionCoordinator {
         guard underWay[id] == nil else {
             return turn.answer(waiter, .end(ProducerAnswer(error: .concurrentTransactions)))
         }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .lateEndDecidesTheNext, record.phase == .ongoing {
-            return decide(request, record, for: waiter, &turn)
-        }
-        #endif
         switch record.outcome(of: request, isRepeated: isRepeated) {
         case .refused(let error): turn.answer(waiter, .end(ProducerAnswer(error: error)))
         case .known:

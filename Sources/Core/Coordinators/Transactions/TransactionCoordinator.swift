@@ -50,9 +50,6 @@ public struct TransactionCoordinator: Sendable {
             state.transaction($0)?.phase.isPreparing == true
         }
         for id in decided { doubts[id] = now }
-        #if MARTLET_MUTANTS
-        if settings.mutant == .newLeaderForgetsDecisions { doubts = [:] }
-        #endif
     }
 
     /// When `passTime` is wanted next; earlier is harmless.

@@ -16,9 +16,5 @@ public struct TransactionSettings: Sendable, Equatable {
     /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`.
     public var timeoutCheckInterval: Int64 = 10_000
 
-    #if MARTLET_MUTANTS
-    public var mutant: CoordinatorMutant?
-    #endif
-
     public init() {}
 }

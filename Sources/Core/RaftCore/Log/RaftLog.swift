@@ -196,12 +196,6 @@ extension RaftLog {
         guard let covered = writes.complete(number) else { return }
         durableIndex = max(durableIndex, covered)
     }
-
-    #if MARTLET_MUTANTS
-    mutating func believe(_ receipt: PersistReceipt) {
-        durableIndex = max(durableIndex, min(receipt.lastIndex, lastIndex))
-    }
-    #endif
 }
 
 extension Entry {

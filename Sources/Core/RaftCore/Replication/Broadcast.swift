@@ -12,10 +12,6 @@ struct Broadcast: Sendable {
     var receiptIndex = LogIndex.zero
     var messages: [Message]
 
-    #if MARTLET_MUTANTS
-    var mutant: RaftMutant?
-    #endif
-
     /// The entries that were cut last; followers that are equally far share one array.
     private var batch = EntryBatch(first: .zero)
 
@@ -40,10 +36,7 @@ struct Broadcast: Sendable {
 
     /// Up to where the follower is known to hold what is committed.
     func commitIndex(heldBy follower: Progress) -> LogIndex {
-        #if MARTLET_MUTANTS
-        if mutant == .commitsBeyondLastNewEntry { return commitIndex }
-        #endif
-        return min(follower.matchIndex, commitIndex)
+        min(follower.matchIndex, commitIndex)
     }
 
     /// Entries from `first` on, as many as one append may carry.

@@ -29,10 +29,6 @@ struct Leadership: Sendable {
     /// Whether the heartbeat that is due is the last before the group quiesces.
     private var isHeartbeatLast = false
 
-    #if MARTLET_MUTANTS
-    var keepsDeparted = false
-    #endif
-
     /// Whether there may be something to send.
     private(set) var hasWork = true
 
@@ -114,29 +110,9 @@ struct Leadership: Sendable {
         }
         pastRepairs += known.compactMap(\.pastRepair)
         pastRepairs.removeAll { others.contains($0.replica) }
-        #if MARTLET_MUTANTS
-        if keepsDeparted { followers += known.filter { !others.contains($0.replica) } }
-        #endif
         if let successor = transfer?.successor, !others.contains(successor) { transfer = nil }
         wake()
     }
-
-    #if MARTLET_MUTANTS
-    /// What somebody has who does not vote, for the mutants that count it.
-    func strangersMatchIndex(
-        _ configuration: GroupConfiguration,
-        _ settings: RaftSettings
-    ) -> LogIndex? {
-        switch settings.mutant {
-        case .learnerVotes:
-            followers.filter { !configuration.isVoter($0.replica) }.map(\.matchIndex).max()
-        case .removedNodeVotes:
-            followers.filter { !configuration.replicas.contains($0.replica) }
-                .map(\.matchIndex).max()
-        case _: nil
-        }
-    }
-    #endif
 
     /// Changes what is known of one follower in place; nothing, if it is none.
     mutating func update(_ replica: ReplicaID, _ change: (inout Progress) -> Void) {
@@ -172,9 +148,6 @@ extension Leadership {
         isLast: Bool,
         into broadcast: inout Broadcast
     ) {
-        #if MARTLET_MUTANTS
-        let isLast = isLast || isHeartbeatLast && broadcast.mutant == .quiescesOverLaggingFollowers
-        #endif
         let heartbeat = Heartbeat(
             commitIndex: broadcast.commitIndex(heldBy: follower),
             round: reads.openRound,

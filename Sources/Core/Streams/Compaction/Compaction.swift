@@ -50,10 +50,7 @@ extension Partition {
 
     /// One behind the last record that may be compacted: what is undecided stays as it is.
     public var compactableEnd: Offset {
-        #if MARTLET_MUTANTS
-        if compactionMutant == .openTransactionsAreCompacted { return highWatermark }
-        #endif
-        return lastStableOffset
+        lastStableOffset
     }
 
     /// Says how far this partition is to be compacted from now on.

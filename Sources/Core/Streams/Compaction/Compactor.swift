@@ -40,10 +40,6 @@ public struct Compactor: Sendable {
     /// By producer, then offset.
     private let aborted: [AbortedTransaction]
 
-    #if MARTLET_MUTANTS
-    private let mutant: CompactionMutant?
-    #endif
-
     /// `partition` is the copy that the segments hold as much of as it has.
     public init(_ partition: Partition, keysMax: Int = Limits.keysCompactedMax) {
         self.keysMax = keysMax
@@ -51,18 +47,12 @@ public struct Compactor: Sendable {
         aborted = partition.aborted.list.sorted {
             ($0.producerID, $0.lastOffset) < ($1.producerID, $1.lastOffset)
         }
-        #if MARTLET_MUTANTS
-        mutant = partition.compactionMutant
-        #endif
     }
 
     /// Notes the keys of a batch; false if no further one is wanted.
     public mutating func learn(_ batch: StoredBatch, payload: ByteSlice?) -> Bool {
         guard batch.baseOffset < compaction.end else { return false }
         guard latest.count < keysMax else {
-            #if MARTLET_MUTANTS
-            if mutant == .roomIsForgotten { return false }
-            #endif
             // The rest is for the next time.
             compaction.end = batch.baseOffset
             compaction.tombstonesEnd = min(compaction.tombstonesEnd, compaction.end)
@@ -79,12 +69,7 @@ public struct Compactor: Sendable {
     }
 
     private func counts(_ record: Record, _ header: RecordBatchHeader) -> Bool {
-        #if MARTLET_MUTANTS
-        if mutant == .abortedRecordsCount { return true }
-        if mutant == .tombstonesDoNotCount, record.value == nil { return false }
-        if mutant == .firstRecordStays, let key = record.key, latest[key] != nil { return false }
-        #endif
-        return !isAborted(header, record.offset)
+        !isAborted(header, record.offset)
     }
 
     /// What stays of a batch, whose records are `payload` when decompressed, nil if they cannot be.
@@ -111,13 +96,6 @@ public struct Compactor: Sendable {
     }
 
     private func stays(_ record: Record, _ header: RecordBatchHeader) -> Bool {
-        #if MARTLET_MUTANTS
-        if mutant == .endIsIgnored, let key = record.key, let last = latest[key] {
-            return last == record.offset
-        }
-        if mutant == .unknownKeysGo, let key = record.key, latest[key] == nil { return false }
-        if mutant == .abortedRecordsStay, isAborted(header, record.offset) { return true }
-        #endif
         guard record.offset < compaction.end, !isLast(record.offset) else { return true }
         guard let key = record.key, !isAborted(header, record.offset) else { return false }
         guard record.value != nil || record.offset >= tombstonesEnd else { return false }
@@ -125,25 +103,15 @@ public struct Compactor: Sendable {
     }
 
     private func stays(markerAt offset: Offset) -> Bool {
-        #if MARTLET_MUTANTS
-        if mutant == .markersGoAtOnce { return isLast(offset) }
-        #endif
-        return offset >= compaction.tombstonesEnd || isLast(offset)
+        offset >= compaction.tombstonesEnd || isLast(offset)
     }
 
     private var tombstonesEnd: Offset {
-        #if MARTLET_MUTANTS
-        if mutant == .tombstonesGoAtOnce { return compaction.end }
-        if mutant == .tombstonesStay { return .zero }
-        #endif
-        return compaction.tombstonesEnd
+        compaction.tombstonesEnd
     }
 
     private func isLast(_ offset: Offset) -> Bool {
-        #if MARTLET_MUTANTS
-        if mutant == .lastRecordGoes { return false }
-        #endif
-        return offset.next == compaction.end
+        offset.next == compaction.end
     }
 
     private func isAborted(_ header: RecordBatchHeader, _ offset: Offset) -> Bool {

@@ -62,10 +62,7 @@ extension Partition {
 
     /// Whether another marker has come since a batch was let in that would open a transaction.
     private func isBehindItsEnd(_ state: ProducerState?, after marker: Offset?) -> Bool {
-        #if MARTLET_MUTANTS
-        if mutant == .lateBatchesOpenTransactions { return false }
-        #endif
-        return state?.transactionStart == nil && state?.lastMarker?.offset != marker
+        state?.transactionStart == nil && state?.lastMarker?.offset != marker
     }
 
     private func original(
@@ -73,10 +70,6 @@ extension Partition {
         _ state: ProducerState?
     ) throws(PartitionRefusal) -> KeptBatch? {
         guard let state else { return nil }
-        #if MARTLET_MUTANTS
-        let judgement = Result { () throws(PartitionRefusal) in try state.original(of: header) }
-        if mutant != nil { return try mutated(judgement, of: header, state).get() }
-        #endif
         return try state.original(of: header)
     }
 
@@ -103,9 +96,6 @@ extension Partition {
     }
 
     private mutating func noteEpoch(of batch: StoredBatch) {
-        #if MARTLET_MUTANTS
-        if mutant == .epochsAreForgotten, !epochs.starts.isEmpty { return }
-        #endif
         epochs.note(batch.leaderEpoch, at: batch.baseOffset)
     }
 
@@ -122,14 +112,8 @@ extension Partition {
             precondition(isInserted, "a new producer is already in the table")
         }
         let time = time
-        #if MARTLET_MUTANTS
-        let keepsFour = mutant == .fourBatchesAreKept
-        #endif
         producers.change(id) { state in
             state.enter(header.producerEpoch)
-            #if MARTLET_MUTANTS
-            if keepsFour, state.kept.count == 4 { state.kept.removeFirst() }
-            #endif
             state.keep(
                 KeptBatch(
                     baseSequence: header.baseSequence,

@@ -151,9 +151,6 @@ extension Partition {
 
     private func answer(_ search: TimestampSearch, _ batch: StoredBatch?) -> OffsetAnswer {
         guard let batch, let header = batch.header else { return .none }
-        #if MARTLET_MUTANTS
-        if mutant == .timesFindBatches { return .found(place(batch.baseOffset, batch.leaderEpoch)) }
-        #endif
         if header.attributes.timestampType == .logAppendTime {
             // All of its records have the time of the batch.
             let first = max(batch.baseOffset, search.offsets.lowerBound)

@@ -38,19 +38,9 @@ extension Partition {
         }
         let end = end(for: isolation)
         var place = log.place(of: offset)
-        #if MARTLET_MUTANTS
-        var next = place
-        if mutant == .readsSkipTheBatch, let batch = log.batch(at: &next), batch.baseOffset < offset
-        {
-            place = next
-        }
-        #endif
         var batches: [StoredBatch] = []
         var byteCount = 0
         while let batch = log.batch(at: &place), batch.lastOffset < end {
-            #if MARTLET_MUTANTS
-            if mutant == .largeBatchesAreNotRead, batch.byteCount > bytesMax { break }
-            #endif
             guard batches.isEmpty || byteCount + batch.byteCount <= bytesMax else { break }
             batches.append(batch)
             byteCount += batch.byteCount

@@ -29,9 +29,6 @@ extension Partition {
             let offset = highWatermark
             append(StoredBatch(try RecordBatch(bytes), at: offset, epoch: epoch))
             conclude(marker, state, at: offset)
-            #if MARTLET_MUTANTS
-            if mutant == .markersTakeTwoOffsets { highWatermark = highWatermark.next }
-            #endif
             return .success(MarkerWritten(offset: offset, isRepeated: false))
         } catch {
             return .failure(.malformed(error))
@@ -41,11 +38,6 @@ extension Partition {
     /// The marker that this one repeats.
     private func original(of marker: TransactionMarker, _ state: ProducerState?) -> LastMarker? {
         guard let state, let last = state.lastMarker else { return nil }
-        #if MARTLET_MUTANTS
-        if mutant == .lateMarkersEndTheNext {
-            return state.transactionStart == nil && last.epoch == marker.producerEpoch ? last : nil
-        }
-        #endif
         if marker.stamp != 0 { return marker.stamp <= last.stamp ? last : nil }
         guard last.epoch == marker.producerEpoch else { return nil }
         return state.transactionStart == nil || marker.isEpochOwn ? last : nil
@@ -70,9 +62,6 @@ extension Partition {
                 )
             }
         }
-        #if MARTLET_MUTANTS
-        if mutant == .abortedTransactionsAreForgotten { aborted = AbortedTransactions() }
-        #endif
         guard state != nil || remember(marker) else { return }
         let time = time
         producers.change(id) { state in
@@ -112,10 +101,7 @@ extension Partition {
 
     /// What was aborted with offsets in the range, in the order of the markers.
     public func abortedTransactions(in range: Range<Offset>) -> [AbortedTransaction] {
-        #if MARTLET_MUTANTS
-        if mutant == .onlyOneAbortedIsListed { return Array(aborted.overlapping(range).prefix(1)) }
-        #endif
-        return aborted.overlapping(range)
+        aborted.overlapping(range)
     }
 }
 

@@ -32,25 +32,13 @@ public struct Partition: Sendable {
     /// Found out anew after a snapshot: it saves work, and changes nothing.
     var noRoomForProducersBefore = GroupTime.zero
 
-    #if MARTLET_MUTANTS
-    /// The bug planted in this partition.
-    public var mutant: PartitionMutant?
-    public var compactionMutant: CompactionMutant?
-    #endif
-
     public init(_ configuration: PartitionConfiguration = PartitionConfiguration()) {
         self.configuration = configuration
     }
 
     /// Everything before it is decided: no open transaction has written there; it only rises.
     public var lastStableOffset: Offset {
-        #if MARTLET_MUTANTS
-        if mutant == .openTransactionsAreStable { return highWatermark }
-        if mutant == .lastOpenTransactionCounts, let last = open.list.last {
-            return max(logStartOffset, last.firstOffset)
-        }
-        #endif
-        return max(logStartOffset, open.first?.firstOffset ?? highWatermark)
+        max(logStartOffset, open.first?.firstOffset ?? highWatermark)
     }
 
     /// From here on batches are in memory; what lies before, down to the log start, is elsewhere.
@@ -118,11 +106,6 @@ public struct Partition: Sendable {
 
     mutating func forgetProducers(silentFor milliseconds: Int64) {
         let bound = time.number - milliseconds
-        #if MARTLET_MUTANTS
-        if mutant == .openTransactionsExpire {
-            return producers.removeAll { $0.lastUsed.number <= bound }
-        }
-        #endif
         producers.removeAll { $0.lastUsed.number <= bound && $0.transactionStart == nil }
     }
 }

@@ -40,13 +40,8 @@ public struct PartitionChunks: Sendable {
         self.partition = partition
         elsewhereFrom = elsewhere
         epochs = partition.epochs.starts[...]
-        #if MARTLET_MUTANTS
-        producers = partition.mutated(partition.producers.sorted)[...]
-        aborted = partition.mutant == .snapshotForgetsAborted ? [] : partition.aborted.list[...]
-        #else
         producers = partition.producers.sorted[...]
         aborted = partition.aborted.list[...]
-        #endif
         place = partition.log.place(of: start)
     }
 
@@ -108,10 +103,7 @@ public struct PartitionChunks: Sendable {
     }
 
     private var logStart: Offset {
-        #if MARTLET_MUTANTS
-        if partition.mutant == .snapshotForgetsLogStart { return .zero }
-        #endif
-        return partition.logStartOffset
+        partition.logStartOffset
     }
 
     private var header: PartitionSnapshotHeader {

@@ -67,10 +67,6 @@ final class KVHandler: CallHandler {
         case .applied(.success(.compaction(var response))):
             calls.completeHeader(&response.header, call)
             calls.reply(call, response)
-        #if MARTLET_MUTANTS
-        case .refused(.timedOut) where calls.context.settings.mutant == .timeoutIsReportedAsNoLeader:
-            calls.fail(call, ErrorMapping.noLeader)
-        #endif
         case .readable:
             switch pendingReads.remove(call.id) {
             case .range(let request): read(call, request)
@@ -94,9 +90,6 @@ final class KVHandler: CallHandler {
             guard request.isOrderStreamed else { return calls.fail(call, ErrorMapping.customSort) }
             guard !request.isFiltered else { return calls.fail(call, ErrorMapping.filters) }
         }
-        #if MARTLET_MUTANTS
-        if calls.context.settings.mutant == .linearizableRangeIsLocal { return read(call, request) }
-        #endif
         if request.serializable { return read(call, request) }
         if calls.context.isLearner { return calls.fail(call, ErrorMapping.learner) }
         pendingReads.insert(.range(request), for: call.id)
@@ -107,11 +100,6 @@ final class KVHandler: CallHandler {
         guard let machine = calls.requireMachine(call) else { return }
         do throws(KeyspaceError) {
             if call.method == .rangeStream { return try stream(call, request, machine.keyspace) }
-            #if MARTLET_MUTANTS
-            if calls.context.settings.mutant == .rangeIsNotAuthorized {
-                return responses.reply(call, range: try machine.keyspace.range(request))
-            }
-            #endif
             machine.counters.ranges &+= 1
             if machine.isGuarded { try machine.keyspace.authorize(request, by: call.login) }
             let short = try machine.keyspace.range(request, stepsMax: Limits.keysReadOnLoopMax)

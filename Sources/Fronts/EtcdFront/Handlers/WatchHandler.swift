@@ -203,9 +203,6 @@ final class WatchHandler: CallHandler {
         guard streams[call.id]?.isWritable == !isWritable, let machine = calls.machine(call) else {
             return
         }
-        #if MARTLET_MUTANTS
-        if isWritable, context.settings.mutant == .stalledWatchIsNotResumed { return }
-        #endif
         streams[call.id]?.isWritable = isWritable
         machine.watches.setWritable(call.watchStream, isWritable)
         if isWritable { context.wakeWatches(machine, of: call.group) }

@@ -190,9 +190,6 @@ extension ClientConnection {
     func becameWritable(_ call: SlotID) {
         switch entries[call]?.route {
         case .local(let local): dispatcher.resume(local)
-        #if MARTLET_MUTANTS
-        case .remote where context.settings.mutant == .remoteStreamGetsNoCredit: return
-        #endif
         case .remote: sendCredit(call)
         case .resolving, nil: return
         }
@@ -237,16 +234,6 @@ extension ClientConnection {
         )
         let target = entry.method.runsOnHomeShard ? .home : context.owner(of: group)
         guard target == context.router.shard else {
-            #if MARTLET_MUTANTS
-            if context.settings.mutant == .routedCallLosesKeyspace, group != .defaultKeyspace {
-                return route(
-                    call,
-                    to: .defaultKeyspace,
-                    timeoutNanoseconds: timeoutNanoseconds,
-                    metadata
-                )
-            }
-            #endif
             entries[call]?.route = .remote(target)
             return post(
                 .open(head, StoredCallMetadata(metadata, for: head.method)),

@@ -223,13 +223,7 @@ struct RequestDispatcher {
         timeout milliseconds: Int32? = nil
     ) throws(Rejection) -> Call {
         let api = incoming.api
-        #if MARTLET_MUTANTS
-        let precedesLogin =
-            api == .apiVersions || api == .saslHandshake || api == .saslAuthenticate
-            || context.shared.settings.mutant == .loginIsNotRequired
-        #else
         let precedesLogin = api == .apiVersions || api == .saslHandshake || api == .saslAuthenticate
-        #endif
         guard
             let admitted = try? context.admission.admit(
                 session.login.principal(at: context.now),

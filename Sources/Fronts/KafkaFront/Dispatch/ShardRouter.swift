@@ -83,14 +83,7 @@ final class ShardRouter {
         }
         var parts = [[Item]](repeating: [], count: shardCount)
         for (item, owner) in zip(items, owners) { parts[owner.number].append(item) }
-        #if MARTLET_MUTANTS
-        let joinsInShardOrder =
-            front?.context.shared.settings.mutant == .resultsAreJoinedInShardOrder
-        #endif
         let results = ResultCollector<[Value]>(count: shardCount) { results in
-            #if MARTLET_MUTANTS
-            if joinsInShardOrder { return completion(Array(results.joined())) }
-            #endif
             var remaining = results.map { $0[...] }
             completion(owners.map { remaining[$0.number].removeFirst() })
         }

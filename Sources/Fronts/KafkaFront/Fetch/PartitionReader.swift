@@ -142,10 +142,6 @@ final class PartitionReader: RequestHandler {
         if subscriber != context.router.shard { subscriptions[subscriber.number].insert(group) }
         // A leader may have been replaced without noticing, and the consumer may have read from the new one.
         let isAhead = Offset(fetch.wanted.fetchOffset) > partition.highWatermark
-        #if MARTLET_MUTANTS
-        var options = options
-        if settings.mutant == .fetchSkipsConfirmation { options.confirmations[group] = true }
-        #endif
         if standing != .serves(standing.term) || isAhead {
             guard let isConfirmed = options.confirmations[group] else {
                 result.response.errorCode = .notLeaderOrFollower
@@ -191,9 +187,6 @@ final class PartitionReader: RequestHandler {
             result.content = .loaded(bytes)
             usedBytes += bytes.bytes.count
             guard options.isolation == .readCommitted else { return }
-            #if MARTLET_MUTANTS
-            if settings.mutant == .diskReadOmitsAbortedTransactions { return }
-            #endif
             let aborted = partition.abortedTransactions(in: offset..<offsets.upperBound)
             return result.response.abortedTransactions = aborted.map { .init($0) }
         } catch {

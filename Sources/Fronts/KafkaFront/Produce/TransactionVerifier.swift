@@ -64,9 +64,6 @@ final class TransactionVerifier: RequestHandler {
         batch.lastMarker = producer?.lastMarker?.offset
         let earlier = held[key]?.first
         let isOpen = producer?.transactionStart != nil && producer?.epoch == header.producerEpoch
-        #if MARTLET_MUTANTS
-        if settings.mutant == .transactionalBatchIsNotVerified { return propose(batch) }
-        #endif
         if isOpen, earlier == nil { return propose(batch) }
         guard account.availableBytes > 0 else { throw .code(.notEnoughReplicas) }
         if let earlier {

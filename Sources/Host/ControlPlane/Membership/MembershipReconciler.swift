@@ -97,9 +97,6 @@ public final class MembershipReconciler {
     ///
     /// A new leader may have older metadata than its predecessor had, and must not undo its changes.
     private func hasCurrentMetadata(_ progress: Progress) -> Bool {
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .staleMembersAreWanted { return true }
-        #endif
         if progress.hasCurrentMetadata { return true }
         guard hasTimedOut(progress.askedAt) else { return false }
         progress.askedAt = engine.context.tick

@@ -68,17 +68,7 @@ public final class DiskVerifier {
     }
 
     func check(_ heartbeat: PeerHeartbeat, from node: NodeID) {
-        #if MARTLET_MUTANTS
-        guard var witnessed = heartbeat.witnessed else { return }
-        let mutant = engine.context.settings.mutant
-        if mutant == .diskNotRecognised
-            || mutant == .olderCopyNotRecognised && witnessed.incarnation == life.incarnation
-        {
-            witnessed = .unknown
-        }
-        #else
         guard let witnessed = heartbeat.witnessed else { return }
-        #endif
         if rollbackGuard.check(witnessed, by: node, isForCurrentStart: heartbeat.isForCurrentStart)
         {
             return confirmIfPossible()
@@ -120,9 +110,6 @@ public final class DiskVerifier {
 
     /// The nodes that may have relied on this one.
     private var votersToAsk: [NodeID] {
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .speaksBeforeItIsKnown { return [engine.context.node] }
-        #endif
         let voters = cluster.controlConfiguration.voters
         return voters.isEmpty ? cluster.peers : voters.map { NodeID($0.number) }
     }

@@ -118,9 +118,6 @@ public final class PeerMonitor {
     }
 
     private func lose(_ node: NodeID) {
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .sleepsThroughLossOfLeader { return }
-        #endif
         let lost = ReplicaID(node.number)
         for replica in engine.replicas where replica.raft.configuration.replicas.contains(lost) {
             replica.raft.lost(lost)

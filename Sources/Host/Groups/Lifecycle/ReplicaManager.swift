@@ -28,12 +28,6 @@ final class ReplicaManager {
     /// Dropped groups with data left on disk, and the reassignment in which each left; `.max` if deleted.
     private var departures: [GroupID: UInt64] = [:]
 
-    #if MARTLET_MUTANTS
-    private var droppedKeyspaces: [String: Keyspace] = [:]
-    private var openedNames: [GroupID: String] = [:]
-    private var mutant: GroupsMutant? { engine.context.settings.mutant }
-    #endif
-
     init(
         _ engine: ReplicationEngine,
         factory: MachineFactory,
@@ -82,11 +76,6 @@ final class ReplicaManager {
             switch change {
             case .wanted(let group, let index): reconcile(group, mayBeLost: mayBeLost(at: index))
             case .dropped(let group):
-                #if MARTLET_MUTANTS
-                if mutant == .namesakesKeysReturn, let name = openedNames[group] {
-                    droppedKeyspaces[name] = factory.keyspaces[group]?.keyspace
-                }
-                #endif
                 drop(group)
             }
         }
@@ -108,11 +97,6 @@ final class ReplicaManager {
     /// Files are deleted afterwards, or the groups would seem damaged.
     func recordDrops() {
         guard !unrecordedDrops.isEmpty else { return }
-        #if MARTLET_MUTANTS
-        if mutant == .droppedGroupStaysOnDisk || mutant == .droppedGroupComesBack {
-            return unrecordedDrops = []
-        }
-        #endif
         if engine.journal.drop(unrecordedDrops.map { DroppedGroup($0, in: departures[$0] ?? .max) })
         {
             unrecordedDrops = []
@@ -164,13 +148,6 @@ final class ReplicaManager {
         let wanted = Set(all.map(\.id))
         for group in engine.replicas.map(\.id) + held.groups
         where image.hasGiven(group) && !wanted.contains(group) {
-            #if MARTLET_MUTANTS
-            if mutant == .droppedGroupComesBack, engine.replicas[group] == nil {
-                let keyspace = KeyspaceRecord(name: "", group: group, founders: image.votingMembers)
-                reconcile(WantedGroup(keyspace, ledBy: nil), mayBeLost: false)
-                continue
-            }
-            #endif
             drop(group)
         }
     }
@@ -179,12 +156,6 @@ final class ReplicaManager {
         let replica = engine.replicas[wanted.id]
         guard wanted.isHeld(by: engine.context.node) else {
             guard replica != nil || held.has(wanted.id) else { return }
-            #if MARTLET_MUTANTS
-            let isPast = plane.cluster.appliedIndex <= plane.cluster.startIndex
-            if mutant == .movedReplicaGoesAtOnce || mutant == .pastPlacesAreFollowed && isPast {
-                return drop(wanted.id, in: wanted.changes)
-            }
-            #endif
             leaving.insert(wanted.id, in: wanted.changes)
             return setLeaving(true, replica)
         }
@@ -239,10 +210,7 @@ final class ReplicaManager {
     /// The node may have voted and acknowledged then, and the log that it fetches passes through configurations
     /// in which it votes. It must therefore be repaired first, as if the disk had lost it.
     private func mayHaveForgotten(_ wanted: WantedGroup, _ replica: RestoredReplica) -> Bool {
-        #if MARTLET_MUTANTS
-        if mutant == .returnedReplicaHasVoice { return false }
-        #endif
-        return wanted.placement.replicas != nil && !wanted.founders.contains(engine.context.node)
+        wanted.placement.replicas != nil && !wanted.founders.contains(engine.context.node)
             && replica.entries.isEmpty && replica.snapshot.index == .zero
     }
 
@@ -250,16 +218,6 @@ final class ReplicaManager {
     private func seed(of wanted: WantedGroup) -> GroupSeed {
         let isFounder = wanted.founders.contains(engine.context.node)
         let voters = wanted.founders.sorted().map { ReplicaID($0.number) }
-        #if MARTLET_MUTANTS
-        openedNames[wanted.id] = wanted.name
-        if wanted.kind == .keyspace, isFounder {
-            var voters = voters
-            if mutant == .strangerIsFounder { voters.append(ReplicaID(77)) }
-            if mutant == .founderIsAlone { voters = [ReplicaID(wanted.founders[0].number)] }
-            let source = SnapshotSource.keyspace(droppedKeyspaces[wanted.name] ?? Keyspace())
-            return GroupSeed(id: wanted.id, source: source, configuration: .init(voters: voters))
-        }
-        #endif
         return GroupSeed(
             id: wanted.id,
             source: .empty(wanted.kind),

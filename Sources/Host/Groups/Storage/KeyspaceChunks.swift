@@ -31,9 +31,6 @@ struct KeyspaceChunks: Sendable {
         self.keyspace = keyspace
         alarms = forThisCluster ? keyspace.alarms.members : []
         access = keyspace.access.records(withTokenKey: forThisCluster)[...]
-        #if MARTLET_MUTANTS
-        if keyspace.mutant == .snapshotForgetsUsers { access = [] }
-        #endif
         leases = keyspace.leaseRecords[...]
     }
 

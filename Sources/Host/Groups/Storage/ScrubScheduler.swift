@@ -41,9 +41,6 @@ final class ScrubScheduler {
 
     func tick() {
         guard bytesPerSecond > 0 else { return }
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .scrubberSleeps { return }
-        #endif
         switch state {
         case .betweenPasses(let until) where engine.context.tick >= until:
             state = .listing
@@ -75,9 +72,6 @@ final class ScrubScheduler {
     func repair(_ finding: ScrubFinding) {
         engine.context.counters.scrubDamages += 1
         engine.context.report(.rotFound(finding.damage))
-        #if MARTLET_MUTANTS
-        if engine.context.settings.mutant == .rotIsNotReplaced { return }
-        #endif
         switch finding {
         case .snapshot(let group, _): engine.replicas[group].map(engine.snapshots.request)
         case .journal: replaceJournalFiles()

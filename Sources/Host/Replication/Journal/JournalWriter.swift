@@ -111,15 +111,6 @@ public final class JournalWriter {
         for receipt in queue.finishAppend() {
             if let replica = context.replicas[slot: receipt.slot] { acknowledge(replica, receipt) }
         }
-        #if MARTLET_MUTANTS
-        if context.settings.mutant == .completionCoversNextBatch {
-            for receipt in queue.gatheredReceipts {
-                if let replica = context.replicas[slot: receipt.slot] {
-                    acknowledge(replica, receipt)
-                }
-            }
-        }
-        #endif
         for (replica, index) in writingMarks where !replica.isClosed {
             context.output.submit(.release(replica.id, upTo: index))
         }

@@ -65,11 +65,6 @@ public final class ProposalPipeline {
             deadline: context.requestDeadline,
             once: durability
         )
-        #if MARTLET_MUTANTS
-        if context.settings.mutant != nil, let machine = replica.machine as? any AnswersEarly {
-            machine.answerEarly(payload, waiter)
-        }
-        #endif
         submit(payload, sequence: sequence, in: replica)
         context.replicas.touch(replica)
     }
@@ -188,10 +183,7 @@ public final class ProposalPipeline {
     }
 
     private func isBoundToTerm(_ replica: Replica) -> Bool {
-        #if MARTLET_MUTANTS
-        if context.settings.mutant == .decisionsOutliveTheirTerm { return false }
-        #endif
-        return replica.traits.isBoundToTerm
+        replica.traits.isBoundToTerm
     }
 
     private func holdBack(_ payload: ByteSlice, _ sequence: UInt64, in replica: Replica) {
@@ -269,13 +261,6 @@ extension ProposalPipeline {
         }
         replica.forwarding.heldBackUntil = context.tick.next
         holdBack(payload, sequence, in: replica)
-        #if MARTLET_MUTANTS
-        guard context.settings.mutant == .returnedCommandIsProposedTwice else { return }
-        let second = replica.proposals.open(.none, deadline: deadline)
-        if let copy = restamped(payload, sequence: second, in: replica) {
-            holdBack(copy, second, in: replica)
-        }
-        #endif
     }
 
     func receiveRefusal(of sequence: UInt64, _ reason: ProposalRefusal, in replica: Replica) {
@@ -288,10 +273,7 @@ extension ProposalPipeline {
     }
 
     private func isNew(_ sequence: UInt64, from origin: NodeID, in replica: Replica) -> Bool {
-        #if MARTLET_MUTANTS
-        if context.settings.mutant == .replayedForwardIsProposedAgain { return true }
-        #endif
-        return replica.forwarding.accept(sequence, from: origin)
+        replica.forwarding.accept(sequence, from: origin)
     }
 
     /// The peer protocol has only four reasons; any other sends the client to the leader.

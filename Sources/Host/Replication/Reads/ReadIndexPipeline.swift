@@ -22,11 +22,6 @@ public final class ReadIndexPipeline {
         guard replica.reads.waitingCount < ReplicationLimits.readsWaitingMax else {
             return fail(waiter, .tooManyRequests)
         }
-        #if MARTLET_MUTANTS
-        if context.settings.mutant == .followerReadsLocally, !waiter.isInternal {
-            return context.complete(waiter, .readable)
-        }
-        #endif
         replica.reads.append(waiter, deadline: context.requestDeadline)
         context.replicas.touch(replica)
     }
@@ -99,9 +94,6 @@ public final class ReadIndexPipeline {
     }
 
     private func appliedIndex(_ replica: Replica) -> LogIndex {
-        #if MARTLET_MUTANTS
-        if context.settings.mutant == .readIgnoresAppliedIndex { return LogIndex(.max) }
-        #endif
-        return replica.raft.appliedIndex
+        replica.raft.appliedIndex
     }
 }

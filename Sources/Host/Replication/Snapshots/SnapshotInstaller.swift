@@ -100,11 +100,6 @@ public final class SnapshotInstaller {
         guard let incoming = replica.snapshots.incoming, !incoming.isWriting,
             incoming.lastProgress + context.settings.snapshotStallTicks < context.tick
         else { return }
-        #if MARTLET_MUTANTS
-        if context.settings.mutant == .throttledLeaderIsGivenUp {
-            return replica.snapshots.incoming = nil
-        }
-        #endif
         let isCurrent =
             replica.raft.leader == incoming.leader && replica.raft.term == incoming.term
             && replica.raft.commitIndex < incoming.mark.index
@@ -155,9 +150,6 @@ public final class SnapshotInstaller {
     }
 
     private func restore(_ replica: Replica, from snapshot: any MachineSnapshot) -> Bool {
-        #if MARTLET_MUTANTS
-        if context.settings.mutant == .snapshotInstallKeepsOldState { return true }
-        #endif
         guard replica.machine.restore(from: snapshot, in: replica) else { return false }
         if let time = replica.machine.time { replica.time.observe(time, at: context.now) }
         return true

@@ -63,11 +63,6 @@ public final class SnapshotScheduler {
         precondition(replica.snapshots.saving?.mark == mark, "no such flush is in progress")
         replica.snapshots.saving = nil
         replica.raft.snapshotTaken(mark)
-        #if MARTLET_MUTANTS
-        if context.settings.mutant == .flushIsMarkedAsSnapshot {
-            journal.add(mark, replacesLog: false, of: replica)
-        }
-        #endif
         context.replicas.touch(replica)
     }
 
@@ -117,9 +112,6 @@ public final class SnapshotScheduler {
 
     /// Nil while the applied index is beyond the synced log: such a snapshot would leave a gap behind it.
     private func mark(for replica: Replica) -> SnapshotMark? {
-        #if MARTLET_MUTANTS
-        if let mark = mutatedMark(for: replica, context.settings.mutant) { return mark }
-        #endif
         let index = replica.raft.appliedIndex
         guard index <= replica.raft.durableIndex, let term = replica.raft.term(at: index) else {
             return nil
@@ -155,11 +147,6 @@ public final class SnapshotScheduler {
         let entries = replica.raft.durableTail(
             upTo: ReplicationLimits.carriedBytesMax - journal.queuedBytes
         )
-        #if MARTLET_MUTANTS
-        if context.settings.mutant == .carriedEntriesLackTheLast {
-            return journal.rewrite(entries.dropLast(), of: replica.id)
-        }
-        #endif
         journal.rewrite(entries, of: replica.id)
         context.counters.entriesCarried += UInt64(entries.count)
     }

@@ -120,10 +120,6 @@ final class ObservedPartition {
         // Each replica compacts when it likes, and then forgets who was aborted there; that decides, too,
         // when it forgets those before the log start, of whom nobody is told.
         partition.forgetCompacted(before: max(partition.compaction.end, partition.logStartOffset))
-        #if MARTLET_MUTANTS
-        // What a snapshot forgets is to show, not to be forgotten here, too.
-        partition.mutant = nil
-        #endif
         var chunks = PartitionChunks(partition, batchesFrom: partition.highWatermark)
         var checksum = CRC32C()
         while let chunk = chunks.next() { checksum.add(chunk) }

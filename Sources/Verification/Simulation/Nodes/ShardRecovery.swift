@@ -69,13 +69,6 @@ struct ShardRecovery {
             throw .recovery(error)
         }
         hasTornSnapshot = !store.torn.isEmpty
-        #if MARTLET_MUTANTS
-        for index in fixed.indices {
-            guard case .keyspace(var keyspace) = fixed[index].source else { continue }
-            keyspace.mutant = options.mutant?.keyspace
-            fixed[index].source = .keyspace(keyspace)
-        }
-        #endif
         shard = Shard(
             node: node.id,
             peers: host.cluster.nodes.map(\.id),
@@ -90,9 +83,6 @@ struct ShardRecovery {
             resources: resources
         )
         self.journal = JournalThread(journal)
-        #if MARTLET_MUTANTS
-        shard.keyspace(.defaultKeyspace)?.watches.mutant = options.mutant?.watch
-        #endif
     }
 
     private static func open(
@@ -104,9 +94,6 @@ struct ShardRecovery {
         settings.slotBytesMax = options.snapshotSlotBytesMax
         settings.sparesMax = options.journalSparesMax
         settings.isRepairable = options.nodes > 1
-        #if MARTLET_MUTANTS
-        settings.mutant = options.mutant?.journal
-        #endif
         do throws(StorageError) {
             let (journal, index) = try Journal.scan(on: disk, in: "journal", settings: settings)
             return (journal, index, try SnapshotStore(on: disk, in: "groups", settings: settings))

@@ -50,9 +50,6 @@ enum SimulatedFronts {
         settings.chooseMemberID = { urls in
             NodeID(UInt64(urls[0].drop { !$0.isNumber }.prefix(while: \.isNumber)) ?? 0)
         }
-        #if MARTLET_MUTANTS
-        settings.mutant = options.mutant?.etcd
-        #endif
         return EtcdFront.factory(settings)
     }
 
@@ -63,11 +60,6 @@ enum SimulatedFronts {
         settings.groups.consumerSessionTimeout = consumerSessionMilliseconds
         settings.transactions.timeoutCheckInterval = 300
         settings.retentionCheckNanoseconds = 300_000_000
-        #if MARTLET_MUTANTS
-        settings.mutant = options.mutant?.kafka
-        settings.groups.mutant = options.mutant?.coordinator
-        settings.transactions.mutant = options.mutant?.coordinator
-        #endif
         return KafkaFront.factory(settings: settings)
     }
 }

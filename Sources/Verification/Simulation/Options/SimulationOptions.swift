@@ -85,10 +85,6 @@ public struct SimulationOptions: Sendable {
     /// How long between faults, in nanoseconds.
     var faultPause: UInt64
 
-    #if MARTLET_MUTANTS
-    var mutant: Mutant?
-    #endif
-
     public init(seed: UInt64) {
         self.init(seed: seed, exchangesDisks: Self.exchangesDisks(in: seed))
     }

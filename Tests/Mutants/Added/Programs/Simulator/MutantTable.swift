@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 internal import Checkers
 internal import Glibc
 internal import Simulation
@@ -138,4 +137,3 @@ struct MutantTable {
         return nil
     }
 }
-#endif

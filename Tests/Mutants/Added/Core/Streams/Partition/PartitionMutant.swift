@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 internal import Model
 
 /// Bugs planted for the tests to find; no other build contains them.
@@ -119,4 +118,3 @@ extension KeptBatch {
         return batch
     }
 }
-#endif

@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 internal import Access
 internal import KeyspaceModel
 internal import Model
@@ -102,4 +101,3 @@ extension Keyspace {
         }
     }
 }
-#endif

@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 /// Bugs planted for the tests to find; no other build contains them.
 public enum CompactionMutant: Int, CaseIterable, Sendable {
     /// A key keeps its first value, not its last.
@@ -37,4 +36,3 @@ public enum CompactionMutant: Int, CaseIterable, Sendable {
     /// Nothing is left at the log's end, and readers wait for it.
     case lastRecordGoes
 }
-#endif

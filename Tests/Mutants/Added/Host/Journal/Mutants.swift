@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 /// Bugs planted for the simulator to find; no other build contains them.
 public enum JournalMutant: Int, CaseIterable, Sendable {
     /// Damage in the middle is taken for a torn tail: what follows is dropped.
@@ -37,4 +36,3 @@ public enum JournalMutant: Int, CaseIterable, Sendable {
     /// The scrubber takes what stands behind a file's last batch for one that has rotted.
     case coldFileIsReadTooFar
 }
-#endif

@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 /// Bugs planted for the tests to find; no other build contains them.
 public enum CoordinatorMutant: Int, CaseIterable, Sendable {
     /// Members hear of their assignments when the leader sends them.
@@ -53,4 +52,3 @@ public enum CoordinatorMutant: Int, CaseIterable, Sendable {
         .partitionsAreGivenAtOnce, .revocationNeedNotBeSaid, .heartbeatsDoNotWaitForTheLog,
     ]
 }
-#endif

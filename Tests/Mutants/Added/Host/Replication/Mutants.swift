@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 public import Bytes
 internal import Model
 internal import RaftCore
@@ -175,4 +174,3 @@ func mutatedMark(for replica: Replica, _ mutant: GroupsMutant?) -> SnapshotMark?
         ? replica.raft.configuration : replica.raft.configuration(at: index)
     return SnapshotMark(index: index, term: term, configuration: configuration)
 }
-#endif

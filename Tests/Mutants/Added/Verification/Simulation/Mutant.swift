@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 internal import Controller
 public import Coordinators
 public import EtcdFront
@@ -374,4 +373,3 @@ extension SimulationOptions {
         network.delayMax = .max
     }
 }
-#endif

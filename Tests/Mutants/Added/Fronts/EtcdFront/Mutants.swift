@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 /// A deliberate bug in the etcd front, which the simulator must find.
 public enum EtcdMutant: CaseIterable, Sendable {
     /// A linearizable range is served from the local replica without a read index.
@@ -22,4 +21,3 @@ public enum EtcdMutant: CaseIterable, Sendable {
     /// The messages of one hop between shards arrive in reverse order.
     case routedBatchIsReversed
 }
-#endif

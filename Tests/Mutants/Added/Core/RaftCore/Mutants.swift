@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 /// Bugs to be seeded on purpose, one at a time: a simulation that does not find them checks nothing.
 ///
 /// Exists only in builds with `-D MARTLET_MUTANTS`; each is planted where the rule it breaks lives.
@@ -98,4 +97,3 @@ public enum RaftMutant: Int, CaseIterable, Sendable {
     /// The leader quiesces though followers lack entries, and nobody sends them any more.
     case quiescesOverLaggingFollowers
 }
-#endif

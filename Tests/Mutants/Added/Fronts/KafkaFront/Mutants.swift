@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 /// A deliberate bug in the Kafka front, which the simulator must find.
 public enum KafkaMutant: CaseIterable, Sendable {
     /// A transactional batch is appended without adding its partition to the transaction.
@@ -16,4 +15,3 @@ public enum KafkaMutant: CaseIterable, Sendable {
     /// A listener that requires SASL serves clients that have not logged in.
     case loginIsNotRequired
 }
-#endif

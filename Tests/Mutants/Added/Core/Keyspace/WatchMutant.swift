@@ -1,4 +1,3 @@
-#if MARTLET_MUTANTS
 /// Bugs to be planted on purpose in the delivery of watches, one at a time.
 public enum WatchMutant: Int, CaseIterable, Sendable {
     /// A watch that has caught up misses the last revision before it goes live.
@@ -28,4 +27,3 @@ public enum WatchMutant: Int, CaseIterable, Sendable {
     /// A watch that starts in the future hears of progress before (etcd #20221).
     case futureHearsOfProgress
 }
-#endif
