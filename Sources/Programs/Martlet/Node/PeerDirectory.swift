@@ -12,7 +12,7 @@ final class PeerDirectory {
     private var shown: [PeerAddress] = []
 
     /// What the addresses were last made from: to parse them with each tick is felt on a node at rest.
-    private var source: (metadataVersion: UInt64, peers: [NodeID], strangers: [NodeID])?
+    private var source: (metadataVersion: UInt64, peers: [NodeID], removedNodes: [NodeID])?
 
     /// Writes down who has joined, where the settings name nobody.
     private let noteJoiners: ((String) -> Void)?
@@ -38,11 +38,11 @@ final class PeerDirectory {
     func passTick(of shard: Shard) {
         let current = (shard.metadataVersion, shard.peers, shard.removedNodes)
         if let source, source == current { return }
-        let formerStrangers = source?.removedNodes ?? []
+        let formerRemoved = source?.removedNodes ?? []
         source = current
         let image = shard.metadata ?? MetadataImage()
         let peers = shard.peers.compactMap { address(of: $0, image) }
-        guard peers != shown || shard.removedNodes != formerStrangers else { return }
+        guard peers != shown || shard.removedNodes != formerRemoved else { return }
         if peers != shown { note(peers) }
         shown = peers
         transport?.connect(to: peers, removed: shard.removedNodes)
