@@ -43,6 +43,7 @@ public struct SortedRecords<Element: KeyedRecord>: Sendable {
 
     /// Returns the records that differ from those of `old`, in key order.
     public func changes(since old: SortedRecords) -> [Change] {
+        guard root !== old.root else { return [] }
         var (before, after) = unsharedRecords(with: old)
         var changes: [Change] = []
         while let key = [before.first?.key, after.first?.key].compactMap(\.self).min() {
@@ -86,6 +87,11 @@ extension SortedRecords: RandomAccessCollection {
     public var startIndex: Int { 0 }
     public var endIndex: Int { root?.count ?? 0 }
 
+    /// Iterating takes constant time per record, unlike a loop over the indices.
+    public func makeIterator() -> FlattenSequence<[[Element]]>.Iterator {
+        (root?.leaves ?? []).joined().makeIterator()
+    }
+
     public subscript(position: Int) -> Element {
         guard let root, indices.contains(position) else {
             preconditionFailure("position \(position) of \(count) records")
@@ -98,7 +104,7 @@ extension SortedRecords: Equatable, ExpressibleByArrayLiteral {
     public init(arrayLiteral records: Element...) { self.init(records) }
 
     public static func == (left: Self, right: Self) -> Bool {
-        left.root === right.root || left.count == right.count && left.changes(since: right).isEmpty
+        left.count == right.count && left.changes(since: right).isEmpty
     }
 }
 
@@ -134,6 +140,8 @@ private final class RecordNode<Element: KeyedRecord>: Sendable {
         height = children[0].height + 1
         count = children.reduce(0) { $0 + $1.count }
     }
+
+    var leaves: [[Element]] { height == 0 ? [records] : children.flatMap(\.leaves) }
 
     func record(at position: Int) -> Element {
         var position = position

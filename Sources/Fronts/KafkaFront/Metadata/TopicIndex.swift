@@ -29,8 +29,8 @@ final class TopicIndex {
         }
     }
 
-    private var records: SortedRecords<TopicRecord> = []
-    private var defaults = TopicSettings()
+    private(set) var records: SortedRecords<TopicRecord> = []
+    private(set) var defaults = TopicSettings()
     private var byName: [ByteSlice: Entry] = [:]
     private var byID: [TopicID: Entry] = [:]
 

@@ -34,8 +34,10 @@ final class RetentionScheduler: RequestHandler {
     /// Whether a read of the control group is under way for partitions taken from `dueCleanups`.
     private var isConfirming = false
 
-    /// The metadata version and the number of groups when roll policies were last handed to the shard.
-    private var configured: (version: UInt64, groupCount: Int) = (0, 0)
+    /// The state for which roll policies were last handed to the shard.
+    private var configured = (
+        topics: SortedRecords<TopicRecord>([]), defaultPolicy: RollPolicy(), groupCount: 0
+    )
 
     init(context: HandlerContext) { self.context = context }
 
@@ -77,9 +79,17 @@ final class RetentionScheduler: RequestHandler {
     /// Replicas need their roll policy before their first flush, so that all of them end their segments at
     /// the same offsets and a lagging one can be sent only what it lacks.
     private func configureNewReplicas() {
-        guard configured != (shard.metadataVersion, shard.groupCount) else { return }
-        configured = (shard.metadataVersion, shard.groupCount)
-        for entry in topics.entries where entry.settings.rollPolicy != RollPolicy() {
+        let index = topics
+        let former = configured
+        configured = (index.records, index.defaults.rollPolicy, shard.groupCount)
+        let changed = index.records.changes(since: former.topics).compactMap(\.new)
+        // Replicas also open without a change of their topic, after a restart for example.
+        let explained = changed.reduce(0) { $0 + ownGroups(of: $1).count }
+        let needsAll =
+            configured.groupCount - former.groupCount > explained
+            || configured.defaultPolicy != former.defaultPolicy
+        let entries = needsAll ? index.entries : changed.compactMap { index[$0.id] }
+        for entry in entries where entry.settings.rollPolicy != RollPolicy() {
             for group in ownGroups(of: entry.topic) {
                 shard.setRollPolicy(entry.settings.rollPolicy, of: group)
             }
