@@ -78,8 +78,14 @@ public final class MemberCensus {
     func invalidate() { isStale = true }
 
     func receive(_ summary: MembershipSummary, from shard: ShardID) {
+        let former = summaries[shard.number - 1]
         summaries[shard.number - 1] = summary
-        isStale = true
+        // Vote counts change with every new group, but do not affect the peers.
+        if former?.references != summary.references
+            || former?.membersVersion != summary.membersVersion
+        {
+            isStale = true
+        }
     }
 
     /// On the home shard, recomputes the peers and the removed nodes.
