@@ -44,7 +44,7 @@ extension Keyspace {
 
     private mutating func settle(_ change: KeyVersion) {
         if let superseded = history.predecessor(of: change) { history.dropSuperseded(superseded) }
-        var isKeptAsTombstone = change.position.revision == compactRevision
+        let isKeptAsTombstone = change.position.revision == compactRevision
         if change.isTombstone && !isKeptAsTombstone { history.drop(change) }
     }
 }

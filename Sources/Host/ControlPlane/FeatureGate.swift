@@ -38,7 +38,7 @@ final class FeatureGate {
     /// On the home shard, recomputes the common level after the metadata or the peers have changed.
     func update() {
         let image = cluster.image
-        var level = image.level(amongPeers: cluster.peers)
+        let level = image.level(amongPeers: cluster.peers)
         cluster.local.commonLevel = min(level ?? ownLevel, ownLevel)
         if !cluster.knowsAllNodes, image.haveAllStarted { learnAllNodes() }
     }

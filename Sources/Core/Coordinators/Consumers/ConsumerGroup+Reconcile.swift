@@ -87,7 +87,7 @@ extension ConsumerGroup {
             member.revoked = excess
             return limitRevocation(of: member, now: step.now)
         }
-        var free = member.target.filter { holders[$0] == nil }
+        let free = member.target.filter { holders[$0] == nil }
         for partition in free { holders[partition] = member.id }
         member.assigned = (member.assigned + free).sorted()
         guard member.epoch != record.assignmentEpoch else { return }
