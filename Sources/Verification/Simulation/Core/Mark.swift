@@ -15,7 +15,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     // What strikes links.
     case partitioned, besieged, clogged
     case frameLost, frameDuplicated, frameReplayedLate, frameDelayedLong, frameOverflowed
-    case frameGarbled, chunkGarbled
+    case frameGarbled, chunkGarbled, noteDelayed
     case frameReadByteByByte, frameStalled, framesCoalesced, resetWithinFrame, leftHalfOpen
     case clientBytesDelayed, clientBytesFragmented, clientConnectionReset, requestRepeated
 

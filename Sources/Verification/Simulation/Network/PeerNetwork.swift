@@ -2,6 +2,7 @@ internal import Bytes
 internal import Checkers
 internal import Model
 internal import NodeRuntime
+internal import PeerWire
 
 /// The transport between nodes: it carries frames over simulated links and connections.
 final class PeerNetwork: SimulationComponent {
@@ -26,6 +27,32 @@ final class PeerNetwork: SimulationComponent {
 
     func send(_ frame: ByteSlice, from source: SimulatedNode, to id: NodeID) {
         guard let target = cluster.node(id) else { return }
+        guard options.streams.isOn, isFaulty, containsNote(frame) else {
+            return transmit(frame, from: source, to: target)
+        }
+        // Transaction markers travel as notes. Some reach their partition much later than the others,
+        // or again, when the producer is in its next transaction or the coordinator has moved.
+        let isLate = faultRandom.happens(permille: 100)
+        if !isLate { transmit(frame, from: source, to: target) }
+        guard isLate || faultRandom.happens(permille: options.streams.repeatsPermille) else {
+            return
+        }
+        mark(.noteDelayed)
+        schedule(after: min(faultRandom.heavyTailed(300_000_000), 30_000_000_000)) {
+            self.transmit(frame, from: source, to: target)
+        }
+    }
+
+    private func containsNote(_ frame: ByteSlice) -> Bool {
+        guard var reader = try? PeerFrameReader(frame, isSound: true) else { return false }
+        while let item = try? reader.next() {
+            if case .note = item { return true }
+        }
+        return false
+    }
+
+    private func transmit(_ frame: ByteSlice, from source: SimulatedNode, to target: SimulatedNode)
+    {
         let (from, to) = (source.index, target.index)
         for arrival in links.arrivals(from: from, to: to, bytes: frame.count, at: now) {
             context.schedule(at: arrival, on: target) { try self.receive(frame, from, to) }

@@ -22,6 +22,8 @@ struct StreamsOptions: Sendable {
     /// Who do not wait for the disks.
     var hastyProducers = 0
     var readers = 0
+    /// Of a thousand readers, how many delete records.
+    var deletingReadersPermille = 300
 
     /// Of a thousand fetches, how many are to whoever has a replica.
     var nearPermille = 0

@@ -27,9 +27,10 @@ final class StreamWorkload: SimulationComponent, Workload {
         applications += (0..<own.transactionalProducers).map {
             TransactionalProducer(id: $0 / 2, isRival: $0 % 2 == 1, transactions: own.transactions)
         }
+        if own.transactionalProducers > 0 { applications.append(ProducerIDRequester()) }
         for number in 0..<own.readers {
             let isolation: Isolation = number == 1 ? .readUncommitted : .readCommitted
-            let deletes = world.random.happens(permille: 300)
+            let deletes = world.random.happens(permille: own.deletingReadersPermille)
             applications.append(
                 PartitionReader(isolation, deletes: deletes, nearPermille: own.nearPermille)
             )

@@ -219,8 +219,26 @@ extension Mutant {
             options.faults.removeAll { $0 == .bitRot }
         case .coordinator(.lateEndDecidesTheNext), .partition(.lateMarkersEndTheNext):
             // Many an end comes again while the producer is in its next transaction.
+            options.concentrateOnTransactions(faults: [])
             options.streams.repeatsPermille = 400
-            options.streams.transactionalProducers = 4
+        case .coordinator(.completeTooEarly), .coordinator(.pendingOffsetsAreIgnored),
+            .coordinator(.openTransactionIsNotAborted):
+            options.concentrateOnTransactions(faults: [])
+        case .coordinator(.producersStartOver):
+            options.concentrateOnTransactions(faults: [.kill, .quickRestart, .transfers])
+        case .partition(.deletionForgetsProducers):
+            // A copy of a batch arrives after a reader has deleted records.
+            options.concentrate(on: [])
+            options.streams.repeatsPermille = 400
+            options.streams.deletingReadersPermille = 1_000
+            options.streams.clientPause = 5_000_000
+        case .groups(.secondBatchMayBeFirst):
+            // The leader rejects a producer's first batch and has room for its second.
+            options.concentrate(on: [.slowDisk, .transfers])
+            options.shard.raft.uncommittedBytesMax = 200
+            options.streams.producers = 6
+            options.streams.clientPause = 5_000_000
+            options.streams.transactionalProducers = 0
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
             .etcd, .kafka:
             provoke(ofMoves: &options)
@@ -349,6 +367,14 @@ extension SimulationOptions {
         network = .calm
         faultSeconds = 5
         clientPause = 10_000_000
+    }
+
+    fileprivate mutating func concentrateOnTransactions(faults: [FaultClass]) {
+        concentrate(on: faults)
+        streams.transactionalProducers = 4
+        streams.clientPause = 5_000_000
+        streams.members = 0
+        streams.consumers = 0
     }
 
     /// No snapshot shortens a log, and few clients are in the way.
