@@ -24,7 +24,9 @@ public enum HashAlgorithm: Sendable {
         }
     }
 
-    /// Returns the HMAC (RFC 2104) of `message`. The key may have any length.
+    /// Returns the HMAC (RFC 2104) of `message`.
+    ///
+    /// The key may have any length.
     public func hmac(of message: ByteSlice, key: ByteSlice) -> ByteSlice {
         let key = SymmetricKey(data: key.array)
         return switch self {

@@ -14,7 +14,9 @@ public struct SHA256: Sendable {
         slice.withUnsafeBytes { state.update(bufferPointer: $0) }
     }
 
-    /// The digest of everything added so far. More bytes may be added afterwards.
+    /// The digest of everything added so far.
+    ///
+    /// More bytes may be added afterwards.
     public var digest: ByteSlice { ByteSlice(Array(state.finalize())) }
 
     public static func of(_ slice: ByteSlice) -> ByteSlice {
