@@ -121,6 +121,29 @@ def test_a_directory_with_one_shard_grows(make_cluster):
     assert_holds(cluster, "new", "first")
 
 
+def test_a_damaged_directory_does_not_grow_and_is_still_repaired(make_cluster):
+    cluster = make_cluster(3, start=False)
+    for node in cluster.nodes:
+        use_shards(node, 1)
+    cluster.start()
+    node = cluster.nodes[2]
+    for value in ("will-be-corrupted", "second", "third"):
+        cluster.cli("kv", "put", "key", value)
+    journal = node.data / "shard-0" / "journal"
+    wait_until(lambda: any(b"third" in path.read_bytes() for path in journal.iterdir()), "the last put")
+    assert node.stop() == 0
+    (damaged,) = (path for path in journal.iterdir() if b"will-be-corrupted" in path.read_bytes())
+    damaged.write_bytes(damaged.read_bytes().replace(b"will-be-corrupted", b"has-now-been-lost"))
+
+    use_shards(node, 2)
+    assert_refused(node, 1, "cannot add shards")
+    use_shards(node, 1)
+    node.start()
+    wait_until(lambda: "\nmartlet_groups_damaged 0\n" in node.get("/metrics")[1], "the repair")
+    wait_until(lambda: "the group is repaired" in node.log, "the repair's log line")
+    assert len(per_shard(node, "groups")) == 1
+
+
 def test_a_stored_directory_with_several_shards_opens_whole(make_cluster):
     cluster = make_cluster(1, start=False)
     with tarfile.open(sharded.ARCHIVE) as archive:
