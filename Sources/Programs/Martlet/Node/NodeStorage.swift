@@ -94,8 +94,8 @@ struct NodeStorage: Sendable {
             throw CLIError(
                 failure: "cannot add shards to \(directory.path)",
                 cause: "it has damaged data, so not all of its groups are known",
-                fix: "start with --shards \(shards.count) until the node is repaired and a start no "
-                    + "longer reports corrupt data, or replace the node; "
+                fix: "start with --shards \(shards.count) until the node is repaired "
+                    + "and a start no longer reports corrupt data, or replace the node; "
                     + "see docs/operations/shards.md"
             )
         }
