@@ -18,6 +18,9 @@ final class GRPCConnection: SimulationComponent {
         let onEnd: (GRPCOutcome) throws -> Void
     }
 
+    /// The number of cancelled calls after which the client replaces the connection.
+    private static let cancellationsMax = 200
+
     let context: SimulationContext
     private let connection: ClientConnection
     private let http = HTTP2Connection(role: .client)
@@ -25,6 +28,7 @@ final class GRPCConnection: SimulationComponent {
     /// Callbacks that wait until the HTTP/2 parser has returned.
     private var deferred: [SimulationContext.Action] = []
     private var isClosed = false
+    private var cancelledCount = 0
 
     init?(_ network: ClientNetwork, to node: SimulatedNode, from host: String) {
         guard let connection = network.connect(to: node, .etcd, from: host) else { return nil }
@@ -69,6 +73,10 @@ final class GRPCConnection: SimulationComponent {
         guard calls.removeValue(forKey: stream.rawValue) != nil else { return }
         http.reset(stream, .cancel)
         flush()
+        // A late response on a stream whose reset HTTP/2 no longer remembers is a connection error
+        // (RFC 9113, section 5.1), which would not be the server's fault.
+        cancelledCount += 1
+        if cancelledCount == Self.cancellationsMax { fail() }
     }
 
     /// Closes the connection without the callbacks of its calls.

@@ -167,6 +167,10 @@ final class KafkaClient: SimulationComponent {
         let requests = calls.map(\.request)
         let unknown = calls.map { _ in StreamsAnswer.unknown }
         switch requests[0] {
+        case .produce
+        where isFaulty && random.happens(permille: options.streams.producesLostPermille):
+            // As if it had gone to a former leader: later requests overtake it before it fails.
+            schedule(after: random.heavyTailed(50_000_000)) { try completion(unknown) }
         case .produce:
             exchange(ProduceRequest(requests), with: node, mayRepeat: calls.allSatisfy(\.mayRepeat))
             {

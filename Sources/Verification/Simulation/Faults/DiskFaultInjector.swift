@@ -14,7 +14,9 @@ final class DiskFaultInjector: SimulationComponent, NodeObserver {
 
     /// Returns false if the fault is of another kind.
     func inject(_ fault: FaultClass, into node: SimulatedNode) -> Bool {
-        let volume = faultRandom.pick(node.volumes)
+        // The home shard is always busy, while the others may have no groups at all.
+        let volume =
+            faultRandom.happens(permille: 500) ? node.volumes[0] : faultRandom.pick(node.volumes)
         let disk = volume.disk
         switch fault {
         case .diskFull:

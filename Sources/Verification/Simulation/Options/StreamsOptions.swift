@@ -37,6 +37,9 @@ struct StreamsOptions: Sendable {
     /// Of a thousand requests, how many come a second time, later.
     var repeatsPermille = 30
 
+    /// Of a thousand Produce requests, how many fail late while the following ones succeed.
+    var producesLostPermille = 10
+
     /// How long a client rests between two moves, in nanoseconds.
     var clientPause: UInt64 = 10_000_000
 

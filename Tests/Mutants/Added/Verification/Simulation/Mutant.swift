@@ -111,12 +111,25 @@ extension Mutant {
         case .raft(.repairedBeforeSync), .journal(.damageForgottenAtRoll):
             // Many repairs, on disks that are slow and under nodes that die, while the journal rolls.
             options.faults = [.bitRot, .slowDisk, .crashLoops, .quickRestart]
+            options.shardsMax = 1
+            options.keyspaces = 1
             options.network = .calm
             options.journalFileBytes = 4_096
         case .raft(.readWithoutQuorum):
             // A leader that is cut off and still asked, while another has written.
             options.faults = [.sieges, .pause, .clockDrift]
             options.network = .calm
+        case .keyspace(.snapshotForgetsLastDeletion):
+            // History is compacted up to a deletion between two writes, and nodes restart just then.
+            options.concentrate(on: [.compaction, .kill, .quickRestart])
+            options.faultSeconds = 30
+            options.faultPause = 200_000_000
+            options.keyspaces = 1
+            options.clients = 1
+            options.clientPause = 300_000_000
+            options.level = .newest
+            options.shard.historyRetention = .period(nanoseconds: 50_000_000)
+            options.shard.snapshotEntries = 1
         case .groups(.snapshotHasLatestConfiguration):
             // Snapshots that are taken while a change of members is under way.
             options.shard.snapshotEntries = 1
@@ -233,10 +246,11 @@ extension Mutant {
             options.streams.deletingReadersPermille = 1_000
             options.streams.clientPause = 5_000_000
         case .groups(.secondBatchMayBeFirst):
-            // The leader rejects a producer's first batch and has room for its second.
-            options.concentrate(on: [.slowDisk, .transfers])
-            options.shard.raft.uncommittedBytesMax = 200
+            // A producer's first batch is lost while its second is in flight.
+            options.concentrate(on: [])
+            options.streams.producesLostPermille = 300
             options.streams.producers = 6
+            options.streams.batches = 20
             options.streams.clientPause = 5_000_000
             options.streams.transactionalProducers = 0
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
