@@ -143,7 +143,8 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
             else { continue }
             // The end of a move is proposed within a turn and reaches the journal with the next.
             let mayHaveProposed = group == .control && options.movesReplicas && host.shard.hasWork
-            let wroteAll = !host.observed.wasAppending && !mayHaveProposed
+            // A shard whose storage has failed starts no further append.
+            let wroteAll = !host.observed.wasAppending && !mayHaveProposed && !host.shard.isStopped
             let node = host.node.id
             try observer.remembers(upTo: status.lastIndex, in: group, on: node, wroteAll: wroteAll)
             try observer.countsOn(status.durableIndex, in: group, on: node)
