@@ -24,6 +24,20 @@ import Testing
         #expect(test.proposals.isEmpty)
     }
 
+    /// Two steps for one ID would let two later requests get the same epoch, and neither be fenced.
+    @Test func requestsThatWaitForOneBlockProposeOneStepForTheirID() throws {
+        let test = TestTransactions()
+        let request = InitProducerRequest(transactionalID: "shared", timeout: 1_000)
+        let waiters = (0..<2).map { _ in test.ask(.initProducer(request)) }
+        test.commit()
+        #expect(try test.producer(waiters[0]).error == nil)
+        #expect(try test.producer(waiters[1]).error == .concurrentTransactions)
+        #expect(try test.producer(waiters[1]).producer == .none)
+        let next = plain(test)
+        let first = try test.producer(waiters[0]).producer
+        #expect(try test.producer(next).producer == first.next, "only one ID was taken")
+    }
+
     @Test func noIDIsGivenTwice() throws {
         let test = TestTransactions()
         var seen: Set<ProducerID> = []

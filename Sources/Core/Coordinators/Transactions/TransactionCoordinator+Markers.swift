@@ -33,7 +33,7 @@ extension TransactionCoordinator {
             telling[id] = nil
             return
         }
-        guard underWay[id] == nil else { return }
+        guard !underWay.contains(id) else { return }
         if telling[id]?.version != record.version {
             telling[id] = Telling(
                 version: record.version,
@@ -81,7 +81,7 @@ extension TransactionCoordinator {
     mutating func abortWhatTakesTooLong(_ turn: inout TransactionTurn) {
         guard check.timeoutsAt <= turn.now else { return }
         check.timeoutsAt = turn.now + settings.timeoutCheckInterval
-        for id in turn.state.transactionalIDs where underWay[id] == nil {
+        for id in turn.state.transactionalIDs where !underWay.contains(id) {
             guard let record = turn.state.transaction(id), record.phase == .ongoing,
                 record.startTime + Int64(record.timeout) <= turn.now
             else { continue }
@@ -94,7 +94,8 @@ extension TransactionCoordinator {
             check.idsAt = turn.now + settings.idCheckInterval
             check.idsLeft = turn.state.transactionalIDs[...]
         }
-        for id in check.idsLeft.prefix(Limits.transactionsCheckedAtOnce) where underWay[id] == nil {
+        for id in check.idsLeft.prefix(Limits.transactionsCheckedAtOnce)
+        where !underWay.contains(id) {
             guard let record = turn.state.transaction(id),
                 record.isForgettable(at: turn.now, after: settings.idRetention)
             else { continue }

@@ -80,7 +80,7 @@ extension TransactionCoordinator {
         guard request.timeout > 0, request.timeout <= settings.timeoutMax else {
             return .invalidTransactionTimeout
         }
-        if underWay[id] != nil { return .concurrentTransactions }
+        if underWay.contains(id) { return .concurrentTransactions }
         guard let record = state.transaction(id) else {
             return state.transactionCount < Limits.transactionalIDsMax ? nil : .policyViolation
         }

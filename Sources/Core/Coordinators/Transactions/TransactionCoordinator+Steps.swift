@@ -99,7 +99,7 @@ extension TransactionCoordinator {
         if !isRepeated, let error = fault(in: request.identity, record) {
             return turn.answer(waiter, .end(ProducerAnswer(error: error)))
         }
-        guard underWay[id] == nil else {
+        guard !underWay.contains(id) else {
             return turn.answer(waiter, .end(ProducerAnswer(error: .concurrentTransactions)))
         }
         switch record.outcome(of: request, isRepeated: isRepeated) {

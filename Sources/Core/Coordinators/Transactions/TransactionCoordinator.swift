@@ -19,8 +19,8 @@ public struct TransactionCoordinator: Sendable {
     let settings: TransactionSettings
     let term: Term
 
-    /// By transactional ID, the step that is on its way to the log; one at a time.
-    var underWay: [ByteSlice: CoordinatorTicket] = [:]
+    /// The transactional IDs with a step on its way to the log; each has one at a time.
+    var underWay: Set<ByteSlice> = []
     private var pending: [CoordinatorTicket: PendingTransition] = [:]
     private var lastTicket: UInt64 = 0
 
@@ -97,7 +97,7 @@ public struct TransactionCoordinator: Sendable {
         var turn = TransactionTurn(state: state, now: now, wallTime: -1)
         switch change {
         case .transaction(let step):
-            underWay[step.id] = nil
+            underWay.remove(step.id)
             // A step of unknown fate came in between.
             let isTaken = state.transaction(step.id) == step.record
             let answer = isTaken ? step.answer : step.answer.refused(.concurrentTransactions)
@@ -119,7 +119,7 @@ public struct TransactionCoordinator: Sendable {
         var turn = TransactionTurn(state: CoordinatorState(), now: now, wallTime: -1)
         switch change {
         case .transaction(let step):
-            underWay[step.id] = nil
+            underWay.remove(step.id)
             doubts[step.id] = now + Limits.doubtDuration
             if let waiter = step.waiter { turn.answer(waiter, step.answer.refused(error)) }
         case .producers: refuseBlock(error, &turn)
@@ -166,7 +166,6 @@ public struct TransactionCoordinator: Sendable {
             lastTicket += 1
             let ticket = CoordinatorTicket(term: term, part: .transactions, number: lastTicket)
             pending[ticket] = proposal.change
-            if case .transaction(let step) = proposal.change { underWay[step.id] = ticket }
             effects.append(.propose(proposal.command, ticket))
         }
         return effects
@@ -186,12 +185,14 @@ extension TransactionCoordinator {
         record.version += 1
         record.time = turn.now
         let name = id.compacted
+        // At once, because one turn can handle several requests for the ID.
+        underWay.insert(name)
         let step = TransactionStep(id: name, record: record, waiter: waiter, answer: answer)
         turn.propose(.storeTransaction(name, record), then: .transaction(step))
     }
 
     /// Whether something is on its way, or decided and not yet known to all.
     func isBusy(_ id: ByteSlice, _ record: TransactionRecord) -> Bool {
-        underWay[id] != nil || record.phase.isPreparing
+        underWay.contains(id) || record.phase.isPreparing
     }
 }
