@@ -134,6 +134,31 @@ import Testing
         #expect(reads == [partition, .defaultKeyspace])
     }
 
+    @Test func groupsTakeTurnsAtTheThrottle() throws {
+        var settings = ShardSettings()
+        settings.snapshotBytesPerSecond = Limits.snapshotChunkBytes
+        let cluster = TestCluster(nodes: 3, settings: settings)
+        cluster.tick()
+        let (node, engine) = (cluster[1], cluster[1].shard.engine)
+        var served: [GroupID] = []
+        // A group asks for another snapshot as soon as it has been served.
+        var due: [GroupID] = [.control, .defaultKeyspace]
+        for other in [2, 3] as [UInt64] { cluster[other].isCutOff = true }
+        for _ in 0..<100 {
+            for group in due {
+                let replica = try #require(engine.replicas[group])
+                engine.snapshotSender.begin(replica.raft.snapshot, to: ReplicaID(3), in: replica)
+            }
+            cluster.tick()
+            due = node.snapshotJobs.compactMap {
+                if case .read(let id, _, _, _) = $0 { id } else { nil }
+            }
+            node.snapshotJobs = []
+            served += due
+        }
+        #expect(served.prefix(4) == [.control, .defaultKeyspace, .control, .defaultKeyspace])
+    }
+
     /// A chunk's worth a second.
     @Test func theThrottleCountsWhatIsSent() throws {
         let slow = Self(bytesPerSecond: Limits.snapshotChunkBytes)

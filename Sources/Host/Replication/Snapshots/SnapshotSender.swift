@@ -27,6 +27,11 @@ public final class SnapshotSender {
     private var queue: [(replica: Replica, ticket: UInt64)] = []
     private var lastTicket: UInt64 = 0
 
+    /// The other transfers that wait for the throttle, longest first.
+    ///
+    /// Without this order, a follower that needs one snapshot after another would starve all other groups.
+    private var throttled: [(replica: Replica, target: ReplicaID)] = []
+
     /// The last tick at which a transfer asked for bandwidth.
     private var lastActive: Tick?
 
@@ -128,6 +133,11 @@ public final class SnapshotSender {
             }
             if let index { resumeIfThrottled(index, in: replica) }
         }
+        while throttle.isOpen, !throttled.isEmpty {
+            let (replica, target) = throttled.removeFirst()
+            let index = replica.snapshots.outgoing.firstIndex { $0.target == target }
+            if let index, !replica.isClosed { resumeIfThrottled(index, in: replica) }
+        }
     }
 
     /// Resumes the replica's unqueued transfers, and abandons those that have stalled.
@@ -188,7 +198,10 @@ public final class SnapshotSender {
     private func readChunk(at offset: UInt64, _ index: Int, in replica: Replica) {
         lastActive = context.tick
         guard throttle.isOpen else {
+            let transfer = replica.snapshots.outgoing[index]
+            if case .throttled = transfer.stage { return }
             replica.snapshots.outgoing[index].stage = .throttled(offset: offset)
+            if transfer.ticket == nil { throttled.append((replica, transfer.target)) }
             return
         }
         throttle.spend(ReplicationLimits.snapshotChunkBytes)
