@@ -78,7 +78,7 @@ def beside_producer(options):
         "| shards | p50 / p99 alone, ms | p50 / p99 beside, ms | p50 ratio | producer MB/s |",
         "|---" * 5 + "|",
     ]
-    for shards in (1, 2):
+    for shards in (1, 2, 3):
         alone, beside, rates = [], [], []
         with Subject("martlet", 3, ["--shards", str(shards)]) as subject:
             create_topic(subject.cluster, 12)
