@@ -1,5 +1,6 @@
 """Ports, child processes and polling."""
 
+import json
 import os
 import random
 import signal
@@ -13,6 +14,13 @@ ROOT = SUITE.parents[2]
 
 # Below Linux's ephemeral range, so an outgoing connection cannot take the port of a stopped node.
 PORTS = range(10000, 20000)
+# Stored data directories name their ports, so no other test may be holding one.
+FIXTURE_PORTS = {
+    port
+    for manifest in SUITE.glob("released/*/nodes-*.json")
+    for ports in json.loads(manifest.read_text())["ports"].values()
+    for port in ports.values()
+}
 _reservations: dict[int, socket.socket] = {}
 
 
@@ -38,7 +46,8 @@ def release_port(port: int) -> None:
 
 def free_port() -> int:
     for _ in PORTS:
-        if reserve_port(port := random.SystemRandom().choice(PORTS)):
+        port = random.SystemRandom().choice(PORTS)
+        if port not in FIXTURE_PORTS and reserve_port(port):
             return port
     raise RuntimeError(f"no free port in {PORTS}")
 
