@@ -118,11 +118,6 @@ enum EtcdSettings {
                 cause: "the cost of password hashes is fixed"
             ),
             "proxy": Unsupported(harmless: "off", cause: "Martlet has no v2 proxy mode"),
-            "force-new-cluster": Unsupported(
-                harmless: "false",
-                cause: "Martlet cannot turn an existing member into a new cluster",
-                fix: "restore a snapshot as docs/operations/lost-quorum.md describes"
-            ),
         ]
     }()
 }

@@ -37,7 +37,8 @@ public struct Setting: Sendable, Hashable {
 
     /// Martlet's own settings, in the order of the help text.
     public static let all: [Setting] = [
-        dev, config, name, dataDirectory, cluster, join, peer, peerAdvertised, rack,
+        dev, config, name, dataDirectory, cluster, join, peer, peerAdvertised, rack, region,
+        holdFeatureLevel, forceNewCluster,
         etcd, etcdAdvertised, kafka, kafkaAdvertised, http, listener,
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, kafkaAuth, kafkaSessionLifetime,
@@ -88,7 +89,26 @@ public struct Setting: Sendable, Hashable {
     static let rack = Setting(
         "rack",
         "name",
-        "This node's rack or zone. Consumers in the same rack read from this node."
+        "This node's rack or zone. Replicas are spread over racks, and consumers in the same rack read from this node."
+    )
+    static let region = Setting(
+        "region",
+        "name",
+        "This node's region. Topics and keyspaces can be pinned to regions."
+    )
+    static let holdFeatureLevel = Setting(
+        "hold-feature-level",
+        "",
+        arity: .boolean,
+        default: "false",
+        "Keep the cluster's feature level, so that nodes can be rolled back, until 'martlet cluster upgrade finalize'."
+    )
+    static let forceNewCluster = Setting(
+        "force-new-cluster",
+        "",
+        arity: .boolean,
+        default: "false",
+        "After the quorum is lost for good, make this node's data a new cluster of one node."
     )
 
     static let etcd = Setting(

@@ -89,7 +89,7 @@ import Testing
         "--auto-tls", "--peer-auto-tls=true", "--client-crl-file f", "--peer-cert-allowed-cn a",
         "--auth-token jwt,pub-key=k", "--auth-token-ttl 60", "--host-whitelist a",
         "--discovery-srv a",
-        "--force-new-cluster", "--experimental-peer-skip-client-san-verification",
+        "--experimental-peer-skip-client-san-verification",
     ])
     func unsupportedSecurityAndMembershipSettingsAreErrors(flags: String) {
         expectError("unsupported etcd setting \(flags.prefix { $0 != " " && $0 != "=" })", flags)

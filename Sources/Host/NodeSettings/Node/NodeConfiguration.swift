@@ -17,6 +17,15 @@ public struct NodeConfiguration: Sendable {
     /// Consumers with the same `client.rack` read from this node.
     public var rack = ""
 
+    /// Empty if the node is in no region.
+    public var region = ""
+
+    /// Whether the node keeps its registered feature level until the upgrade is finalized.
+    public var holdsFeatureLevel = false
+
+    /// Whether the node is to become the only member of its cluster.
+    public var forcesNewCluster = false
+
     /// The address to listen on for other nodes; nil for a node without peers.
     public var peer: Address?
 

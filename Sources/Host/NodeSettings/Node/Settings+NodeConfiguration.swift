@@ -1,3 +1,4 @@
+internal import Controller
 internal import Groups
 
 extension Settings {
@@ -26,6 +27,9 @@ extension Settings {
         node.etcdBootstrap = membership.etcdBootstrap
         node.warnings = warnings + membership.warnings + plan.warnings
         node.rack = self[.rack]?.text ?? ""
+        node.region = try region()
+        node.holdsFeatureLevel = try self[.holdFeatureLevel]?.boolean() ?? false
+        node.forcesNewCluster = try self[.forceNewCluster]?.boolean() ?? false
         node.tlsRestrictions = try TLSRestrictions(self)
         node.historyRetention = try historyRetention()
         node.progressNanoseconds = try progressNanoseconds()
@@ -35,6 +39,14 @@ extension Settings {
         try readMemory(into: &node, available: available)
         try readTiming(into: &node)
         return node
+    }
+
+    private func region() throws(CLIError) -> String {
+        guard let value = self[.region], !value.text.isEmpty else { return "" }
+        guard RegionName.isValid(value.text) else {
+            throw value.invalid("region", expected: RegionName.rule, example: "eu-west-1")
+        }
+        return value.text
     }
 
     private func readLimits(into node: inout NodeConfiguration) throws(CLIError) {
