@@ -73,13 +73,32 @@ public enum ClusterRecord: Sendable, Equatable {
 
     /// The user goes; what it has logged in to ends.
     case userDropped(String)
+
+    /// A member reports its region, which is empty if it has none.
+    case nodeLocated(NodeID, region: String)
+
+    case memberDrained(NodeID, Bool)
+
+    /// Like `keyspaceCreated`, with a placement policy.
+    case placedKeyspaceCreated(String, PlacementPolicy)
+
+    case keyspacePolicySet(String, PlacementPolicy)
+
+    /// A batch of the reconciler's moves.
+    case movesStarted([ReplicaMove])
+
+    /// The reconciler exchanges control voters.
+    case controlVotersChosen([NodeID])
 }
 
 extension ClusterRecord {
     /// Whether applying the record may choose nodes for replicas.
     public var dependsOnLiveness: Bool {
         switch self {
-        case .topicCreated, .partitionsAdded, .coordinatorsFounded, .memberRemoval: true
+        case .topicCreated, .partitionsAdded, .coordinatorsFounded, .memberRemoval, .nodeLocated,
+            .placedKeyspaceCreated:
+            true
+        case .keyspaceCreated(let name): name != KeyspaceName.ofDefault
         case .withCapacities(_, let record): record.dependsOnLiveness
         case _: false
         }
@@ -195,6 +214,14 @@ public struct KeyspaceRecord: Sendable, Equatable {
     ///
     /// Empty for the keyspace that a cluster begins with: there the nodes' settings say it.
     public var founders: [NodeID]
+
+    public var policy = PlacementPolicy()
+
+    /// The keyspace's replicas; nil while every member holds it.
+    public var placed: ReplicatedGroup?
+
+    /// The leader that the reconciler chose while every member holds it; nil leaves that to `founders`.
+    public var preferredLeader: NodeID?
 
     public init(name: String, group: GroupID, founders: [NodeID] = []) {
         self.name = name

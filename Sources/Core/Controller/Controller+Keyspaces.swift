@@ -1,11 +1,19 @@
-internal import Model
+public import Model
 
 // Keyspaces that come and go. Whoever asks for one names it; its group and its place follow from the
 // image alone, and so are the same on every node.
 extension Controller {
-    mutating func createKeyspace(_ name: String) -> MetadataDelta {
+    mutating func createKeyspace(
+        _ name: String,
+        _ policy: PlacementPolicy = PlacementPolicy(),
+        hints: PlacementHints
+    ) -> MetadataDelta {
         guard KeyspaceName.isSound(name) else { return .refused(.nameMalformed(name)) }
         let isDefault = name == KeyspaceName.ofDefault
+        if policy != PlacementPolicy(), let problem = image.problem(with: policy, ofKeyspace: name)
+        {
+            return .refused(.placement(problem))
+        }
         if let existing = image.keyspace(named: name) {
             return isDefault ? .unchanged : .refused(.nameTaken(existing))
         }
@@ -13,15 +21,23 @@ extension Controller {
             return .refused(.tooManyKeyspaces(limit: Limits.keyspacesMax))
         }
         guard isDefault || image.isFounded else { return .refused(.notFounded) }
-        let keyspace =
-            isDefault
-            ? KeyspaceRecord(name: name, group: .defaultKeyspace)
-            : KeyspaceRecord(
-                name: name,
-                group: image.takeGroup(),
-                founders: Planner.founders(in: image)
+        var keyspace = KeyspaceRecord(
+            name: name,
+            group: isDefault ? .defaultKeyspace : image.takeGroup()
+        )
+        keyspace.policy = policy
+        if image.needsPlacement(keyspace) {
+            let topology = Topology(image, down: hints.down)
+            var placer = ReplicaPlacer(.keyspace, image, topology, hints: hints)
+            keyspace.founders = placer.place(
+                keyspace.group,
+                by: GroupRule(.keyspace, policy, in: topology)
             )
-        image.create(keyspace)
+            keyspace.placed = ReplicatedGroup(group: keyspace.group, founders: keyspace.founders)
+        } else if !isDefault {
+            keyspace.founders = image.unplacedFounders
+        }
+        image.put(keyspace)
         return .keyspace(keyspace)
     }
 
@@ -35,16 +51,33 @@ extension Controller {
     }
 }
 
-/// Says where what is new is to be, from the image alone.
-///
-/// A keyspace is on every member, so that every node serves all of them from its own memory; what is
-/// planned is who leads, as that is what costs.
-enum Planner {
-    /// The voters of a new keyspace: first the one that was chosen to lead the fewest so far, of
-    /// several such the one with the lowest ID.
-    static func founders(in image: MetadataImage) -> [NodeID] {
-        let voters = image.votingMembers
-        let counts = voters.map { image.keyspacesLed[$0] ?? 0 }
+extension MetadataImage {
+    /// The preferred leader of a keyspace; nil for the default keyspace.
+    ///
+    /// If the chosen member has gone or is drained, the group's number picks another, so that they spread.
+    public func plannedLeader(of keyspace: KeyspaceRecord) -> NodeID? {
+        if let group = keyspace.placed { return preferredLeader(of: group) }
+        let voters = controlVoters.filter { !isDrained($0) }
+        guard let chosen = keyspace.preferredLeader ?? keyspace.founders.first, !voters.isEmpty
+        else {
+            return nil
+        }
+        return voters.contains(chosen)
+            ? chosen : voters[Int(keyspace.group.number % UInt64(voters.count))]
+    }
+
+    /// The keyspace's voters, the preferred leader first.
+    func assignment(of keyspace: KeyspaceRecord) -> ReplicatedGroup {
+        if let group = keyspace.placed { return group }
+        let leader = plannedLeader(of: keyspace)
+        let voters = controlVoters.filter { $0 == leader } + controlVoters.filter { $0 != leader }
+        return ReplicatedGroup(group: keyspace.group, founders: keyspace.founders, replicas: voters)
+    }
+
+    /// The voters of a new keyspace on every member: first the one that leads the fewest, by lowest ID.
+    fileprivate var unplacedFounders: [NodeID] {
+        let voters = votingMembers
+        let counts = voters.map { keyspaceTable.unplacedLeads[$0] ?? 0 }
         guard let least = counts.min(), let place = counts.firstIndex(of: least) else { return [] }
         return [voters[place]] + voters.filter { $0 != voters[place] }
     }

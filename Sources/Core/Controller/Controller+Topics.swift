@@ -28,17 +28,20 @@ extension Controller {
         guard creation.settings.count <= Limits.topicSettingsMax else {
             return .refused(.tooManyTopicSettings(limit: Limits.topicSettingsMax))
         }
-        var topic = TopicRecord(
-            name: creation.name,
-            id: creation.id,
-            partitions: takeGroups(
-                creation.partitionCount,
-                on: replicas,
-                at: creation.placement,
-                hints: hints
-            )
+        var topic = TopicRecord(name: creation.name, id: creation.id, partitions: [])
+        topic.replicationFactor = image.isPlacementEnabled ? replicas : nil
+        store(creation.settings, in: &topic)
+        if let problem = problem(with: topic, at: creation.placement) {
+            return .refused(.placement(problem))
+        }
+        topic.partitions = takeGroups(
+            creation.partitionCount,
+            of: .partition,
+            topic.policy,
+            on: replicas,
+            at: creation.placement,
+            hints: hints
         )
-        for setting in creation.settings { topic.settings.put(setting, by: \.name) }
         image.put(topic)
         return .topic(topic, addedFrom: 0)
     }
@@ -68,10 +71,24 @@ extension Controller {
         }
         let voters = image.stayingVoters.count
         let replicas = min(topic.partitions.first?.replicas.count ?? 1, voters)
-        guard canPlace(count - first, on: replicas, at: placement) else {
+        let factors = [replicas, topic.replicationFactor ?? replicas]
+        guard factors.contains(where: { canPlace(count - first, on: $0, at: placement) }) else {
             return .refused(.placementUnsound)
         }
-        topic.partitions += takeGroups(count - first, on: replicas, at: placement, hints: hints)
+        // A cluster that has shrunk below the factor gives the new partitions what it can, like the old ones.
+        var bounded = topic
+        bounded.replicationFactor = topic.replicationFactor.map { min($0, voters) }
+        if let problem = problem(with: bounded, at: placement) {
+            return .refused(.placement(problem))
+        }
+        topic.partitions += takeGroups(
+            count - first,
+            of: .partition,
+            topic.policy,
+            on: replicas,
+            at: placement,
+            hints: hints
+        )
         image.put(topic)
         return .topic(topic, addedFrom: first)
     }
@@ -84,8 +101,17 @@ extension Controller {
         guard var topic = image.topic(named: name) else {
             return .refused(.topicNotFound(name))
         }
+        let former = topic.policy
         topic.settings.removeAll { removed.contains($0.name) }
-        for setting in settings { topic.settings.put(setting, by: \.name) }
+        if removed.contains(PlacementPolicy.replicasSetting) { topic.replicationFactor = nil }
+        store(settings, in: &topic)
+        if topic.policy != former, let problem = image.problem(with: topic.policy, for: .partition)
+        {
+            return .refused(.placement(problem))
+        }
+        if (settings.map(\.name) + removed).contains(PlacementPolicy.replicasSetting) {
+            for index in topic.partitions.indices { topic.partitions[index].assignedCount = nil }
+        }
         guard topic.settings.count <= Limits.topicSettingsMax else {
             return .refused(.tooManyTopicSettings(limit: Limits.topicSettingsMax))
         }
@@ -99,23 +125,68 @@ extension Controller {
         guard image.isFounded else { return .refused(.notFounded) }
         guard image.coordinators.isEmpty else { return .unchanged }
         let replicas = min(Limits.coordinatorReplicas, image.stayingVoters.count)
-        image.coordinators = takeGroups(Limits.coordinators, on: replicas, hints: hints)
+        if image.isPlacementEnabled, let problem = image.problem(with: .init(), for: .coordinator) {
+            return .refused(.placement(problem))
+        }
+        image.coordinators = takeGroups(
+            Limits.coordinators,
+            of: .coordinator,
+            PlacementPolicy(),
+            on: replicas,
+            hints: hints
+        )
         return .coordinators(image.coordinators)
     }
 
-    /// Where there is room, if no placement is given.
+    /// The replication factor is not kept among the settings, which tools copy to other Kafka clusters.
+    private func store(_ settings: [TopicSetting], in topic: inout TopicRecord) {
+        for setting in settings {
+            if setting.name == PlacementPolicy.replicasSetting {
+                topic.replicationFactor = Int(setting.value).map { max(1, $0) }
+            } else {
+                topic.settings.put(setting, by: \.name)
+            }
+        }
+    }
+
+    /// Nil if new partitions of the topic can be placed.
+    private func problem(with topic: TopicRecord, at placement: [[NodeID]]) -> PlacementProblem? {
+        let policy = topic.policy
+        guard image.isPlacementEnabled || policy != PlacementPolicy() else { return nil }
+        return image.problem(with: policy, for: .partition)
+            ?? image.problem(assigning: placement.flatMap(\.self), under: policy)
+    }
+
+    /// Creates groups on the nodes in `placement`, or else by `policy`.
+    ///
+    /// Until placement is enabled, each gets `replicas` nodes instead.
     private mutating func takeGroups(
         _ count: Int,
+        of kind: GroupKind,
+        _ policy: PlacementPolicy,
         on replicas: Int,
         at placement: [[NodeID]] = [],
         hints: PlacementHints
     ) -> [ReplicatedGroup] {
-        var planner = ReplicaPlanner(image, down: hints.down, capacities: hints.capacities)
-        return (0..<count).map { place in
-            ReplicatedGroup(
-                group: image.takeGroup(),
-                founders: placement.isEmpty ? planner.place(on: replicas) : placement[place]
-            )
+        guard placement.isEmpty else {
+            return placement.map { nodes in
+                var group = ReplicatedGroup(group: image.takeGroup(), founders: nodes)
+                group.assignedCount = image.isPlacementEnabled ? nodes.count : nil
+                return group
+            }
+        }
+        guard image.isPlacementEnabled else {
+            var planner = ReplicaPlanner(image, down: hints.down, capacities: hints.capacities)
+            return (0..<count).map { _ in
+                ReplicatedGroup(group: image.takeGroup(), founders: planner.place(on: replicas))
+            }
+        }
+        let topology = Topology(image, down: hints.down)
+        let rule = GroupRule(kind, policy, in: topology)
+        var placer = ReplicaPlacer(kind, image, topology, hints: hints)
+        return (0..<count).map { _ in
+            let group = image.takeGroup()
+            return ReplicatedGroup(group: group, founders: placer.place(group, by: rule))
         }
     }
 
@@ -150,6 +221,11 @@ extension MetadataImage {
         }
         for place in coordinators.indices {
             planner.replace(node, in: &coordinators[place].replicas)
+        }
+        // Only a late record of an earlier level finds placed keyspaces; the reconciler refills them.
+        for group in keyspaceTable.placedGroups
+        where group.replicas.contains(node) && group.replicas.count > 1 {
+            update(group.group) { $0.move(to: group.replicas.filter { $0 != node }) }
         }
     }
 }

@@ -4,7 +4,6 @@ public import Model
 ///
 /// Every node follows the control group, so that each reads the metadata locally. The state is an
 /// immutable image; an applied record gives the next image and a delta that says what changed.
-/// Missing here: tenants, and keyspaces that are on some of the nodes only.
 public struct Controller: Sendable, Equatable {
     /// The module's limits for whoever reads images from bytes, as the module bears this type's name.
     public static let nodesMax = Limits.nodesMax
@@ -16,6 +15,8 @@ public struct Controller: Sendable, Equatable {
     public static let topicSettingsMax = Limits.topicSettingsMax
     public static let coordinatorsMax = Limits.coordinators
     public static let usersMax = Limits.usersMax
+    public static let movesPerBatchMax = Limits.movesPerBatchMax
+    public static let controlVotersMax = Limits.controlVotersMax
 
     public internal(set) var image: MetadataImage
 
@@ -27,6 +28,13 @@ public struct Controller: Sendable, Equatable {
     }
 
     private mutating func apply(_ record: ClusterRecord, hints: PlacementHints) -> MetadataDelta {
+        let delta = dispatch(record, hints: hints)
+        if delta == .members { image.updateControlVoters(down: hints.down) }
+        return delta
+    }
+
+    private mutating func dispatch(_ record: ClusterRecord, hints: PlacementHints) -> MetadataDelta
+    {
         switch record {
         case .withLiveness(let down, let record):
             return apply(record, hints: PlacementHints(down: down, capacities: hints.capacities))
@@ -50,7 +58,7 @@ public struct Controller: Sendable, Equatable {
                 return .refused(.tooManyNodes(limit: Limits.nodesMax))
             }
             return .node(image.register(node))
-        case .keyspaceCreated(let name): return createKeyspace(name)
+        case .keyspaceCreated(let name): return createKeyspace(name, hints: hints)
         case .keyspaceDropped(let name): return dropKeyspace(name)
         case .membersFounded(let members): return found(members)
         case .memberAdded(let member): return add(member)
@@ -74,6 +82,13 @@ public struct Controller: Sendable, Equatable {
         case .leadersWanted(let groups): return .leadersWanted(groups)
         case .userChanged(let change): return changeUser(change)
         case .userDropped(let name): return dropUser(name)
+        case .nodeLocated(let id, let region): return locate(id, in: region, down: hints.down)
+        case .memberDrained(let id, let isDrained): return drain(id, isDrained)
+        case .placedKeyspaceCreated(let name, let policy):
+            return createKeyspace(name, policy, hints: hints)
+        case .keyspacePolicySet(let name, let policy): return setPolicy(policy, ofKeyspace: name)
+        case .movesStarted(let moves): return startMoves(moves)
+        case .controlVotersChosen(let voters): return chooseControlVoters(voters)
         }
     }
 }
@@ -98,6 +113,12 @@ public enum MetadataDelta: Sendable, Equatable {
 
     /// Other members are to hold the partition, or no others any longer.
     case replicas(TopicRecord, partition: Int)
+
+    /// These groups, of any kind, have other replicas or another preferred leader.
+    case groupsMoved([GroupID])
+
+    /// A node's region or a keyspace's policy changed; no replica has moved yet.
+    case policyChanged
     case copiesThrottled
     case leadersWanted([GroupID])
     case user(UserRecord)
@@ -156,6 +177,8 @@ public enum MetadataRefusal: Sendable, Equatable {
 
     /// There is no move that could be called off.
     case notMoving
+
+    case placement(PlacementProblem)
 
     case userNameMalformed(String)
     case userExists(String)

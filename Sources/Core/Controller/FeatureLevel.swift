@@ -28,7 +28,10 @@ public struct FeatureLevel: Identifier {
     /// handover before a node is removed.
     public static let lifecycle = FeatureLevel(6)
 
-    public static let newest = lifecycle
+    /// The reconciler: placement rules, regions, draining, placed keyspaces and at most five control voters.
+    public static let balancing = FeatureLevel(7)
+
+    public static let newest = balancing
 }
 
 extension MetadataImage {

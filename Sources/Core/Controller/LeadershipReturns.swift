@@ -48,15 +48,3 @@ public struct LeadershipReturns: Sendable {
 
     public mutating func forget(_ group: GroupID) { offers[group] = nil }
 }
-
-extension MetadataImage {
-    /// Who is to lead a keyspace: who was chosen when it began, or, once that member has gone, another
-    /// by the group's number, so that they spread.
-    public func plannedLeader(of keyspace: KeyspaceRecord) -> NodeID? {
-        let voters = votingMembers
-        // The keyspace that a cluster begins with is planned for nobody.
-        guard let first = keyspace.founders.first, !voters.isEmpty else { return nil }
-        return voters.contains(first)
-            ? first : voters[Int(keyspace.group.number % UInt64(voters.count))]
-    }
-}

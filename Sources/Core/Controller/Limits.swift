@@ -50,4 +50,19 @@ public enum Limits {
 
     /// On how many members each coordinator is, if there are as many.
     public static let coordinatorReplicas = 3
+
+    /// Replicas of a coordinator, and of a topic that names no factor, where there are as many nodes.
+    static let defaultReplicas = 3
+
+    /// Replicas of a placed keyspace that names no count, where there are as many nodes.
+    static let keyspaceReplicas = 5
+
+    /// Voters of the control group: more would slow every metadata change for little added safety.
+    static let controlVotersMax = 5
+
+    /// Moves in one control record.
+    static let movesPerBatchMax = 256
+
+    /// Queued moves that the scheduler looks at for one batch, which bounds its time on the event loop.
+    static let movesExaminedMax = 4_096
 }

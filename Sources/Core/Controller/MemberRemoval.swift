@@ -29,22 +29,14 @@ public struct LeavingMember: Sendable, Equatable {
 }
 
 extension MetadataImage {
-    /// The partitions and coordinators that have a replica on the node, or have not finished replacing one.
+    /// The placed groups that have a replica on the node, or have not finished replacing one.
     public func placedGroups(on node: NodeID) -> [ReplicatedGroup] {
         placedGroups.filter { $0.holders.contains(node) }
     }
 
-    /// The names of the node's partitions and coordinators that have no live majority.
+    /// The names of the node's placed groups that have no live majority.
     public func groupsWithoutMajority(on node: NodeID, down: [NodeID]) -> [String] {
-        func indices(in groups: [ReplicatedGroup]) -> [Int] {
-            groups.indices.filter {
-                groups[$0].holders.contains(node) && !hasMajority(groups[$0], down: down)
-            }
-        }
-        let partitions = topics.flatMap { topic in
-            indices(in: topic.partitions).map { "\(topic.name)/\($0)" }
-        }
-        return partitions + indices(in: coordinators).map { "coordinator \($0)" }
+        placedGroups(on: node).filter { !hasMajority($0, down: down) }.map { name(of: $0.group) }
     }
 
     /// Whether a majority of the replicas that have the group's data is on live members.
@@ -57,7 +49,7 @@ extension MetadataImage {
     /// A member that is down can hand over nothing. It may go before its replicas are rebuilt, provided
     /// that it is the only missing replica of each of its groups and they keep a majority.
     public func canFinishRemoval(of member: LeavingMember, down: [NodeID]) -> Bool {
-        let remaining = votingMembers.filter { $0 != member.id }
+        let remaining = controlVoters.filter { $0 != member.id }
         guard hasMajority(remaining, down: down) else { return false }
         return placedGroups(on: member.id).allSatisfy { group in
             let isAvailable = hasMajority(group, down: down)
@@ -97,12 +89,11 @@ extension Controller {
         guard image.stayingVoters != [id] else { return .refused(.lastVoter(id)) }
         let lost = image.groupsWithoutMajority(on: id, down: down)
         guard lost.isEmpty || member.isForced else { return .refused(.removalLosesData(lost)) }
-        image.leavingMembers.put(member, by: \.id)
-        var planner = ReplicaPlanner(image, down: down)
-        image.updatePlacedGroups { group in
-            guard group.replicas.contains(id) else { return }
-            group.move(to: planner.replicas(of: group, without: id))
+        if !down.contains(id), let problem = image.brokenPin(without: member) {
+            return .refused(.placement(problem))
         }
+        image.leavingMembers.put(member, by: \.id)
+        image.moveReplicas(off: id, down: down)
         if image.placedGroups(on: id).isEmpty || member.isForced && down.contains(id) {
             image.remove(id)
         }
@@ -127,5 +118,46 @@ extension Controller {
             group.move(to: origin)
         }
         return .members
+    }
+}
+
+extension MetadataImage {
+    /// The first pinned group that would lack nodes without a live member.
+    ///
+    /// A forced removal may leave a group with fewer replicas, but not with none.
+    fileprivate func brokenPin(without member: LeavingMember) -> PlacementProblem? {
+        guard isPlacementEnabled else { return nil }
+        let others = stayingVoters.filter { $0 != member.id }.map { region(of: $0) ?? "" }
+        for group in placedGroups(on: member.id) where group.replicas.contains(member.id) {
+            let policy = policy(of: group.group)
+            guard !policy.regions.isEmpty else { continue }
+            let needed = member.isForced ? 1 : group.assignedCount ?? requiredNodes(for: policy)
+            if others.count(where: policy.regions.contains) < needed {
+                return .removalBreaksPin(group: name(of: group.group), regions: policy.regions)
+            }
+        }
+        return nil
+    }
+
+    fileprivate mutating func moveReplicas(off node: NodeID, down: [NodeID]) {
+        guard isPlacementEnabled else {
+            var planner = ReplicaPlanner(self, down: down)
+            return updatePlacedGroups { group in
+                guard group.replicas.contains(node) else { return }
+                group.move(to: planner.replicas(of: group, without: node))
+            }
+        }
+        var rules = RuleCache(Topology(self, down: down))
+        var targets: [GroupID: [NodeID]] = [:]
+        for kind in GroupKind.allCases {
+            var placer = ReplicaPlacer(kind, self, rules.topology, hints: PlacementHints())
+            rules.forEachGroup(kind, in: self) { group, rule, unplaced in
+                guard unplaced == nil, group.replicas.contains(node) else { return }
+                targets[group.group] = placer.replicas(of: group, without: node, by: rule)
+            }
+        }
+        updatePlacedGroups { group in
+            if let target = targets[group.group], !target.isEmpty { group.move(to: target) }
+        }
     }
 }

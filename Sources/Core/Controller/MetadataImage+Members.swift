@@ -31,6 +31,7 @@ extension MetadataImage {
         // Who has not told of itself is taken to be no older than the others: it would not be let in else.
         removed.append(FormerMember(id: id, level: node(id)?.level ?? level ?? .first))
         forget(id)
+        placement?.forget(id)
         throttles.removeAll { $0.node == id }
         leavingMembers.removeAll { $0.id == id }
         if removed.count > Limits.removedMembersMax {

@@ -18,11 +18,37 @@ extension MetadataImage {
 
     /// One of the groups that are on some of the members.
     public func replicatedGroup(_ id: GroupID) -> ReplicatedGroup? {
-        partition(of: id).map { $0.partitions[$1] } ?? coordinators.first { $0.group == id }
+        partition(of: id).map { $0.partitions[$1] } ?? keyspace(of: id)?.placed
+            ?? coordinators.first { $0.group == id }
     }
 
-    /// All partitions and coordinators: the groups that are placed on a subset of the members.
-    public var placedGroups: [ReplicatedGroup] { topics.flatMap(\.partitions) + coordinators }
+    /// The groups that are on a subset of the members: partitions, coordinators and some keyspaces.
+    public var placedGroups: [ReplicatedGroup] {
+        topics.flatMap(\.partitions) + coordinators + keyspaceTable.placedGroups
+    }
+
+    /// A node's share of the placed groups of one kind.
+    func load(of kind: GroupKind, on node: NodeID) -> ReplicaLoads.Load {
+        guard kind != .keyspace else { return keyspaceTable.loads[node] }
+        let holds = coordinators.count { $0.replicas.contains(node) }
+        let leads = coordinators.count { $0.replicas.first == node }
+        return kind == .coordinator
+            ? .init(leads: leads, holds: holds)
+            : .init(leads: loads[node].leads - leads, holds: loads[node].holds - holds)
+    }
+
+    /// Changes one placed group of any kind.
+    mutating func update(_ group: GroupID, _ change: (inout ReplicatedGroup) -> Void) {
+        if let (topic, partition) = partition(of: group) {
+            _ = update(partition, of: topic, change)
+        } else if var keyspace = keyspace(of: group), var placed = keyspace.placed {
+            change(&placed)
+            keyspace.placed = placed
+            put(keyspace)
+        } else if let index = coordinators.firstIndex(where: { $0.group == group }) {
+            change(&coordinators[index])
+        }
+    }
 
     mutating func updatePlacedGroups(_ update: (inout ReplicatedGroup) -> Void) {
         for former in topics {
@@ -31,6 +57,11 @@ extension MetadataImage {
             if topic != former { put(topic) }
         }
         for place in coordinators.indices { update(&coordinators[place]) }
+        for former in keyspaceTable.placedGroups {
+            var group = former
+            update(&group)
+            if group != former { self.update(group.group) { $0 = group } }
+        }
     }
 
     mutating func put(_ topic: TopicRecord) {

@@ -7,11 +7,10 @@ public struct MetadataImage: Sendable, Equatable {
     /// Sorted by ID.
     public private(set) var nodes: [NodeRecord]
 
-    /// Sorted by name.
-    public private(set) var keyspaces: SortedRecords<KeyspaceRecord> = []
+    private(set) var keyspaceTable = KeyspaceTable()
 
-    /// The number of keyspaces whose first founder each node is; no entry is zero.
-    private(set) var keyspacesLed: [NodeID: Int] = [:]
+    /// Nil until the first record of `FeatureLevel.balancing`.
+    public internal(set) var placement: PlacementState?
 
     /// Sorted by ID; none until the first leader has said who founded the cluster.
     public internal(set) var members: [MemberRecord]
@@ -72,7 +71,7 @@ public struct MetadataImage: Sendable, Equatable {
         self.lastBroker = lastBroker
         self.users = users
         loads = ReplicaLoads(coordinators)
-        for keyspace in keyspaces { create(keyspace) }
+        for keyspace in keyspaces { put(keyspace) }
         for topic in topics { put(topic) }
     }
 
@@ -100,7 +99,7 @@ public struct MetadataImage: Sendable, Equatable {
 
     /// Partitions and coordinators that are moving or have moved.
     public var movedGroups: [(group: GroupID, moves: ReplicaMoves)] {
-        placedGroups.filter { $0.moves != ReplicaMoves() }
+        (topics.flatMap(\.partitions) + coordinators).filter { $0.moves != ReplicaMoves() }
             .map { ($0.group, $0.moves) }
     }
 
@@ -113,6 +112,11 @@ public struct MetadataImage: Sendable, Equatable {
     }
 
     public func node(_ id: NodeID) -> NodeRecord? { nodes.first { $0.id == id } }
+
+    /// Sorted by name.
+    public var keyspaces: SortedRecords<KeyspaceRecord> { keyspaceTable.byName }
+
+    public func keyspace(of group: GroupID) -> KeyspaceRecord? { keyspaceTable[group] }
 
     public func keyspace(named name: String) -> KeyspaceRecord? {
         keyspaces[key: name]
@@ -142,17 +146,9 @@ public struct MetadataImage: Sendable, Equatable {
 
     mutating func forget(_ node: NodeID) { nodes.removeAll { $0.id == node } }
 
-    mutating func create(_ keyspace: KeyspaceRecord) {
-        if let namesake = keyspaces[key: keyspace.name] { drop(namesake) }
-        keyspaces.put(keyspace)
-        if let leader = keyspace.founders.first { keyspacesLed[leader, default: 0] += 1 }
-    }
+    mutating func put(_ keyspace: KeyspaceRecord) { keyspaceTable.put(keyspace) }
 
-    mutating func drop(_ keyspace: KeyspaceRecord) {
-        keyspaces.remove(keyspace.name)
-        guard let leader = keyspace.founders.first, let count = keyspacesLed[leader] else { return }
-        keyspacesLed[leader] = count > 1 ? count - 1 : nil
-    }
+    mutating func drop(_ keyspace: KeyspaceRecord) { keyspaceTable.remove(keyspace.name) }
 
     mutating func takeGroup() -> GroupID {
         lastGroup = GroupID(lastGroup.number + 1)

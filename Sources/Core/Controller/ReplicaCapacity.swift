@@ -39,7 +39,7 @@ extension ClusterRecord {
     /// The default keyspace, coordinators and the moves of a member's removal are never rejected.
     public var isSubjectToCapacity: Bool {
         switch self {
-        case .topicCreated, .partitionsAdded, .partitionMoved: true
+        case .topicCreated, .partitionsAdded, .partitionMoved, .placedKeyspaceCreated: true
         case .keyspaceCreated(let name): name != KeyspaceName.ofDefault
         case _: false
         }
@@ -49,7 +49,7 @@ extension ClusterRecord {
 extension MetadataImage {
     /// The replicas that a member holds or is to hold, including those that are moving away from it.
     public func replicaCount(on node: NodeID) -> Int {
-        loads[node].holds + loads[node].leaving + keyspaces.count
+        loads[node].holds + loads[node].leaving + keyspaceTable.replicaCount(on: node)
     }
 
     /// Returns the record to propose so that the capacities that nodes have registered are enforced.

@@ -112,9 +112,16 @@ extension Controller {
         let target = replicas.isEmpty ? topic.partitions[partition].moves.origin : replicas
         guard !target.isEmpty else { return .refused(.notMoving) }
         guard image.canPlace(on: target) else { return .refused(.placementUnsound) }
-        guard topic.partitions[partition].replicas != target else { return .unchanged }
-        let moved = image.update(partition, of: topic) { $0.move(to: target) }
-        return .replicas(moved, partition: partition)
+        if !replicas.isEmpty, let problem = image.problem(assigning: target, under: topic.policy) {
+            return .refused(.placement(problem))
+        }
+        let isChange = topic.partitions[partition].replicas != target
+        let assignedCount = image.isPlacementEnabled ? target.count : nil
+        let moved = image.update(partition, of: topic) {
+            $0.assignedCount = assignedCount
+            if isChange { $0.move(to: target) }
+        }
+        return isChange ? .replicas(moved, partition: partition) : .unchanged
     }
 
     /// Said twice, or of a move that has been sent elsewhere meanwhile, it changes nothing: be it that the
@@ -124,6 +131,10 @@ extension Controller {
             guard topic.partitions[partition].moves.current == change else { return .unchanged }
             let moved = image.update(partition, of: topic) { $0.concludeMove() }
             return .replicas(moved, partition: partition)
+        }
+        if let placed = image.keyspace(of: group)?.placed, placed.moves.current == change {
+            image.update(group) { $0.concludeMove() }
+            return .groupsMoved([group])
         }
         guard let place = image.coordinators.firstIndex(where: { $0.group == group }),
             image.coordinators[place].moves.current == change

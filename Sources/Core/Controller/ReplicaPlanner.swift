@@ -8,6 +8,7 @@ struct PlacementHints {
 
 /// Chooses nodes for replicas: leaders where the fewest groups are led, followers where the fewest are held.
 ///
+/// It applies until `MetadataImage.isPlacementEnabled`, and so to every log of an earlier feature level.
 /// Leaving members are never chosen, and members that are full or down only when no other is left. Ties go to the
 /// lowest node ID, so every node computes the same plan.
 struct ReplicaPlanner {

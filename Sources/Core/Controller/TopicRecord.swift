@@ -39,6 +39,11 @@ public struct TopicRecord: Sendable, Equatable {
     /// Those that were set, sorted by name; the others have their defaults.
     public var settings: [TopicSetting]
 
+    /// The requested replication factor; nil follows the size of the cluster.
+    ///
+    /// It is recorded only once `MetadataImage.isPlacementEnabled`.
+    public var replicationFactor: Int?
+
     public init(
         name: String,
         id: TopicID,
@@ -66,6 +71,9 @@ public struct ReplicatedGroup: Sendable, Equatable {
     public var replicas: [NodeID]
 
     public var moves: ReplicaMoves
+
+    /// The number of replicas that an operator assigned; nil if the reconciler chooses them.
+    public var assignedCount: Int?
 
     /// `replicas` are the founders if nothing is said.
     public init(

@@ -26,6 +26,13 @@ public struct CommandCatalog: Sendable {
             [.advanceRemoval, .withLiveness, .withCapacities, .configureGroup, .configureCluster],
             since: .lifecycle
         )
+        add(
+            [
+                .locateNode, .drainMember, .createPlacedKeyspace, .setKeyspacePolicy, .startMoves,
+                .chooseControlVoters,
+            ],
+            since: .balancing
+        )
     }
 
     public mutating func add(_ kinds: [CommandKind], since level: FeatureLevel) {
@@ -44,6 +51,12 @@ extension CommandKind {
     public static let registerNode = CommandKind(32)
     public static let createKeyspace = CommandKind(33)
     public static let dropKeyspace = CommandKind(34)
+    public static let createPlacedKeyspace = CommandKind(35)
+    public static let setKeyspacePolicy = CommandKind(36)
+    public static let locateNode = CommandKind(37)
+    public static let drainMember = CommandKind(38)
+    public static let startMoves = CommandKind(39)
+    public static let chooseControlVoters = CommandKind(31)
     public static let foundMembers = CommandKind(40)
     public static let addMember = CommandKind(41)
     public static let promoteMember = CommandKind(42)

@@ -17,6 +17,8 @@ public final class ControlPlane {
     public let membership: MembershipReconciler
     public let leaders: LeaderDirectory
     public let inSync: InSyncTracker
+    public let loads: LoadTracker
+    public let upgrade: UpgradeCoordinator
     public private(set) lazy var inbox = PeerInbox(
         self,
         engine: engine,
@@ -108,13 +110,23 @@ public final class ControlPlane {
             catalog: catalog,
             level: start.level
         )
-        balancer = PreferredLeaderBalancer(engine, monitor: monitor)
+        loads = LoadTracker(engine, cluster: cluster, output: output)
+        upgrade = UpgradeCoordinator(engine, cluster: cluster, monitor: monitor, level: start.level)
+        balancer = PreferredLeaderBalancer(engine, cluster: cluster, monitor: monitor)
         publisher =
             cluster.isHome && start.map.count > 1 ? ViewPublisher(cluster, output: output) : nil
         engine.context.cluster = self
     }
 
     public var hasWork: Bool { !groupChanges.isEmpty || leaders.hasWork || census.owesReport }
+
+    /// On the home shard, the planner's input; `Shard.observations` adds this node's disk.
+    public var observations: ClusterObservations {
+        var observations = monitor.observations
+        let live = cluster.image.stayingVoters.filter { !observations.down.contains($0) }
+        observations.bytes = loads.sizes(reportedBy: live)
+        return observations
+    }
 
     public func makeMachine(_ image: MetadataImage) -> any ReplicatedStateMachine {
         ControlMachine(image, plane: self)
@@ -166,10 +178,12 @@ public final class ControlPlane {
         disks.tick()
         balancer.tick()
         inSync.tick()
+        loads.tick()
         let isCheckDue = engine.context.tick.number % Limits.ticksBetweenMemberChecks == 0
         guard cluster.isHome else { return census.report(isPeriodic: isCheckDue) }
         if isCheckDue { finishRemovals() }
         features.tick()
+        upgrade.tick()
     }
 
     /// Ends a turn: updates the peers, and tells the other shards what has changed.
@@ -208,6 +222,7 @@ public final class ControlPlane {
             monitor.noteBusy()
         case .leaders(let reports): leaders.receive(reports)
         case .inSyncReplicas(let report): inSync.receive(report, from: shard)
+        case .loads(let report): loads.receive(report, from: engine.context.node)
         case .membership(let summary):
             census.receive(summary, from: shard)
             recallFormerMembers(among: summary.references.committed)
@@ -225,7 +240,9 @@ public final class ControlPlane {
             if let waiter = command.waiter { engine.context.refuse(waiter, .malformedCommand) }
             return
         }
-        for change in GroupChanges.changes(in: delta, at: command.index) { distribute(change) }
+        for change in GroupChanges.changes(in: delta, of: cluster.image, at: command.index) {
+            distribute(change)
+        }
         if case .leadersWanted(let groups) = delta {
             balancer.balance(urgent: Set(groups))
             publisher?.add(urgentLeaders: groups)

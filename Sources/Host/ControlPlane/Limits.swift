@@ -35,6 +35,18 @@ enum Limits {
     /// How long a node must be up before leadership returns to it: 5 seconds.
     static let ticksUntilSteady = 100
 
+    /// How long a node must be up before it is given replicas: half a second.
+    static let ticksUntilUp = 10
+
+    /// The interval between a shard's reports of its groups' sizes: 5 seconds.
+    static let ticksBetweenSizeReports = 100
+
+    /// The size below which a group is left out of those reports.
+    static let reportedBytesMin = 64 << 10
+
+    /// The interval between reports of moves, and between the notes of a node that holds its feature level.
+    static let ticksBetweenStatusNotes = 20
+
     /// Heartbeats per election timeout from an idle node; four may be lost before it counts as silent.
     static let idleHeartbeatsPerTimeout = 5
 

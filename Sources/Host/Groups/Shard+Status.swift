@@ -131,6 +131,20 @@ extension Shard {
     /// Whether every registered node understands `ClusterRecord.memberRemoval` and `withLiveness`.
     public var supportsHandover: Bool { controlPlane.cluster.commonLevel >= .lifecycle }
 
+    /// On the home shard, what `PlacementPlanner` needs besides the metadata.
+    public var observations: ClusterObservations {
+        var observations = livenessObservations
+        observations.bytes = controlPlane.observations.bytes
+        return observations
+    }
+
+    /// `observations` without the groups' sizes, which take time to copy.
+    public var livenessObservations: ClusterObservations {
+        var observations = controlPlane.monitor.observations
+        if diskPressure != .normal { observations.full.append(node) }
+        return observations
+    }
+
     public func refuses(_ node: NodeID) -> Bool { removedNodes.contains(node) }
 
     public func isDown(_ peer: NodeID) -> Bool { controlPlane.monitor.isDown(peer) }

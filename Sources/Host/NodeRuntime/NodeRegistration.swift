@@ -40,8 +40,12 @@ struct NodeRegistration {
         ticksUntilDue = Self.ticksBetweenProposals
         proposeFounders(to: shard)
         guard !isOutdated(in: image) else { return firstReport(of: .outdated) }
-        if leader != nil, image.node(record.id)?.describesAs(record) != true {
-            shard.propose(.nodeRegistered(record))
+        if leader != nil, let level = shard.controlPlane.upgrade.levelToRegister {
+            var record = record
+            record.level = min(record.level, level)
+            if image.node(record.id)?.describesAs(record) != true {
+                shard.propose(.nodeRegistered(record))
+            }
         }
         if leader == record.id, image.keyspace(named: KeyspaceName.ofDefault) == nil {
             shard.propose(.keyspaceCreated(KeyspaceName.ofDefault))

@@ -20,6 +20,12 @@ public struct RuntimeSettings: Sendable {
     /// Tests turn this off to observe the states before registration.
     public var registersNode = true
 
+    /// The region that the node reports; empty for none.
+    public var region = ""
+
+    /// See `UpgradeCoordinator`.
+    public var holdsFeatureLevel = false
+
     public init(
         cluster: ClusterID,
         record: NodeRecord,

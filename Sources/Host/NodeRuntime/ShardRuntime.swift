@@ -25,8 +25,10 @@ public final class ShardRuntime {
     private let host: ShardFrontHost
     private let fronts: [any ProtocolFront]
 
-    /// Registration and disk measurement run on the home shard only.
+    /// Registration, placement and disk measurement run on the home shard only.
     private var registration: NodeRegistration?
+    private var region: RegionRegistration?
+    private(set) var reconciler: PlacementReconciler?
     private var diskSpace: DiskSpaceMonitor?
     private var shutdown = GracefulShutdown()
     private var metrics: ShardMetrics
@@ -64,7 +66,12 @@ public final class ShardRuntime {
         host.runtime = self
         guard id == .home else { return }
         diskSpace = DiskSpaceMonitor()
-        if node.settings.registersNode { registration = NodeRegistration(node.settings) }
+        shard.controlPlane.upgrade.isHolding = node.settings.holdsFeatureLevel
+        reconciler = PlacementReconciler(workers: environment.workers, mailbox: mailbox)
+        if node.settings.registersNode {
+            registration = NodeRegistration(node.settings)
+            region = RegionRegistration(region: node.settings.region)
+        }
         registration?.proposeFounders(to: shard)
     }
 
@@ -110,6 +117,8 @@ public final class ShardRuntime {
             for front in fronts { front.advance(to: now) }
         }
         if let event = registration?.tick(shard) { environment.observer?.report(event) }
+        region?.tick(shard)
+        reconciler?.tick(shard)
         metrics.follow(shard.peers)
         environment.observer?.didTick(shard)
         quietTicks += 1

@@ -66,6 +66,7 @@ struct TopicHandler: RequestHandler {
             case .failure(let error): return .failure(error)
             }
         }
+        if let error = placementError(in: settings) { return .failure(error) }
         let creation = creation(
             topic.name,
             partitions: placement.isEmpty ? Int(topic.numPartitions) : placement.count,
@@ -77,6 +78,25 @@ struct TopicHandler: RequestHandler {
             rejection(ofName: topic.name) ?? missingListener
             ?? validator.conflict(in: settings, replicas: creation.replicationFactor)
         return error.map { .failure($0) } ?? .success(creation)
+    }
+
+    private func placementError(in settings: [TopicSetting]) -> AdminError? {
+        guard settings.contains(where: { TopicSettingDefinition.isOfPlacement($0.name) }) else {
+            return nil
+        }
+        guard shard.metadata?.isPlacementEnabled == true else {
+            return AdminError(.placement(.notEnabled))
+        }
+        let name = PlacementPolicy.replicasSetting
+        guard
+            settings.contains(where: {
+                $0.name == name && $0.value != PlacementPolicy.automaticReplicas
+            })
+        else { return nil }
+        return AdminError(
+            .invalidConfig,
+            "give a new topic's replication factor in its own field, not as \(name)"
+        )
     }
 
     /// Rejects new partitions while a voter has no Kafka listener, as clients could not reach those it leads.
@@ -161,7 +181,19 @@ struct TopicHandler: RequestHandler {
         at placement: [[NodeID]] = [],
         _ settings: [TopicSetting] = []
     ) -> TopicCreation {
-        TopicCreation(
+        var settings = settings
+        // Without a chosen factor, a topic gains replicas as the cluster grows to three nodes.
+        if replicas == -1, clusterSettings.storedValue(of: .replicationFactor) == nil,
+            shard.metadata?.isPlacementEnabled == true
+        {
+            settings.append(
+                TopicSetting(
+                    name: PlacementPolicy.replicasSetting,
+                    value: PlacementPolicy.automaticReplicas
+                )
+            )
+        }
+        return TopicCreation(
             name: name.text,
             id: TopicID(high: random.next(), low: random.next()),
             partitionCount: partitions == -1 ? clusterSettings.partitionCount : max(0, partitions),
@@ -190,7 +222,9 @@ struct TopicHandler: RequestHandler {
                 answer.numPartitions = Int32(clamping: creation.partitionCount)
                 answer.replicationFactor = Int16(clamping: creation.replicationFactor)
                 answer.configs = TopicSettingDefinition.all.map { definition in
-                    let own = creation.settings.last { $0.name == definition.name }
+                    let own = creation.settings.last {
+                        $0.name == definition.name && $0.name != PlacementPolicy.replicasSetting
+                    }
                     let entry = clusterSettings.describe(definition, override: own?.value)
                     return CreateTopicsResponse.Config(
                         name: entry.name,

@@ -26,7 +26,7 @@ struct ConfigEntry {
 
     let name: String
     let kind: TopicSettingDefinition.Kind
-    let value: String?
+    var value: String?
     let source: ConfigSource
 
     /// Every place where the setting has a value, highest precedence first (KIP-226).

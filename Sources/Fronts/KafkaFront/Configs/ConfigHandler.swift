@@ -50,7 +50,7 @@ struct ConfigHandler: RequestHandler {
             }
             answer.configs = TopicSettingDefinition.all
                 .filter { wanted.includes($0.name) }
-                .map { clusterSettings.describe($0, override: entry.topic.setting($0.name)) }
+                .map { clusterSettings.describe($0, of: entry.topic) }
                 .map { $0.response(to: request) }
         case .broker: BrokerConfigs(context: context).describe(wanted, request, &answer)
         case .group:
@@ -213,7 +213,19 @@ struct ConfigHandler: RequestHandler {
         if let error = validator.conflict(in: settings, replicas: replicas, keeping: kept) {
             throw error
         }
-        return .topicConfigured(topic: topic.name, settings: settings, removed: removed)
+        let record = ClusterRecord.topicConfigured(
+            topic: topic.name,
+            settings: settings,
+            removed: removed
+        )
+        if (settings.map(\.name) + removed).contains(where: TopicSettingDefinition.isOfPlacement) {
+            // The preview also makes a dry run report a constraint that cannot be met.
+            guard let image = shard.metadata, image.isPlacementEnabled else {
+                throw AdminError(.placement(.notEnabled))
+            }
+            if let error = image.preview(record).adminError { throw error }
+        }
+        return record
     }
 
     /// The new value of a topic setting, or nil to restore its default.

@@ -112,7 +112,9 @@ struct TopicSettingDefinition: Sendable {
     static func named(_ name: String) -> TopicSettingDefinition? { all.first { $0.name == name } }
 
     /// Sorted by name.
-    static let all = (effective + ofCompression + withoutEffect).sorted { $0.name < $1.name }
+    static let all = (effective + ofCompression + ofPlacement + withoutEffect).sorted {
+        $0.name < $1.name
+    }
 
     private static let effective: [TopicSettingDefinition] = [
         TopicSettingDefinition(

@@ -203,6 +203,12 @@ struct AdminError: Error {
                 "invalid replica assignment: replicas must be distinct voting members, and every new "
                     + "partition must be assigned with the topic's replication factor"
             )
+        case .placement(let problem):
+            switch problem {
+            case .tooFewNodes: self.init(.invalidReplicationFactor, "\(problem)")
+            case .outsideRegions: self.init(.invalidReplicaAssignment, "\(problem)")
+            default: self.init(.invalidConfig, "\(problem)")
+            }
         case .notMoving:
             self.init(.noReassignmentInProgress, "the partition has no reassignment in progress")
         case .notFounded:

@@ -33,6 +33,12 @@ enum ControlRecordCodec {
         case .leadersWanted: .wantLeaders
         case .userChanged: .changeUser
         case .userDropped: .dropUser
+        case .nodeLocated: .locateNode
+        case .memberDrained: .drainMember
+        case .placedKeyspaceCreated: .createPlacedKeyspace
+        case .keyspacePolicySet: .setKeyspacePolicy
+        case .movesStarted: .startMoves
+        case .controlVotersChosen: .chooseControlVoters
         }
     }
 
@@ -84,6 +90,17 @@ enum ControlRecordCodec {
         case .copiesThrottled(let throttle): encode(throttle, into: &writer)
         case .leadersWanted(let groups): encode(groups, into: &writer)
         case .userChanged(let change): encode(change, into: &writer)
+        case .nodeLocated(let id, let region):
+            writer.integer(id.number)
+            writer.lengthPrefixed(ByteSlice(region))
+        case .memberDrained(let id, let isDrained):
+            writer.integer(id.number)
+            writer.byte(isDrained ? 1 : 0)
+        case .placedKeyspaceCreated(let name, let policy), .keyspacePolicySet(let name, let policy):
+            writer.lengthPrefixed(ByteSlice(name))
+            PlacementCodec.encode(policy, into: &writer)
+        case .movesStarted(let moves): PlacementCodec.encode(moves, into: &writer)
+        case .controlVotersChosen(let voters): encode(founders: voters, into: &writer)
         }
         return writer.slice
     }
@@ -141,8 +158,7 @@ enum ControlRecordCodec {
         case .wantLeaders: return .leadersWanted(try groupIDs(from: &reader))
         case .changeUser: return .userChanged(try userChange(from: &reader))
         case .dropUser: return .userDropped(try reader.lengthPrefixed().text)
-        default:
-            throw .malformed("unexpected command kind in the control group")
+        default: return try PlacementCodec.record(kind, from: &reader)
         }
     }
 
@@ -172,6 +188,7 @@ enum ControlRecordCodec {
         encode(image.clusterSettings, into: &writer)
         for node in image.nodes { KafkaEndpointCodec.encode(endpointsOf: node, into: &writer) }
         for node in image.nodes { encode(shardBatches: node.shardBatches, into: &writer) }
+        PlacementCodec.encodePlacement(of: image, into: &writer)
         return writer.slice
     }
 
@@ -235,7 +252,8 @@ enum ControlRecordCodec {
             throttles.append(try throttle(from: &reader))
         }
         image = image.with(removed: removed, throttles: throttles)
-        return try decodeLevel6Fields(of: image, from: &reader)
+        image = try decodeLevel6Fields(of: image, from: &reader)
+        return try PlacementCodec.decodePlacement(of: image, from: &reader)
     }
 
     /// Adds the fields that snapshots below feature level 6 do not have.

@@ -164,10 +164,12 @@ public final class MemberCensus {
     }
 
     private func votesMissing(of member: NodeID) -> Int {
-        engine.replicas.count { replica in
+        let isControlVoter =
+            !cluster.image.isPlacementEnabled || cluster.image.controlVoters.contains(member)
+        return engine.replicas.count { replica in
             // A move is not part of a promotion, and may take hours.
             guard replica.placement.move == nil,
-                replica.placement.replicas?.contains(member) ?? true
+                replica.placement.replicas?.contains(member) ?? isControlVoter
             else { return false }
             let configuration = replica.raft.committedConfiguration
             return configuration.isJoint || !configuration.voters.contains(ReplicaID(member.number))

@@ -118,9 +118,11 @@ public final class MembershipReconciler {
     ///
     /// A read first proves that this node still leads: after a pause, a later leader may have moved the group
     /// elsewhere. The move also waits for a voter that has never had a replica, which afterwards could not tell
-    /// that from a lost one. A member's removal does not wait for a voter that is down.
+    /// that from a lost one. A removal or repair does not wait for a voter that is down.
     private func conclude(_ move: UInt64, of replica: Replica, _ progress: Progress) {
-        let isRemoval = !replica.placement.leaving.allSatisfy(cluster.image.stayingVoters.contains)
+        let (leaving, staying) = (replica.placement.leaving, cluster.image.stayingVoters)
+        let isRemoval =
+            leaving.isEmpty || leaving.contains { !staying.contains($0) || monitor.isDown($0) }
         let voters = replica.raft.configuration.voters.filter {
             !isRemoval || !monitor.isDown(NodeID($0.number))
         }

@@ -13,7 +13,7 @@ struct WantedMembers: Equatable {
     /// learns on.
     let areComplete: Bool
 
-    /// `replicas` are the members that are to hold the group; all, with those that learn, if nil.
+    /// `replicas` are the members that are to hold the group; if nil, all do, and the control voters vote.
     ///
     /// Former members that are `departing` learn.
     init(
@@ -22,10 +22,15 @@ struct WantedMembers: Equatable {
         _ raft: Raft,
         departing: [ReplicaID]
     ) {
-        let wanted = (replicas ?? image.votingMembers).map { ReplicaID($0.number) }.sorted()
-        let learning = replicas == nil ? image.learningMembers.map { ReplicaID($0.number) } : []
+        let wanted = (replicas ?? image.controlVoters).map { ReplicaID($0.number) }.sorted()
+        let members = replicas == nil ? image.members.map { ReplicaID($0.id.number) } : []
+        let learning = members.filter { !wanted.contains($0) }
+        // A member that only gives up its vote keeps it until its successor can take over.
+        let current = raft.configuration.voters
+        let isExchange =
+            current.allSatisfy(members.contains) && current.contains(where: learning.contains)
         let voters =
-            replicas == nil
+            replicas == nil && !isExchange
             ? Self.voters(followingMembers: wanted, raft) : Self.voters(movingTo: wanted, raft)
         self.voters = voters
         learners = (wanted + learning + departing).filter { !voters.contains($0) }.sorted()

@@ -54,12 +54,19 @@ struct DiskRollbackGuard {
     /// Confirms the journal once all other voters are witnesses, or after `patience` ticks a majority.
     ///
     /// Any witness counts for that majority, because the voters may have changed while the node was down.
-    mutating func confirmIfPossible(at tick: Tick, voters: [NodeID], own: NodeID, patience: Int) {
+    /// `members` vote only in other groups, and are awaited for `patience` like the voters.
+    mutating func confirmIfPossible(
+        at tick: Tick,
+        voters: [NodeID],
+        members: [NodeID] = [],
+        own: NodeID,
+        patience: Int
+    ) {
         guard case .unconfirmed(let first) = state else { return }
         let since = first ?? tick
         state = .unconfirmed(since: since)
         let others = voters.filter { $0 != own }
-        let hasAll = others.allSatisfy(witnesses.contains)
+        let hasAll = (others + members).allSatisfy { $0 == own || witnesses.contains($0) }
         let isMajority = witnesses.count + (others.count < voters.count ? 1 : 0) > voters.count / 2
         // A node that belongs to no group yet has nobody to ask, and nothing to promise.
         guard hasAll || isMajority && tick >= since + patience, !others.isEmpty || voters == [own]

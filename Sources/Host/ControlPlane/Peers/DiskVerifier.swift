@@ -100,6 +100,9 @@ public final class DiskVerifier {
         rollbackGuard.confirmIfPossible(
             at: context.tick,
             voters: votersToAsk,
+            members: cluster.image.votingMembers.filter {
+                !cluster.image.controlVoters.contains($0)
+            },
             own: context.node,
             patience: context.settings.raft.electionTicks
         )

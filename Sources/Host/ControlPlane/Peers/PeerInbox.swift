@@ -93,6 +93,8 @@ public final class PeerInbox {
         case .witnessedWatermarks: witnessed = try ShardWatermarks(decoding: note)
         case .diskPressure, .inSyncReplicas:
             for shard in cluster.map.shards { send(.item(.note(note)), from: node, to: shard) }
+        case .supportedLevel, .finalizeLevel: try plane.upgrade.receive(note, from: node)
+        case .groupLoads: plane.loads.receive(try LoadReport(decoding: note), from: node)
         case nil: if plane.disks.isConfirmed { output.deliver(note, from: node) }
         }
     }

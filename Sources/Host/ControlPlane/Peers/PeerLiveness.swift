@@ -91,6 +91,11 @@ struct PeerLiveness {
         peers.first { $0.node == node }.map { now >= $0.heardAt + ticks } ?? true
     }
 
+    /// The ticks since the node's last heartbeat, or since it became a peer; zero if it is none.
+    func silentTicks(of node: NodeID, at now: Tick) -> Int {
+        peers.first { $0.node == node }.map { Int(clamping: now.number - $0.heardAt.number) } ?? 0
+    }
+
     /// True also of a node that is none of the peers.
     func isSilent(_ node: NodeID) -> Bool {
         peers.first { $0.node == node }?.isSilent ?? true

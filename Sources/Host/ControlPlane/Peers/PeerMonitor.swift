@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Controller
+public import Controller
 public import Model
 internal import PeerWire
 internal import RaftCore
@@ -45,7 +45,7 @@ public final class PeerMonitor {
 
     /// Whether a majority of the voters is up; if not, this node may be the one that is cut off.
     public var reachesMajority: Bool {
-        let voters = cluster.image.votingMembers
+        let voters = cluster.image.controlVoters
         return voters.count { !isDown($0) } > voters.count / 2
     }
 
@@ -69,6 +69,25 @@ public final class PeerMonitor {
     /// Whether the node has been up without a break for long enough to lead.
     func isSteady(_ node: NodeID) -> Bool {
         liveness.isSteady(node, at: engine.context.tick, for: Limits.ticksUntilSteady)
+    }
+
+    /// The members' liveness and disk space, without this node's own disk or any sizes.
+    ///
+    /// A node that has not been heard since this one started is not taken to be up.
+    public var observations: ClusterObservations {
+        let (context, image) = (engine.context, cluster.image)
+        let others = image.members.map(\.id).filter { $0 != context.node }
+        let tickMilliseconds = max(1, Int(context.settings.tickNanoseconds / 1_000_000))
+        let deadTicks = BalancerSettings(image).deadNodeTimeoutMilliseconds / tickMilliseconds
+        return ClusterObservations(
+            down: others.filter {
+                !liveness.isSteady($0, at: context.tick, for: Limits.ticksUntilUp)
+            },
+            dead: others.filter {
+                isDown($0) && liveness.silentTicks(of: $0, at: context.tick) >= deadTicks
+            },
+            full: others.filter { diskPressure[$0] != .normal }
+        )
     }
 
     func peersChanged() { liveness.follow(cluster.peers, at: engine.context.tick) }

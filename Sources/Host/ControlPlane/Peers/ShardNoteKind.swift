@@ -12,6 +12,14 @@ enum ShardNoteKind: UInt8 {
     /// The watermarks of the receiver's other journals that the sender has seen; precedes a greeting.
     case witnessedWatermarks = 0xd7
 
+    /// The feature level that the sender's version supports; only nodes that hold a lower one send it.
+    case supportedLevel = 0xd8
+
+    /// A request to stop holding back the given feature level.
+    case finalizeLevel = 0xd9
+
+    case groupLoads = 0xda
+
     case inSyncReplicas = 0xff
 
     init?(of note: ByteSlice) {

@@ -27,25 +27,51 @@ public struct WantedGroup: Sendable {
     /// A description for error messages.
     public let name: String
 
-    public init(_ keyspace: KeyspaceRecord, ledBy leader: NodeID?) {
+    init(_ keyspace: KeyspaceRecord, in image: MetadataImage) {
+        let name = "keyspace \(keyspace.name)"
+        if let group = keyspace.placed {
+            self.init(group, .keyspace, name, in: image)
+        } else {
+            self.init(everywhere: keyspace, name, ledBy: image.plannedLeader(of: keyspace))
+        }
+    }
+
+    init(_ topic: TopicRecord, partition: Int, in image: MetadataImage) {
+        self.init(
+            topic.partitions[partition],
+            .partition,
+            "partition \(topic.name)/\(partition)",
+            in: image
+        )
+    }
+
+    init(coordinator: ReplicatedGroup, in image: MetadataImage) {
+        self.init(coordinator, .coordinator, "coordinator \(coordinator.group)", in: image)
+    }
+
+    init?(_ group: GroupID, in image: MetadataImage) {
+        if let (topic, partition) = image.partition(of: group) {
+            self.init(topic, partition: partition, in: image)
+        } else if let keyspace = image.keyspace(of: group) {
+            self.init(keyspace, in: image)
+        } else if let coordinator = image.replicatedGroup(group) {
+            self.init(coordinator: coordinator, in: image)
+        } else {
+            return nil
+        }
+    }
+
+    private init(everywhere keyspace: KeyspaceRecord, _ name: String, ledBy leader: NodeID?) {
         id = keyspace.group
         kind = .keyspace
         founders = keyspace.founders
         placement = GroupPlacement(plannedLeader: leader)
         changes = 0
         origin = []
-        name = "keyspace \(keyspace.name)"
+        self.name = name
     }
 
-    init(_ topic: TopicRecord, partition: Int) {
-        self.init(topic.partitions[partition], .partition, "partition \(topic.name)/\(partition)")
-    }
-
-    init(coordinator: ReplicatedGroup) {
-        self.init(coordinator, .coordinator, "coordinator \(coordinator.group)")
-    }
-
-    private init(_ group: ReplicatedGroup, _ kind: Kind, _ name: String) {
+    private init(_ group: ReplicatedGroup, _ kind: Kind, _ name: String, in image: MetadataImage) {
         id = group.group
         self.kind = kind
         founders = group.founders
@@ -53,7 +79,7 @@ public struct WantedGroup: Sendable {
             replicas: group.replicas,
             move: group.moves.current,
             leaving: group.moves.leaving,
-            plannedLeader: group.replicas.first
+            plannedLeader: image.preferredLeader(of: group)
         )
         changes = group.moves.changes
         origin = group.moves.origin
@@ -69,11 +95,11 @@ public struct WantedGroup: Sendable {
     }
 
     public static func all(_ image: MetadataImage) -> [WantedGroup] {
-        image.keyspaces.map { WantedGroup($0, ledBy: image.plannedLeader(of: $0)) }
+        image.keyspaces.map { WantedGroup($0, in: image) }
             + image.topics.flatMap { topic in
-                topic.partitions.indices.map { WantedGroup(topic, partition: $0) }
+                topic.partitions.indices.map { WantedGroup(topic, partition: $0, in: image) }
             }
-            + image.coordinators.map { WantedGroup(coordinator: $0) }
+            + image.coordinators.map { WantedGroup(coordinator: $0, in: image) }
     }
 }
 
@@ -114,22 +140,28 @@ public struct GroupChanges: Sendable {
     }
 
     /// The changes that a control entry has made to individual groups.
-    static func changes(in delta: MetadataDelta, at index: LogIndex) -> [Change] {
+    static func changes(
+        in delta: MetadataDelta,
+        of image: MetadataImage,
+        at index: LogIndex
+    ) -> [Change] {
         switch delta {
         case .keyspace(let keyspace):
-            [.wanted(WantedGroup(keyspace, ledBy: keyspace.founders.first), at: index)]
+            [.wanted(WantedGroup(keyspace, in: image), at: index)]
         case .keyspaceDropped(let keyspace): [.dropped(keyspace.group)]
         case .topic(let topic, let first):
             topic.partitions.indices[first...].map {
-                .wanted(WantedGroup(topic, partition: $0), at: index)
+                .wanted(WantedGroup(topic, partition: $0, in: image), at: index)
             }
         case .topicDropped(let topic): topic.partitions.map { .dropped($0.group) }
         case .replicas(let topic, let partition):
-            [.wanted(WantedGroup(topic, partition: partition), at: index)]
+            [.wanted(WantedGroup(topic, partition: partition, in: image), at: index)]
         case .coordinators(let groups):
-            groups.map { .wanted(WantedGroup(coordinator: $0), at: index) }
+            groups.map { .wanted(WantedGroup(coordinator: $0, in: image), at: index) }
+        case .groupsMoved(let groups):
+            groups.compactMap { WantedGroup($0, in: image) }.map { .wanted($0, at: index) }
         case .members, .unchanged, .node, .topicConfigured, .user, .userDropped, .copiesThrottled,
-            .groupConfigured, .clusterConfigured, .leadersWanted, .refused:
+            .groupConfigured, .clusterConfigured, .leadersWanted, .policyChanged, .refused:
             []
         }
     }

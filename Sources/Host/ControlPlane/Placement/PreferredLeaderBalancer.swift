@@ -8,14 +8,16 @@ internal import Replication
 /// `LeadershipReturns` limits the rate and backs off.
 final class PreferredLeaderBalancer {
     private let engine: ReplicationEngine
+    private let cluster: ClusterState
     private let monitor: PeerMonitor
     private var returns = LeadershipReturns()
 
     /// For groups that another node should lead, the index that it must have synced at the next round.
     private var requiredIndexes: [GroupID: LogIndex] = [:]
 
-    init(_ engine: ReplicationEngine, monitor: PeerMonitor) {
+    init(_ engine: ReplicationEngine, cluster: ClusterState, monitor: PeerMonitor) {
         self.engine = engine
+        self.cluster = cluster
         self.monitor = monitor
     }
 
@@ -63,7 +65,13 @@ final class PreferredLeaderBalancer {
 
     /// Nil unless this node leads the group in place of another.
     private func preferredLeader(of replica: Replica) -> NodeID? {
-        let planned = replica.placement.plannedLeader
-        return replica.isLeader && planned != engine.context.node ? planned : nil
+        guard replica.isLeader else { return nil }
+        let (own, planned) = (engine.context.node, replica.placement.plannedLeader)
+        guard cluster.image.isDrained(own), planned.map(monitor.isSteady) != true else {
+            return planned == own ? nil : planned
+        }
+        // A drained node also gives up the groups that have no preferred leader, or one that is down.
+        return replica.raft.configuration.voters.lazy.map { NodeID($0.number) }
+            .first { [self] in !cluster.image.isDrained($0) && monitor.isSteady($0) }
     }
 }

@@ -17,6 +17,7 @@ public struct ShardMessage: Sendable {
         case durable(batch: UInt64)
         case leaders([LocalLeadership])
         case inSyncReplicas(InSyncReport)
+        case loads(LoadReport)
         case membership(MembershipSummary)
     }
 

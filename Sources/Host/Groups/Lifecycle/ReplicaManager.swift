@@ -162,6 +162,8 @@ final class ReplicaManager {
         leaving.remove(wanted.id)
         setLeaving(false, replica)
         if let replica { return plane.membership.update(wanted.placement, of: replica) }
+        // The rest of the log may move a keyspace away that this node has voted in and deleted.
+        guard !plane.cluster.isReplaying || held.hasData(of: wanted.id) else { return }
         // A new replica waits until all files of the former one are deleted.
         guard departures[wanted.id] == nil else { return }
         if let change = held.changeOfDrop(wanted.id) {

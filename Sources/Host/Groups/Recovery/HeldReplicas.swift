@@ -67,6 +67,15 @@ public struct HeldReplicas: Sendable {
     /// Whether the disk has anything of the group, and be it the leftovers of one that is dropped.
     func has(_ group: GroupID) -> Bool { replicas[group] != nil || folders.contains(group) }
 
+    /// Whether the journal has the group, not as dropped, and the disk has some of its log or a snapshot.
+    func hasData(of group: GroupID) -> Bool {
+        guard let held = replicas[group], let logged = held.logged, logged.changeOfDrop == nil
+        else {
+            return false
+        }
+        return !logged.entries.isEmpty || held.snapshot != nil
+    }
+
     var groups: [GroupID] { folders.union(replicas.keys).sorted() }
 
     mutating func take(_ group: GroupID) -> HeldReplica? {

@@ -64,6 +64,10 @@ extension Settings {
             node.requestBytesMax = try value.bytes(in: SettingLimits.requestBytes, example: "10MiB")
         }
         node.shardCount = try self[.shards]?.integer(in: SettingLimits.shards, example: 4)
+        if node.holdsFeatureLevel, node.shardCount ?? 1 > 1 {
+            let message = "no shards are added while --hold-feature-level is set"
+            node.warnings.append(SettingWarning(setting: Setting.shards.name, message: message))
+        }
         node.diskReserveBytes =
             try self[.diskReserve]?.bytes(in: SettingLimits.diskReserveBytes, example: "1GiB")
     }

@@ -32,6 +32,9 @@ public final class SnapshotSender {
     /// Without this order, a follower that needs one snapshot after another would starve all other groups.
     private var throttled: [(replica: Replica, target: ReplicaID)] = []
 
+    /// Whether `queue` precedes `throttled` the next time that the throttle opens; they take turns.
+    private var isQueueFirst = false
+
     /// The last tick at which a transfer asked for bandwidth.
     private var lastActive: Tick?
 
@@ -132,6 +135,10 @@ public final class SnapshotSender {
                 $0.ticket == ticket && $0.received < $0.fileEnd
             }
             if let index { resumeIfThrottled(index, in: replica) }
+        }
+        if throttle.isOpen, !throttled.isEmpty {
+            if isQueueFirst { finishTick() }
+            isQueueFirst.toggle()
         }
         while throttle.isOpen, !throttled.isEmpty {
             let (replica, target) = throttled.removeFirst()

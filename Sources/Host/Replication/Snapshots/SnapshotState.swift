@@ -41,6 +41,11 @@ public struct SnapshotState {
     /// Whether a follower needs a snapshot, even if its transfer is queued or paused.
     public var hasOutgoing: Bool { !outgoing.isEmpty }
 
+    /// The bytes of a snapshot that a follower has received; nil if it is not being sent one.
+    public func sentBytes(to target: ReplicaID) -> UInt64? {
+        outgoing.first { $0.target == target }?.received
+    }
+
     /// Whether a transfer is reading this replica's files.
     public var isStreaming: Bool { outgoing.contains(where: \.isStreaming) }
 

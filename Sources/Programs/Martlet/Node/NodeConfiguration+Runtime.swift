@@ -15,12 +15,15 @@ extension NodeConfiguration {
                 clientURLs: []
             )
         }
-        return RuntimeSettings(
+        var settings = RuntimeSettings(
             cluster: cluster,
             record: record,
             initialMembers: initialMembers,
             foundsCluster: admission == nil
         )
+        settings.region = region
+        settings.holdsFeatureLevel = holdsFeatureLevel
+        return settings
     }
 
     /// The protocols that the node serves.

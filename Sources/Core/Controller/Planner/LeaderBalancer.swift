@@ -1,0 +1,121 @@
+/// Chooses each group's preferred leader among its replicas, which copies no data.
+///
+/// Where two nodes share no group, leadership is passed along a chain of nodes that do.
+struct LeaderBalancer {
+    private let assignment: Assignment
+    private let nodeCount: Int
+    private var leads: [Int]
+
+    /// By leader and follower, the groups that the one could hand to the other; entries can be outdated.
+    private var offers: [[Int]] = []
+
+    init(_ assignment: Assignment) {
+        self.assignment = assignment
+        nodeCount = assignment.holds.count
+        leads = Array(repeating: 0, count: nodeCount)
+        for group in assignment.groups { if let leader = group.nodes.first { leads[leader] += 1 } }
+    }
+
+    /// Takes leadership from nodes that are dead, drained or outside the leader region.
+    mutating func applyRules() {
+        for index in assignment.groups.indices where isAdjustable(index) {
+            let group = assignment.groups[index]
+            let leader = assignment.topology.nodes[group.nodes[0]]
+            // A node that is down for a moment keeps its groups.
+            guard leader.liveness != .down, !canLead(group.nodes[0], group.rule) else { continue }
+            var eligible = group.nodes.filter { canLead($0, group.rule) }
+            if eligible.isEmpty, !leader.isAvailable {
+                eligible = group.nodes.filter { assignment.topology.nodes[$0].isAvailable }
+            }
+            guard let best = eligible.min(by: { leads[$0] < leads[$1] }) else { continue }
+            let reason: MoveReason =
+                leader.liveness == .dead ? .deadNode : leader.isAvailable ? .leaderRegion : .drain
+            transfer(index, to: best, because: reason)
+        }
+    }
+
+    mutating func balance() {
+        let tolerance = assignment.tolerance(of: leads)
+        var sources = assignment.availableNodes
+        let counts = sources.map { leads[$0] }
+        guard (counts.max() ?? 0) - (counts.min() ?? 0) > tolerance else { return }
+        offers = Array(repeating: [], count: nodeCount * nodeCount)
+        for group in assignment.groups.indices where isAdjustable(group) { offer(group) }
+        while let source = sources.max(by: { leads[$0] < leads[$1] }) {
+            let limit = leads[source] - tolerance
+            guard
+                let chain = directTransfer(from: source, below: limit)
+                    ?? chain(from: source, below: limit)
+            else {
+                sources.removeAll { $0 == source }
+                continue
+            }
+            for (group, node) in chain {
+                transfer(group, to: node, because: .leaderBalance)
+                offer(group)
+            }
+        }
+    }
+
+    private func isAdjustable(_ group: Int) -> Bool {
+        let status = assignment.groups[group].status
+        return status != .offline && status != .moving && !assignment.groups[group].isManual
+    }
+
+    private func canLead(_ node: Int, _ rule: GroupRule) -> Bool {
+        assignment.topology.nodes[node].isAvailable && rule.mayLead[node] && rule.isAllowed[node]
+    }
+
+    private mutating func transfer(_ group: Int, to node: Int, because reason: MoveReason) {
+        leads[assignment.groups[group].nodes[0]] -= 1
+        leads[node] += 1
+        assignment.makeLeader(node, of: group, because: reason)
+    }
+
+    private mutating func offer(_ group: Int) {
+        let (nodes, rule) = (assignment.groups[group].nodes, assignment.groups[group].rule)
+        for node in nodes.dropFirst() where canLead(node, rule) {
+            offers[nodes[0] * nodeCount + node].append(group)
+        }
+    }
+
+    private mutating func offeredGroup(from leader: Int, to follower: Int) -> Int? {
+        let pair = leader * nodeCount + follower
+        while let group = offers[pair].last, assignment.groups[group].nodes[0] != leader {
+            offers[pair].removeLast()
+        }
+        return offers[pair].last
+    }
+
+    /// A transfer to the follower with the fewest groups, if it leads fewer than `limit`.
+    private mutating func directTransfer(from source: Int, below limit: Int) -> [(Int, Int)]? {
+        var (best, least): ((Int, Int)?, Int) = (nil, limit)
+        for node in assignment.availableNodes where leads[node] < least {
+            guard let group = offeredGroup(from: source, to: node) else { continue }
+            (best, least) = ((group, node), leads[node])
+        }
+        return best.map { [$0] }
+    }
+
+    /// The shortest chain of transfers to a node that leads fewer than `limit`, by breadth-first search.
+    private mutating func chain(from source: Int, below limit: Int) -> [(Int, Int)]? {
+        guard assignment.availableNodes.contains(where: { leads[$0] < limit }) else { return nil }
+        var steps = [(group: Int, from: Int)?](repeating: nil, count: nodeCount)
+        var queue = [source][...]
+        while let leader = queue.popFirst() {
+            for node in assignment.availableNodes where node != source && steps[node] == nil {
+                guard let group = offeredGroup(from: leader, to: node) else { continue }
+                steps[node] = (group, leader)
+                queue.append(node)
+                guard leads[node] < limit else { continue }
+                var (chain, end): ([(Int, Int)], Int) = ([], node)
+                while let step = steps[end] {
+                    chain.append((step.group, end))
+                    end = step.from
+                }
+                return chain
+            }
+        }
+        return nil
+    }
+}

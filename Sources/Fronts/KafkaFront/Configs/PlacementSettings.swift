@@ -1,0 +1,94 @@
+internal import Controller
+
+extension TopicSettingDefinition {
+    /// The settings that the controller reads as a `PlacementPolicy`; they need `FeatureLevel.balancing`.
+    static let ofPlacement: [TopicSettingDefinition] = [
+        TopicSettingDefinition(
+            name: PlacementPolicy.replicasSetting,
+            kind: .string,
+            initial: PlacementPolicy.automaticReplicas,
+            documentation:
+                "The number of replicas; 'auto' is 3, or all nodes if there are fewer. Setting it "
+                + "also ends manual assignments.",
+            objection: { text in
+                text == PlacementPolicy.automaticReplicas
+                    ? nil : number(1...Int64(Controller.nodesMax))(text).map { $0 + ", or auto" }
+            },
+            apply: { _, _ in }
+        ),
+        TopicSettingDefinition(
+            name: PlacementPolicy.regionsSetting,
+            kind: .list,
+            initial: "",
+            documentation: "The only regions that may hold replicas; empty allows every node.",
+            objection: { text in
+                let names = text.split(separator: ",", omittingEmptySubsequences: false)
+                return text.isEmpty || names.allSatisfy(RegionName.isValid)
+                    ? nil : "expected a list of region names, each \(RegionName.rule)"
+            },
+            apply: { _, _ in }
+        ),
+        TopicSettingDefinition(
+            name: PlacementPolicy.leaderRegionSetting,
+            kind: .string,
+            initial: "",
+            documentation: "The region that leads the partitions whenever it has a live replica.",
+            objection: {
+                $0.isEmpty || RegionName.isValid($0) ? nil : "expected \(RegionName.rule)"
+            },
+            apply: { _, _ in }
+        ),
+    ]
+
+    static func isOfPlacement(_ name: String) -> Bool { ofPlacement.contains { $0.name == name } }
+}
+
+extension ClusterSetting {
+    /// The settings that the controller reads as `BalancerSettings`.
+    static let ofBalancer: [ClusterSetting] = [
+        ClusterSetting(
+            name: BalancerSettings.enableSetting,
+            kind: .boolean,
+            defaultValue: "true",
+            documentation: "Whether the cluster starts moves to repair and balance its placement.",
+            objection: TopicSettingDefinition.oneOf("false", "true")
+        ),
+        ClusterSetting(
+            name: BalancerSettings.deadNodeTimeoutSetting,
+            kind: .long,
+            defaultValue: "\(BalancerSettings().deadNodeTimeoutMilliseconds)",
+            documentation:
+                "How long a node must be down before its replicas are rebuilt elsewhere.",
+            objection: TopicSettingDefinition.number(1_000...Int64.max)
+        ),
+        ClusterSetting(
+            name: BalancerSettings.movesPerNodeSetting,
+            kind: .int,
+            defaultValue: "\(BalancerSettings().movesPerNode)",
+            documentation:
+                "The most replicas that arrive at one node at a time; repairs may double it.",
+            objection: TopicSettingDefinition.number(1...1_000)
+        ),
+        ClusterSetting(
+            name: BalancerSettings.minBytesSetting,
+            kind: .long,
+            defaultValue: "\(BalancerSettings().minBytes)",
+            documentation: "The least difference between two nodes' data sizes that is rebalanced.",
+            objection: TopicSettingDefinition.number(1...Int64.max)
+        ),
+    ]
+}
+
+extension ClusterSettings {
+    /// Describes a setting of a topic.
+    ///
+    /// The replication factor appears as a default, so that MirrorMaker does not copy it to other clusters.
+    func describe(_ definition: TopicSettingDefinition, of topic: TopicRecord) -> ConfigEntry {
+        var entry = describe(definition, override: topic.setting(definition.name))
+        if definition.name == PlacementPolicy.replicasSetting, let factor = topic.replicationFactor
+        {
+            entry.value = "\(factor)"
+        }
+        return entry
+    }
+}

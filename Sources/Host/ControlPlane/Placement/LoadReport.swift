@@ -1,0 +1,60 @@
+public import Bytes
+internal import Controller
+public import Model
+
+/// What a group's leader knows of its size and its move.
+public struct GroupLoad: Equatable, Sendable {
+    /// The size of one replica on disk, approximately.
+    public var bytes: Int
+
+    /// How much of it the slowest arriving replica has, from 0 to 100; nil if the group is not moving.
+    public var copiedPercent: Int?
+
+    public init(bytes: Int, copiedPercent: Int? = nil) {
+        self.bytes = bytes
+        self.copiedPercent = copiedPercent
+    }
+}
+
+/// One shard's report on groups that it leads.
+///
+/// It travels as a peer note: its `ShardNoteKind`, a count, then each group's ID, size and percentage.
+public struct LoadReport: Equatable, Sendable {
+    /// Stands for the percentage of a group that is not moving.
+    private static let notMoving = UInt8.max
+
+    var loads: [GroupID: GroupLoad]
+
+    public init(_ loads: [GroupID: GroupLoad] = [:]) { self.loads = loads }
+
+    public init(decoding note: ByteSlice) throws(DecodeError) {
+        var reader = ByteReader(note)
+        guard try reader.byte() == ShardNoteKind.groupLoads.rawValue else {
+            throw .malformed("not a load report")
+        }
+        loads = [:]
+        let limit = Controller.partitionsMax + Controller.keyspacesMax + Controller.coordinatorsMax
+        for _ in 0..<(try ControlRecordCodec.count(from: &reader, limit: limit)) {
+            let group = GroupID(try reader.varint())
+            // The bound keeps the planner's sums from overflowing.
+            let bytes = Int(min(try reader.varint(), 1 << 44))
+            let percent = try reader.byte()
+            loads[group] = GroupLoad(
+                bytes: bytes,
+                copiedPercent: percent > 100 ? nil : Int(percent)
+            )
+        }
+    }
+
+    public var encoded: ByteSlice {
+        var writer = ByteWriter()
+        writer.byte(ShardNoteKind.groupLoads.rawValue)
+        writer.varint(UInt64(loads.count))
+        for (group, load) in loads.sorted(by: { $0.key < $1.key }) {
+            writer.varint(group.number)
+            writer.varint(UInt64(load.bytes))
+            writer.byte(load.copiedPercent.map { UInt8($0) } ?? Self.notMoving)
+        }
+        return writer.slice
+    }
+}

@@ -1,0 +1,92 @@
+internal import Controller
+public import Model
+internal import PeerWire
+internal import RaftCore
+internal import Replication
+
+/// Tells every node's home shard the sizes of all groups and the progress of their moves.
+///
+/// Reports are advisory and expire unless they are repeated.
+public final class LoadTracker {
+    private static let lifetimeTicks = Limits.ticksBetweenSizeReports * Limits.reportsMissedMax
+
+    private let engine: ReplicationEngine
+    private let cluster: ClusterState
+    private let output: any ControlPlaneOutput
+    private var loads: [GroupID: (load: GroupLoad, at: Tick)] = [:]
+
+    /// When each node's current series of reports began, and its latest report.
+    private var reporters: [NodeID: (since: Tick, at: Tick)] = [:]
+
+    init(_ engine: ReplicationEngine, cluster: ClusterState, output: any ControlPlaneOutput) {
+        self.engine = engine
+        self.cluster = cluster
+        self.output = output
+    }
+
+    /// Nil for a small group that is not moving, and for one whose leader has not reported.
+    public subscript(group: GroupID) -> GroupLoad? { loads[group]?.load }
+
+    /// The groups' sizes, or none unless all of `nodes` have been reporting for a whole interval.
+    func sizes(reportedBy nodes: [NodeID]) -> [GroupID: Int] {
+        let isComplete = nodes.allSatisfy { node in
+            reporters[node].map { $0.at >= $0.since + Limits.ticksBetweenSizeReports } ?? false
+        }
+        return isComplete ? loads.mapValues(\.load.bytes) : [:]
+    }
+
+    func receive(_ report: LoadReport, from node: NodeID) {
+        let (tick, image) = (engine.context.tick, cluster.image)
+        reporters[node] = (reporters[node]?.since ?? tick, tick)
+        for (group, load) in report.loads where image.hasGiven(group) {
+            loads[group] = (load, tick)
+        }
+    }
+
+    func tick() {
+        let tick = engine.context.tick
+        guard tick.number % UInt64(Limits.ticksBetweenStatusNotes) == 0,
+            cluster.image.isPlacementEnabled
+        else { return }
+        let isFull = tick.number % UInt64(Limits.ticksBetweenSizeReports) == 0
+        if isFull {
+            loads = loads.filter { tick <= $0.value.at + Self.lifetimeTicks }
+            reporters = reporters.filter { tick <= $0.value.at + Self.lifetimeTicks }
+        }
+        var report = LoadReport()
+        for replica in engine.replicas where replica.isLeader {
+            let isMoving = replica.placement.move != nil
+            guard isMoving || isFull else { continue }
+            let bytes = Self.bytes(of: replica)
+            guard isMoving || bytes >= Limits.reportedBytesMin else { continue }
+            let percent = isMoving ? Self.copiedPercent(of: replica, bytes: bytes) : nil
+            report.loads[replica.id] = GroupLoad(bytes: bytes, copiedPercent: percent)
+        }
+        guard !report.loads.isEmpty || isFull && cluster.isHome else { return }
+        let note = report.encoded
+        for peer in cluster.peers { engine.peers.send(.note(note), to: peer) }
+        guard cluster.isHome else { return output.send(.loads(report), to: .home) }
+        receive(report, from: engine.context.node)
+    }
+
+    private static func bytes(of replica: Replica) -> Int {
+        guard let machine = replica.machine as? any BulkStateMachine else {
+            return replica.snapshots.lastBytes + replica.snapshots.bytesSince
+        }
+        return machine.storedByteCount + machine.unflushedByteCount
+    }
+
+    private static func copiedPercent(of replica: Replica, bytes: Int) -> Int {
+        let raft = replica.raft
+        let arriving = (replica.placement.replicas ?? []).map { ReplicaID($0.number) }
+            .filter { !raft.configuration.voters.contains($0) }
+        let shares = arriving.map { target -> UInt64 in
+            if let sent = replica.snapshots.sentBytes(to: target) {
+                return min(99, sent * 100 / UInt64(max(1, bytes)))
+            }
+            return (raft.heldIndex(of: target) ?? .zero).number * 100
+                / max(1, raft.lastIndex.number)
+        }
+        return Int(min(100, shares.min() ?? 100))
+    }
+}

@@ -1,0 +1,108 @@
+internal import Controller
+internal import Environment
+internal import Groups
+internal import Model
+
+/// On the control leader, plans the cluster's placement on a worker and proposes the moves in batches.
+///
+/// It keeps nothing that matters: the moves are in the metadata, and the next leader plans again.
+final class PlacementReconciler {
+    /// The interval between batches: a quarter of a second.
+    private static let ticksPerRound = 5
+
+    /// The age at which a plan is replaced, so that it follows new topics and sizes: 10 seconds.
+    private static let planLifetimeRounds = 40
+
+    /// The groups that a worker can plan within a round while using a small part of a core.
+    private static let groupsPerRound = 20_000
+
+    /// The inputs whose change makes the rest of a plan unsafe or pointless.
+    private struct Premises: Equatable {
+        var term: Term
+        var members: [MemberRecord]
+        var leaving: [LeavingMember]
+        var placement: PlacementState?
+        var down: [NodeID]
+        var dead: [NodeID]
+        var full: [NodeID]
+    }
+
+    private let workers: any Workers
+    private let mailbox: ShardMailbox
+    private var scheduler = MoveScheduler()
+
+    /// What the current or pending plan was made from.
+    private var basis: (premises: Premises, version: UInt64)?
+    private var isPlanning = false
+
+    /// A finished plan, until the next round has checked its premises.
+    private var result: PlacementPlan?
+    private var ticks = 0
+    private var planAgeRounds = 0
+
+    /// The log index that must be applied before the next round, so that it sees the last batch.
+    private var awaitedIndex: LogIndex? = .zero
+
+    init(workers: any Workers, mailbox: ShardMailbox) {
+        self.workers = workers
+        self.mailbox = mailbox
+    }
+
+    func tick(_ shard: Shard) {
+        ticks += 1
+        guard let status = shard.status(.control) else { return }
+        let index = awaitedIndex ?? status.lastIndex
+        awaitedIndex = index
+        guard ticks % Self.ticksPerRound == 0, !isPlanning else { return }
+        guard let term = shard.servingTerm(.control), let image = shard.metadata,
+            image.isPlacementEnabled, !BalancerSettings(image).isPaused
+        else {
+            (basis, result, scheduler, awaitedIndex) = (nil, nil, MoveScheduler(), .zero)
+            return
+        }
+        if status.appliedIndex >= min(index, status.lastIndex) { runRound(shard, image, term) }
+    }
+
+    func receive(_ plan: PlacementPlan) { (result, isPlanning) = (plan, false) }
+
+    private func runRound(_ shard: Shard, _ image: MetadataImage, _ term: Term) {
+        let liveness = shard.livenessObservations
+        let premises = Premises(
+            term: term,
+            members: image.members,
+            leaving: image.leavingMembers,
+            placement: image.placement,
+            down: liveness.down,
+            dead: liveness.dead,
+            full: liveness.full
+        )
+        planAgeRounds += 1
+        guard premises == basis?.premises else { return plan(shard, image, premises) }
+        if let plan = result.take() {
+            scheduler = MoveScheduler(plan)
+            if let voters = plan.controlVoters { propose(.controlVotersChosen(voters), to: shard) }
+        }
+        let batch = scheduler.nextBatch(in: image)
+        guard batch.isEmpty else { return propose(.movesStarted(batch), to: shard) }
+        let pause = (image.partitionCount + image.keyspaces.count) / Self.groupsPerRound
+        let isOutdated =
+            scheduler.isEmpty && shard.metadataVersion != basis?.version && planAgeRounds > pause
+        if isOutdated || planAgeRounds > Self.planLifetimeRounds { plan(shard, image, premises) }
+    }
+
+    private func plan(_ shard: Shard, _ image: MetadataImage, _ premises: Premises) {
+        (result, scheduler, planAgeRounds) = (nil, MoveScheduler(), 0)
+        let (observations, mailbox) = (shard.observations, mailbox)
+        let ticket = workers.submit(.continuation) {
+            let plan = PlacementPlanner.plan(image, observations)
+            mailbox.post(.task { $0.reconciler?.receive(plan) })
+        }
+        isPlanning = ticket != nil
+        basis = isPlanning ? (premises, shard.metadataVersion) : nil
+    }
+
+    private func propose(_ record: ClusterRecord, to shard: Shard) {
+        shard.propose(record)
+        awaitedIndex = nil
+    }
+}
