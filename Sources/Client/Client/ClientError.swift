@@ -18,6 +18,23 @@ public enum ClientError: Error, Sendable, Equatable {
     case invalidResponse(String)
 }
 
+extension ClientError {
+    /// Whether the server does not have the method, and so answered with gRPC's Unimplemented.
+    public var isUnimplemented: Bool {
+        if case .refused(12, _) = self { true } else { false }
+    }
+
+    /// Whether the node or its quorum was unavailable, so that a read may succeed if it is repeated.
+    public var isTransient: Bool {
+        switch self {
+        case .connectionFailed, .unreachable, .timedOut, .connectionLost: true
+        // DeadlineExceeded and Unavailable.
+        case .refused(let code, _): code == 4 || code == 14
+        case .invalidResponse: false
+        }
+    }
+}
+
 extension ClientError: CustomStringConvertible {
     public var description: String {
         switch self {

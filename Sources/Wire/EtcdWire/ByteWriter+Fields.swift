@@ -63,6 +63,13 @@ extension ByteWriter {
         for value in values { varint(UInt64(bitPattern: Int64(value))) }
     }
 
+    mutating func field(_ tag: UInt64, _ values: [UInt64]) {
+        guard !values.isEmpty else { return }
+        varint(tag | 2)
+        varint(UInt64(WireLength.packed(values)))
+        for value in values { varint(value) }
+    }
+
     // A oneof's field is written whatever its value is.
 
     mutating func present(_ tag: UInt64, _ value: ByteSlice) {

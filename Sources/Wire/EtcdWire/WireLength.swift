@@ -71,6 +71,14 @@ enum WireLength {
         return length
     }
 
+    static func field(_ tag: Int, _ values: [UInt64]) -> Int {
+        values.isEmpty ? 0 : tag + delimited(packed(values))
+    }
+
+    static func packed(_ values: [UInt64]) -> Int {
+        values.reduce(0) { $0 + ByteWriter.varintLength($1) }
+    }
+
     // A oneof's field is written whatever its value is.
 
     static func present(_ tag: Int, _ value: ByteSlice) -> Int { tag + delimited(value.count) }

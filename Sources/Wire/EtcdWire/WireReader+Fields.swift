@@ -67,6 +67,14 @@ extension WireReader {
         values.append(Int32(truncatingIfNeeded: try varint()))
     }
 
+    mutating func read(_ values: inout [UInt64]) throws(DecodeError) {
+        values.append(try varint())
+    }
+
+    mutating func readPacked(_ values: inout [UInt64]) throws(DecodeError) {
+        try packed { values.append($0) }
+    }
+
     mutating func readPacked(_ values: inout [Int32]) throws(DecodeError) {
         try packed { values.append(Int32(truncatingIfNeeded: $0)) }
     }

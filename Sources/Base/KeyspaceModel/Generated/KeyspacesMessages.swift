@@ -13,19 +13,42 @@ public struct KeyspaceSummary: Sendable, Equatable {
     public var revision: Int64
     /// Of its keys and values with their history, in that node's memory.
     public var bytes: Int64
+    /// The members that are to hold it, the preferred leader first; empty if it is on every member.
+    public var replicas: [UInt64]
+    /// Absent if it has none.
+    public var policy: KeyspacePolicy?
 
     public init(
         name: String = "",
         group: UInt64 = 0,
         leader: UInt64 = 0,
         revision: Int64 = 0,
-        bytes: Int64 = 0
+        bytes: Int64 = 0,
+        replicas: [UInt64] = [],
+        policy: KeyspacePolicy? = nil
     ) {
         self.name = name
         self.group = group
         self.leader = leader
         self.revision = revision
         self.bytes = bytes
+        self.replicas = replicas
+        self.policy = policy
+    }
+}
+
+public struct KeyspacePolicy: Sendable, Equatable {
+    /// 3 or 5, or 0 for the cluster's default.
+    public var replicas: Int64
+    /// The regions that may hold its replicas; empty allows all.
+    public var regions: [String]
+    /// The region that should hold its leader; empty allows all.
+    public var leaderRegion: String
+
+    public init(replicas: Int64 = 0, regions: [String] = [], leaderRegion: String = "") {
+        self.replicas = replicas
+        self.regions = regions
+        self.leaderRegion = leaderRegion
     }
 }
 
@@ -70,4 +93,47 @@ public struct DropKeyspaceRequest: Sendable, Equatable {
 
 public struct DropKeyspaceResponse: Sendable, Equatable {
     public init() {}
+}
+
+public struct CreatePlacedKeyspaceRequest: Sendable, Equatable {
+    public var name: String
+    /// Not a field of CreateKeyspaceRequest, because an older server would ignore it there.
+    public var policy: KeyspacePolicy?
+
+    public init(name: String = "", policy: KeyspacePolicy? = nil) {
+        self.name = name
+        self.policy = policy
+    }
+}
+
+public struct SetKeyspacePolicyRequest: Sendable, Equatable {
+    public var name: String
+    /// Only the fields that are selected below change. An empty value clears a field.
+    public var policy: KeyspacePolicy?
+    public var setReplicas: Bool
+    public var setRegions: Bool
+    public var setLeaderRegion: Bool
+
+    public init(
+        name: String = "",
+        policy: KeyspacePolicy? = nil,
+        setReplicas: Bool = false,
+        setRegions: Bool = false,
+        setLeaderRegion: Bool = false
+    ) {
+        self.name = name
+        self.policy = policy
+        self.setReplicas = setReplicas
+        self.setRegions = setRegions
+        self.setLeaderRegion = setLeaderRegion
+    }
+}
+
+public struct SetKeyspacePolicyResponse: Sendable, Equatable {
+    /// The whole policy after the change.
+    public var policy: KeyspacePolicy?
+
+    public init(policy: KeyspacePolicy? = nil) {
+        self.policy = policy
+    }
 }

@@ -27,15 +27,20 @@ extension EtcdMethod {
         case .watch: .none
         case .range, .rangeStream, .put, .deleteRange, .txn, .leaseGrant, .leaseRevoke,
             .leaseKeepAlive, .leaseTimeToLive, .leaseLeases, .alarm, .status, .userGet, .roleGet,
-            .listNodes, .lock, .unlock, .campaign, .proclaim, .leader, .observe, .resign:
+            .listNodes, .describeUpgrade, .lock, .unlock, .campaign, .proclaim, .leader, .observe,
+            .resign:
             .login
         case .compact, .defragment, .hash, .hashKV, .snapshot, .moveLeader, .authEnable,
             .authDisable, .authStatus, .userAdd, .userList, .userDelete, .userChangePassword,
             .userGrantRole, .userRevokeRole, .roleAdd, .roleList, .roleDelete,
             .roleGrantPermission, .roleRevokePermission:
             .root
+        // `rootOfCluster` needs a quorum. The handler accepts only the default keyspace instead.
+        case .describeHealth: .root
         case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .removeNode,
-            .cancelRemoval,
+            .cancelRemoval, .listMoves, .setRebalancing, .drainNode, .describeDrain,
+            .finalizeUpgrade,
+            .createPlacedKeyspace, .setKeyspacePolicy,
             .createKeyspace, .listKeyspaces, .dropKeyspace, .setUser, .listUsers, .deleteUser:
             .rootOfCluster
         }

@@ -17,11 +17,14 @@ extension EtcdMethod {
             .roleList, .roleDelete, .roleGrantPermission, .roleRevokePermission:
             .auth
         case .memberList, .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .listNodes,
-            .removeNode, .cancelRemoval:
+            .removeNode, .cancelRemoval, .describeHealth, .listMoves, .setRebalancing, .drainNode,
+            .describeDrain, .describeUpgrade, .finalizeUpgrade:
             .cluster
         case .alarm, .status, .defragment, .hash, .hashKV, .snapshot, .moveLeader, .downgrade:
             .maintenance
-        case .createKeyspace, .listKeyspaces, .dropKeyspace: .keyspaces
+        case .createKeyspace, .listKeyspaces, .dropKeyspace, .createPlacedKeyspace,
+            .setKeyspacePolicy:
+            .keyspaces
         case .setUser, .listUsers, .deleteUser: .kafkaUsers
         case .lock, .unlock, .campaign, .proclaim, .leader, .observe, .resign: .concurrency
         case .healthCheck, .healthWatch: .health
@@ -30,7 +33,19 @@ extension EtcdMethod {
     }
 
     /// Whether the call executes on the home shard instead of the shard that owns its keyspace.
-    var runsOnHomeShard: Bool { right == .rootOfCluster || self == .memberList }
+    var runsOnHomeShard: Bool {
+        right == .rootOfCluster || self == .memberList || self == .describeHealth
+    }
+
+    /// Whether the Cluster family passes the call on to `OperationsHandler`.
+    var isOperation: Bool {
+        switch self {
+        case .describeHealth, .listMoves, .setRebalancing, .drainNode, .describeDrain,
+            .describeUpgrade, .finalizeUpgrade:
+            true
+        default: false
+        }
+    }
 
     /// Whether the call runs a `Recipe`, which counts against a limit per connection.
     var runsRecipe: Bool {

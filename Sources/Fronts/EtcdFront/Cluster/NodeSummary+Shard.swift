@@ -32,7 +32,10 @@ extension NodeSummary {
                 inSync: inSync[node] ?? 0,
                 offline: offline[node] ?? 0,
                 votes: former.contains(node) ? Int64(shard.groupsWith(voteOf: node)) : 0,
-                broker: Int64(max(0, image.node(node)?.broker.number ?? 0))
+                broker: Int64(max(0, image.node(node)?.broker.number ?? 0)),
+                region: image.region(of: node) ?? "",
+                rack: image.node(node)?.rack ?? "",
+                isDrained: image.isDrained(node)
             )
         }
     }

@@ -6,7 +6,7 @@ internal import KeyspaceModel
 internal import Model
 internal import Sessions
 
-/// The Cluster service and Martlet's node calls.
+/// The Cluster service and Martlet's node calls; `OperationsHandler` serves those that change no member.
 ///
 /// All but `ListNodes` run on the home shard.
 ///
@@ -25,6 +25,7 @@ final class ClusterHandler: CallHandler {
     private let calls: ActiveCalls
     private let context: ShardContext
     private let check: ReconfigurationCheck
+    private let operations: OperationsHandler
 
     /// The member that each proposed change is about.
     private var changedMembers = SlotMap<NodeID>()
@@ -37,6 +38,7 @@ final class ClusterHandler: CallHandler {
         self.calls = calls
         context = calls.context
         check = ReconfigurationCheck(context)
+        operations = OperationsHandler(calls)
     }
 
     /// Records the call's authority, so that the member URLs in its response select the same keyspace.
@@ -45,6 +47,7 @@ final class ClusterHandler: CallHandler {
     }
 
     func receive(_ call: Call, _ message: ByteSlice) {
+        guard !call.method.isOperation else { return operations.receive(call, message) }
         switch call.method {
         case .memberList:
             guard let request: MemberListRequest = calls.decode(call, message) else { return }
@@ -85,6 +88,7 @@ final class ClusterHandler: CallHandler {
     }
 
     func complete(_ call: Call, _ result: CompletionResult) {
+        guard !call.method.isOperation else { return operations.complete(call, result) }
         switch result {
         case .readable: reply(call)
         case .metadataChanged(.refused), .refused: calls.fail(call, ifFailed: result)
@@ -102,6 +106,7 @@ final class ClusterHandler: CallHandler {
     }
 
     func release(_ call: Call) {
+        operations.release(call)
         changedMembers.remove(call.id)
         voteWaits.remove(call.id)
         hosts.remove(call.id)
@@ -109,6 +114,7 @@ final class ClusterHandler: CallHandler {
 
     /// Answers the promotions and removals that are complete or overdue.
     func tick() {
+        operations.tick()
         for id in voteWaits.ids {
             guard let call = calls[id], let wait = voteWaits[id] else { continue }
             if call.method == .memberPromote {

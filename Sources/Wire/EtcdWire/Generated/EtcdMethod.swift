@@ -58,12 +58,21 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
     case createKeyspace
     case listKeyspaces
     case dropKeyspace
+    case createPlacedKeyspace
+    case setKeyspacePolicy
     case setUser
     case listUsers
     case deleteUser
     case listNodes
     case removeNode
     case cancelRemoval
+    case describeHealth
+    case listMoves
+    case setRebalancing
+    case drainNode
+    case describeDrain
+    case describeUpgrade
+    case finalizeUpgrade
 
     /// The services whose methods these are.
     public static let services = [
@@ -143,12 +152,21 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         case .createKeyspace: "/martlet.v1.Keyspaces/CreateKeyspace"
         case .listKeyspaces: "/martlet.v1.Keyspaces/ListKeyspaces"
         case .dropKeyspace: "/martlet.v1.Keyspaces/DropKeyspace"
+        case .createPlacedKeyspace: "/martlet.v1.Keyspaces/CreatePlacedKeyspace"
+        case .setKeyspacePolicy: "/martlet.v1.Keyspaces/SetKeyspacePolicy"
         case .setUser: "/martlet.v1.Users/SetUser"
         case .listUsers: "/martlet.v1.Users/ListUsers"
         case .deleteUser: "/martlet.v1.Users/DeleteUser"
         case .listNodes: "/martlet.v1.Nodes/ListNodes"
         case .removeNode: "/martlet.v1.Nodes/RemoveNode"
         case .cancelRemoval: "/martlet.v1.Nodes/CancelRemoval"
+        case .describeHealth: "/martlet.v1.Nodes/DescribeHealth"
+        case .listMoves: "/martlet.v1.Nodes/ListMoves"
+        case .setRebalancing: "/martlet.v1.Nodes/SetRebalancing"
+        case .drainNode: "/martlet.v1.Nodes/DrainNode"
+        case .describeDrain: "/martlet.v1.Nodes/DescribeDrain"
+        case .describeUpgrade: "/martlet.v1.Nodes/DescribeUpgrade"
+        case .finalizeUpgrade: "/martlet.v1.Nodes/FinalizeUpgrade"
         }
     }
 

@@ -18,6 +18,9 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
             case 24: try reader.read(&leader)
             case 32: try reader.read(&revision)
             case 40: try reader.read(&bytes)
+            case 48: try reader.read(&replicas)
+            case 50: try reader.readPacked(&replicas)
+            case 58: try reader.read(&policy)
             default: try reader.skip(tag)
             }
         }
@@ -30,6 +33,8 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
         length += WireLength.field(1, leader)
         length += WireLength.field(1, revision)
         length += WireLength.field(1, bytes)
+        length += WireLength.field(1, replicas)
+        length += WireLength.field(1, policy)
         return length
     }
 
@@ -39,6 +44,41 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
         writer.field(24, leader)
         writer.field(32, revision)
         writer.field(40, bytes)
+        writer.field(48, replicas)
+        writer.field(58, policy)
+    }
+}
+
+extension KeyspacePolicy: WireMessage, MergingMessage {
+    static var blank: KeyspacePolicy { KeyspacePolicy() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 8: try reader.read(&replicas)
+            case 18: try reader.read(&regions)
+            case 26: try reader.read(&leaderRegion)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, replicas)
+        length += WireLength.field(1, regions)
+        length += WireLength.field(1, leaderRegion)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(8, replicas)
+        writer.field(18, regions)
+        writer.field(26, leaderRegion)
     }
 }
 
@@ -184,4 +224,100 @@ extension DropKeyspaceResponse: WireMessage, MergingMessage {
     public var encodedLength: Int { 0 }
 
     public func encode(into writer: inout ByteWriter) {}
+}
+
+extension CreatePlacedKeyspaceRequest: WireMessage, MergingMessage {
+    static var blank: CreatePlacedKeyspaceRequest { CreatePlacedKeyspaceRequest() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 10: try reader.read(&name)
+            case 18: try reader.read(&policy)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, name)
+        length += WireLength.field(1, policy)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(10, name)
+        writer.field(18, policy)
+    }
+}
+
+extension SetKeyspacePolicyRequest: WireMessage, MergingMessage {
+    static var blank: SetKeyspacePolicyRequest { SetKeyspacePolicyRequest() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 10: try reader.read(&name)
+            case 18: try reader.read(&policy)
+            case 24: try reader.read(&setReplicas)
+            case 32: try reader.read(&setRegions)
+            case 40: try reader.read(&setLeaderRegion)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, name)
+        length += WireLength.field(1, policy)
+        length += WireLength.field(1, setReplicas)
+        length += WireLength.field(1, setRegions)
+        length += WireLength.field(1, setLeaderRegion)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(10, name)
+        writer.field(18, policy)
+        writer.field(24, setReplicas)
+        writer.field(32, setRegions)
+        writer.field(40, setLeaderRegion)
+    }
+}
+
+extension SetKeyspacePolicyResponse: WireMessage, MergingMessage {
+    static var blank: SetKeyspacePolicyResponse { SetKeyspacePolicyResponse() }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        self = try WireReader.message(in: bytes)
+    }
+
+    mutating func merge(from reader: inout WireReader) throws(DecodeError) {
+        while let tag = try reader.nextTag() {
+            switch tag {
+            case 10: try reader.read(&policy)
+            default: try reader.skip(tag)
+            }
+        }
+    }
+
+    public var encodedLength: Int {
+        var length = 0
+        length += WireLength.field(1, policy)
+        return length
+    }
+
+    public func encode(into writer: inout ByteWriter) {
+        writer.field(10, policy)
+    }
 }

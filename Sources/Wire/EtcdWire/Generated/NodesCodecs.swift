@@ -22,6 +22,9 @@ extension NodeSummary: WireMessage, MergingMessage {
             case 56: try reader.read(&offline)
             case 64: try reader.read(&votes)
             case 72: try reader.read(&broker)
+            case 82: try reader.read(&region)
+            case 90: try reader.read(&rack)
+            case 96: try reader.read(&isDrained)
             default: try reader.skip(tag)
             }
         }
@@ -38,6 +41,9 @@ extension NodeSummary: WireMessage, MergingMessage {
         length += WireLength.field(1, offline)
         length += WireLength.field(1, votes)
         length += WireLength.field(1, broker)
+        length += WireLength.field(1, region)
+        length += WireLength.field(1, rack)
+        length += WireLength.field(1, isDrained)
         return length
     }
 
@@ -51,6 +57,9 @@ extension NodeSummary: WireMessage, MergingMessage {
         writer.field(56, offline)
         writer.field(64, votes)
         writer.field(72, broker)
+        writer.field(82, region)
+        writer.field(90, rack)
+        writer.field(96, isDrained)
     }
 }
 

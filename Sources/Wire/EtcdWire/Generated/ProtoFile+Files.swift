@@ -548,27 +548,46 @@ extension ProtoFile {
             imports: [],
             symbols: """
                 Keyspaces Keyspaces.CreateKeyspace Keyspaces.ListKeyspaces \
-                Keyspaces.DropKeyspace KeyspaceSummary CreateKeyspaceRequest \
-                CreateKeyspaceResponse ListKeyspacesRequest ListKeyspacesResponse \
-                DropKeyspaceRequest DropKeyspaceResponse
+                Keyspaces.DropKeyspace Keyspaces.CreatePlacedKeyspace \
+                Keyspaces.SetKeyspacePolicy KeyspaceSummary KeyspacePolicy \
+                CreateKeyspaceRequest CreateKeyspaceResponse ListKeyspacesRequest \
+                ListKeyspacesResponse DropKeyspaceRequest DropKeyspaceResponse \
+                CreatePlacedKeyspaceRequest SetKeyspacePolicyRequest \
+                SetKeyspacePolicyResponse
                 """,
             content: """
-                \n\u{f}keyspaces.proto\u{12}\nmartlet.v1\"_\n\u{f}KeyspaceSummary\u{12}\u{c}\
-                \n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}group\u{18}\u{2}\
-                \u{20}\u{1}(\u{4}\u{12}\u{e}\n\u{6}leader\u{18}\u{3}\u{20}\u{1}(\u{4}\u{12}\
-                \u{10}\n\u{8}revision\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{d}\n\u{5}bytes\
-                \u{18}\u{5}\u{20}\u{1}(\u{3}\"%\n\u{15}CreateKeyspaceRequest\u{12}\u{c}\n\
-                \u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"G\n\u{16}CreateKeyspaceResponse\u{12}\
-                -\n\u{8}keyspace\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1b}.martlet.v1.KeyspaceSumma\
-                ry\"\u{16}\n\u{14}ListKeyspacesRequest\"G\n\u{15}ListKeyspacesResponse\u{12}\
-                .\n\u{9}keyspaces\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{1b}.martlet.v1.KeyspaceSumm\
-                ary\"#\n\u{13}DropKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\
-                \u{1}(\u{9}\"\u{16}\n\u{14}DropKeyspaceResponse2\u{8d}\u{2}\n\u{9}Keyspaces\
-                \u{12}W\n\u{e}CreateKeyspace\u{12}!.martlet.v1.CreateKeyspaceRequest\u{1a}\"\
-                .martlet.v1.CreateKeyspaceResponse\u{12}T\n\u{d}ListKeyspaces\u{12}\u{20}.ma\
-                rtlet.v1.ListKeyspacesRequest\u{1a}!.martlet.v1.ListKeyspacesResponse\u{12}Q\
-                \n\u{c}DropKeyspace\u{12}\u{1f}.martlet.v1.DropKeyspaceRequest\u{1a}\u{20}.m\
-                artlet.v1.DropKeyspaceResponseb\u{6}proto3
+                \n\u{f}keyspaces.proto\u{12}\nmartlet.v1\"\u{9d}\u{1}\n\u{f}KeyspaceSummary\
+                \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}group\
+                \u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{e}\n\u{6}leader\u{18}\u{3}\u{20}\u{1}(\
+                \u{4}\u{12}\u{10}\n\u{8}revision\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{d}\n\
+                \u{5}bytes\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{10}\n\u{8}replicas\u{18}\u{6}\
+                \u{20}\u{3}(\u{4}\u{12}*\n\u{6}policy\u{18}\u{7}\u{20}\u{1}(\u{b}2\u{1a}.mar\
+                tlet.v1.KeyspacePolicy\"J\n\u{e}KeyspacePolicy\u{12}\u{10}\n\u{8}replicas\
+                \u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}regions\u{18}\u{2}\u{20}\u{3}(\
+                \u{9}\u{12}\u{15}\n\u{d}leader_region\u{18}\u{3}\u{20}\u{1}(\u{9}\"%\n\u{15}\
+                CreateKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"G\n\
+                \u{16}CreateKeyspaceResponse\u{12}-\n\u{8}keyspace\u{18}\u{1}\u{20}\u{1}(\
+                \u{b}2\u{1b}.martlet.v1.KeyspaceSummary\"\u{16}\n\u{14}ListKeyspacesRequest\
+                \"G\n\u{15}ListKeyspacesResponse\u{12}.\n\u{9}keyspaces\u{18}\u{1}\u{20}\
+                \u{3}(\u{b}2\u{1b}.martlet.v1.KeyspaceSummary\"#\n\u{13}DropKeyspaceRequest\
+                \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"\u{16}\n\u{14}DropKeyspa\
+                ceResponse\"W\n\u{1b}CreatePlacedKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\
+                \u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}2\
+                \u{1a}.martlet.v1.KeyspacePolicy\"\u{9a}\u{1}\n\u{18}SetKeyspacePolicyReques\
+                t\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}policy\
+                \u{18}\u{2}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy\u{12}\u{14}\n\
+                \u{c}set_replicas\u{18}\u{3}\u{20}\u{1}(\u{8}\u{12}\u{13}\n\u{b}set_regions\
+                \u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\u{19}\n\u{11}set_leader_region\u{18}\u{5}\
+                \u{20}\u{1}(\u{8}\"G\n\u{19}SetKeyspacePolicyResponse\u{12}*\n\u{6}policy\
+                \u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy2\u{d4}\u{3}\n\
+                \u{9}Keyspaces\u{12}W\n\u{e}CreateKeyspace\u{12}!.martlet.v1.CreateKeyspaceR\
+                equest\u{1a}\".martlet.v1.CreateKeyspaceResponse\u{12}T\n\u{d}ListKeyspaces\
+                \u{12}\u{20}.martlet.v1.ListKeyspacesRequest\u{1a}!.martlet.v1.ListKeyspaces\
+                Response\u{12}Q\n\u{c}DropKeyspace\u{12}\u{1f}.martlet.v1.DropKeyspaceReques\
+                t\u{1a}\u{20}.martlet.v1.DropKeyspaceResponse\u{12}c\n\u{14}CreatePlacedKeys\
+                pace\u{12}'.martlet.v1.CreatePlacedKeyspaceRequest\u{1a}\".martlet.v1.Create\
+                KeyspaceResponse\u{12}`\n\u{11}SetKeyspacePolicy\u{12}$.martlet.v1.SetKeyspa\
+                cePolicyRequest\u{1a}%.martlet.v1.SetKeyspacePolicyResponseb\u{6}proto3
                 """
         ),
         ProtoFile(
@@ -647,29 +666,104 @@ extension ProtoFile {
             package: "martlet.v1",
             imports: [],
             symbols: """
-                Nodes Nodes.ListNodes Nodes.RemoveNode Nodes.CancelRemoval NodeSummary \
+                Nodes Nodes.ListNodes Nodes.RemoveNode Nodes.CancelRemoval \
+                Nodes.DescribeHealth Nodes.ListMoves Nodes.SetRebalancing Nodes.DrainNode \
+                Nodes.DescribeDrain Nodes.DescribeUpgrade Nodes.FinalizeUpgrade NodeSummary \
                 ListNodesRequest ListNodesResponse RemoveNodeRequest RemoveNodeResponse \
-                CancelRemovalRequest CancelRemovalResponse
+                CancelRemovalRequest CancelRemovalResponse UnhealthyGroupSummary \
+                ViolationSummary StopSafetySummary DescribeHealthRequest \
+                DescribeHealthResponse MoveSummary ListMovesRequest ListMovesResponse \
+                SetRebalancingRequest SetRebalancingResponse DrainNodeRequest \
+                DrainNodeResponse StayingReplicas DescribeDrainRequest DescribeDrainResponse \
+                NodeLevelSummary DescribeUpgradeRequest DescribeUpgradeResponse \
+                FinalizeUpgradeRequest FinalizeUpgradeResponse
                 """,
             content: """
-                \n\u{b}nodes.proto\u{12}\nmartlet.v1\"\u{a5}\u{1}\n\u{b}NodeSummary\u{12}\n\
+                \n\u{b}nodes.proto\u{12}\nmartlet.v1\"\u{d7}\u{1}\n\u{b}NodeSummary\u{12}\n\
                 \n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{f}\n\u{7}is_down\u{18}\u{2}\
                 \u{20}\u{1}(\u{8}\u{12}\u{12}\n\nis_leaving\u{18}\u{3}\u{20}\u{1}(\u{8}\
                 \u{12}\u{12}\n\nis_removed\u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\u{10}\n\u{8}rep\
                 licas\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}in_sync\u{18}\u{6}\u{20}\
                 \u{1}(\u{3}\u{12}\u{f}\n\u{7}offline\u{18}\u{7}\u{20}\u{1}(\u{3}\u{12}\u{d}\
                 \n\u{5}votes\u{18}\u{8}\u{20}\u{1}(\u{3}\u{12}\u{e}\n\u{6}broker\u{18}\u{9}\
-                \u{20}\u{1}(\u{3}\"\u{12}\n\u{10}ListNodesRequest\";\n\u{11}ListNodesRespons\
-                e\u{12}&\n\u{5}nodes\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.NodeSumma\
-                ry\".\n\u{11}RemoveNodeRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\
-                \u{12}\u{d}\n\u{5}force\u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{14}\n\u{12}RemoveNod\
-                eResponse\"\"\n\u{14}CancelRemovalRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\
-                \u{1}(\u{4}\"\u{17}\n\u{15}CancelRemovalResponse2\u{f4}\u{1}\n\u{5}Nodes\
-                \u{12}H\n\u{9}ListNodes\u{12}\u{1c}.martlet.v1.ListNodesRequest\u{1a}\u{1d}.\
-                martlet.v1.ListNodesResponse\u{12}K\n\nRemoveNode\u{12}\u{1d}.martlet.v1.Rem\
-                oveNodeRequest\u{1a}\u{1e}.martlet.v1.RemoveNodeResponse\u{12}T\n\u{d}Cancel\
-                Removal\u{12}\u{20}.martlet.v1.CancelRemovalRequest\u{1a}!.martlet.v1.Cancel\
-                RemovalResponseb\u{6}proto3
+                \u{20}\u{1}(\u{3}\u{12}\u{e}\n\u{6}region\u{18}\n\u{20}\u{1}(\u{9}\u{12}\
+                \u{c}\n\u{4}rack\u{18}\u{b}\u{20}\u{1}(\u{9}\u{12}\u{12}\n\nis_drained\u{18}\
+                \u{c}\u{20}\u{1}(\u{8}\"\u{12}\n\u{10}ListNodesRequest\";\n\u{11}ListNodesRe\
+                sponse\u{12}&\n\u{5}nodes\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.Node\
+                Summary\".\n\u{11}RemoveNodeRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\
+                \u{4}\u{12}\u{d}\n\u{5}force\u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{14}\n\u{12}Remo\
+                veNodeResponse\"\"\n\u{14}CancelRemovalRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\
+                \u{20}\u{1}(\u{4}\"\u{17}\n\u{15}CancelRemovalResponse\"~\n\u{15}UnhealthyGr\
+                oupSummary\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\
+                \u{5}group\u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{15}\n\u{d}is_leaderless\u{18}\
+                \u{3}\u{20}\u{1}(\u{8}\u{12}\u{f}\n\u{7}in_sync\u{18}\u{4}\u{20}\u{1}(\u{3}\
+                \u{12}\u{f}\n\u{7}desired\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}missi\
+                ng\u{18}\u{6}\u{20}\u{3}(\u{4}\"1\n\u{10}ViolationSummary\u{12}\u{c}\n\u{4}n\
+                ame\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{f}\n\u{7}problem\u{18}\u{2}\u{20}\
+                \u{1}(\u{9}\"Z\n\u{11}StopSafetySummary\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\
+                \u{1}(\u{4}\u{12}\u{f}\n\u{7}is_down\u{18}\u{2}\u{20}\u{1}(\u{8}\u{12}\u{16}\
+                \n\u{e}groups_at_risk\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{10}\n\u{8}examples\
+                \u{18}\u{4}\u{20}\u{3}(\u{9}\"\u{17}\n\u{15}DescribeHealthRequest\"\u{95}\
+                \u{2}\n\u{16}DescribeHealthResponse\u{12}\u{e}\n\u{6}source\u{18}\u{1}\u{20}\
+                \u{1}(\u{4}\u{12}\u{e}\n\u{6}groups\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{12}\
+                \n\nleaderless\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{18}\n\u{10}under_replicat\
+                ed\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}4\n\u{9}unhealthy\u{18}\u{5}\u{20}\u{3}(\
+                \u{b}2!.martlet.v1.UnhealthyGroupSummary\u{12}\u{17}\n\u{f}violation_count\
+                \u{18}\u{6}\u{20}\u{1}(\u{3}\u{12}0\n\nviolations\u{18}\u{7}\u{20}\u{3}(\
+                \u{b}2\u{1c}.martlet.v1.ViolationSummary\u{12},\n\u{5}nodes\u{18}\u{8}\u{20}\
+                \u{3}(\u{b}2\u{1d}.martlet.v1.StopSafetySummary\"\u{95}\u{1}\n\u{b}MoveSumma\
+                ry\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}group\
+                \u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{e}\n\u{6}source\u{18}\u{3}\u{20}\u{3}(\
+                \u{4}\u{12}\u{e}\n\u{6}target\u{18}\u{4}\u{20}\u{3}(\u{4}\u{12}\u{d}\n\u{5}b\
+                ytes\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{16}\n\u{e}percent_copied\u{18}\u{6}\
+                \u{20}\u{1}(\u{3}\u{12}\u{12}\n\nstalled_by\u{18}\u{7}\u{20}\u{3}(\u{4}\
+                \u{12}\u{e}\n\u{6}reason\u{18}\u{8}\u{20}\u{1}(\u{9}\"+\n\u{10}ListMovesRequ\
+                est\u{12}\u{17}\n\u{f}include_planned\u{18}\u{1}\u{20}\u{1}(\u{8}\"\u{e3}\
+                \u{1}\n\u{11}ListMovesResponse\u{12}\u{11}\n\u{9}is_paused\u{18}\u{1}\u{20}\
+                \u{1}(\u{8}\u{12}\u{14}\n\u{c}active_count\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\
+                \u{15}\n\u{d}stalled_count\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}'\n\u{6}active\
+                \u{18}\u{4}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.MoveSummary\u{12}\u{15}\n\
+                \u{d}planned_count\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}(\n\u{7}planned\u{18}\
+                \u{6}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.MoveSummary\u{12}\u{13}\n\u{b}is_se\
+                ttling\u{18}\u{7}\u{20}\u{1}(\u{8}\u{12}\u{f}\n\u{7}awaited\u{18}\u{8}\u{20}\
+                \u{3}(\u{4}\"+\n\u{15}SetRebalancingRequest\u{12}\u{12}\n\nis_enabled\u{18}\
+                \u{1}\u{20}\u{1}(\u{8}\"\u{18}\n\u{16}SetRebalancingResponse\"2\n\u{10}Drain\
+                NodeRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{12}\n\nis_d\
+                rained\u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{13}\n\u{11}DrainNodeResponse\"B\n\
+                \u{f}StayingReplicas\u{12}\u{e}\n\u{6}reason\u{18}\u{1}\u{20}\u{1}(\u{9}\
+                \u{12}\u{d}\n\u{5}count\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{10}\n\u{8}exampl\
+                es\u{18}\u{3}\u{20}\u{3}(\u{9}\"\"\n\u{14}DescribeDrainRequest\u{12}\n\n\
+                \u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\"\u{b3}\u{1}\n\u{15}DescribeDrainRespons\
+                e\u{12}\u{12}\n\nis_drained\u{18}\u{1}\u{20}\u{1}(\u{8}\u{12}\u{11}\n\u{9}is\
+                _paused\u{18}\u{2}\u{20}\u{1}(\u{8}\u{12}\u{e}\n\u{6}moving\u{18}\u{3}\u{20}\
+                \u{1}(\u{3}\u{12}\u{f}\n\u{7}stalled\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{f}\
+                \n\u{7}planned\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12},\n\u{7}staying\u{18}\u{6}\
+                \u{20}\u{3}(\u{b}2\u{1b}.martlet.v1.StayingReplicas\u{12}\u{13}\n\u{b}leader\
+                ships\u{18}\u{7}\u{20}\u{1}(\u{3}\"W\n\u{10}NodeLevelSummary\u{12}\n\n\u{2}I\
+                D\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{d}\n\u{5}level\u{18}\u{2}\u{20}\u{1}(\
+                \u{3}\u{12}\u{17}\n\u{f}supported_level\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\
+                \u{f}\n\u{7}is_down\u{18}\u{4}\u{20}\u{1}(\u{8}\"\u{18}\n\u{16}DescribeUpgra\
+                deRequest\"k\n\u{17}DescribeUpgradeResponse\u{12}\u{d}\n\u{5}level\u{18}\
+                \u{1}\u{20}\u{1}(\u{3}\u{12}\u{14}\n\u{c}newest_level\u{18}\u{2}\u{20}\u{1}(\
+                \u{3}\u{12}+\n\u{5}nodes\u{18}\u{3}\u{20}\u{3}(\u{b}2\u{1c}.martlet.v1.NodeL\
+                evelSummary\",\n\u{16}FinalizeUpgradeRequest\u{12}\u{12}\n\nis_dry_run\u{18}\
+                \u{1}\u{20}\u{1}(\u{8}\"(\n\u{17}FinalizeUpgradeResponse\u{12}\u{d}\n\u{5}le\
+                vel\u{18}\u{1}\u{20}\u{1}(\u{3}2\u{c8}\u{6}\n\u{5}Nodes\u{12}H\n\u{9}ListNod\
+                es\u{12}\u{1c}.martlet.v1.ListNodesRequest\u{1a}\u{1d}.martlet.v1.ListNodesR\
+                esponse\u{12}K\n\nRemoveNode\u{12}\u{1d}.martlet.v1.RemoveNodeRequest\u{1a}\
+                \u{1e}.martlet.v1.RemoveNodeResponse\u{12}T\n\u{d}CancelRemoval\u{12}\u{20}.\
+                martlet.v1.CancelRemovalRequest\u{1a}!.martlet.v1.CancelRemovalResponse\
+                \u{12}W\n\u{e}DescribeHealth\u{12}!.martlet.v1.DescribeHealthRequest\u{1a}\"\
+                .martlet.v1.DescribeHealthResponse\u{12}H\n\u{9}ListMoves\u{12}\u{1c}.martle\
+                t.v1.ListMovesRequest\u{1a}\u{1d}.martlet.v1.ListMovesResponse\u{12}W\n\u{e}\
+                SetRebalancing\u{12}!.martlet.v1.SetRebalancingRequest\u{1a}\".martlet.v1.Se\
+                tRebalancingResponse\u{12}H\n\u{9}DrainNode\u{12}\u{1c}.martlet.v1.DrainNode\
+                Request\u{1a}\u{1d}.martlet.v1.DrainNodeResponse\u{12}T\n\u{d}DescribeDrain\
+                \u{12}\u{20}.martlet.v1.DescribeDrainRequest\u{1a}!.martlet.v1.DescribeDrain\
+                Response\u{12}Z\n\u{f}DescribeUpgrade\u{12}\".martlet.v1.DescribeUpgradeRequ\
+                est\u{1a}#.martlet.v1.DescribeUpgradeResponse\u{12}Z\n\u{f}FinalizeUpgrade\
+                \u{12}\".martlet.v1.FinalizeUpgradeRequest\u{1a}#.martlet.v1.FinalizeUpgrade\
+                Responseb\u{6}proto3
                 """
         ),
     ]

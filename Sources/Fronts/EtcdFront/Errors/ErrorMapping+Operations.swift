@@ -1,0 +1,31 @@
+internal import Controller
+internal import HTTP2Wire
+internal import Model
+
+// Errors of the health, placement and upgrade calls. The text after the semicolon is the fix.
+extension ErrorMapping {
+    static let healthInKeyspace = GRPCStatus(
+        .invalidArgument,
+        "martlet: the health report is about the whole cluster; omit the keyspace"
+    )
+
+    static func needsBalancer(level: FeatureLevel) -> GRPCStatus {
+        GRPCStatus(
+            .failedPrecondition,
+            "martlet: the cluster's feature level is \(level), and this needs level "
+                + "\(FeatureLevel.balancing); upgrade all nodes, and check martlet cluster upgrade status"
+        )
+    }
+
+    static func upgradeBlocked(down: [String], older: [String]) -> GRPCStatus {
+        let causes = [("down", down), ("running an older version", older)].filter { !$1.isEmpty }
+            .map { state, names in
+                "\(names.joined(separator: ", ")) \(names.count == 1 ? "is" : "are") \(state)"
+            }
+        return GRPCStatus(
+            .failedPrecondition,
+            "martlet: cannot finalize the upgrade: \(causes.joined(separator: ", and ")); "
+                + "start every node with the new version, or remove it from the cluster"
+        )
+    }
+}

@@ -1,0 +1,29 @@
+internal import Controller
+internal import Groups
+internal import KeyspaceModel
+internal import Model
+
+extension DescribeUpgradeResponse {
+    /// The feature levels as the home shard knows them.
+    init(_ shard: Shard) {
+        let image = shard.metadata ?? MetadataImage()
+        let nodes = image.members.map { member in
+            NodeLevelSummary(
+                id: member.id.number,
+                level: Int64(image.node(member.id)?.level.number ?? 0),
+                supportedLevel: Int64(
+                    shard.controlPlane.upgrade.supportedLevel(of: member.id)?.number ?? 0
+                ),
+                isDown: shard.isDown(member.id)
+            )
+        }
+        // Placement begins with the first record of its level, a moment after the last registration.
+        let common = shard.controlPlane.cluster.commonLevel
+        let level = Int64((image.isPlacementEnabled ? common : min(common, .lifecycle)).number)
+        self.init(
+            level: level,
+            newestLevel: max(level, nodes.map(\.supportedLevel).max() ?? 0),
+            nodes: nodes
+        )
+    }
+}

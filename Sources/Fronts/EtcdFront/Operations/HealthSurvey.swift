@@ -1,0 +1,84 @@
+internal import Controller
+internal import Groups
+internal import KeyspaceModel
+internal import Model
+
+/// The inputs of a health report, copied on the home shard so that a worker can evaluate them.
+struct HealthSurvey: Sendable {
+    private let source: NodeID
+    private let image: MetadataImage
+    private var observed: GroupObservations
+
+    init(_ shard: Shard, _ image: MetadataImage) {
+        source = shard.node
+        self.image = image
+        observed = GroupObservations(
+            down: image.members.map(\.id).filter {
+                $0 != shard.node && (shard.isDown($0) || !image.hasStarted($0))
+            },
+            dead: shard.controlPlane.monitor.observations.dead
+        )
+        if let control = shard.members(.control) {
+            observed.controlVoterSets = [control.voters, control.outgoingVoters].filter {
+                !$0.isEmpty
+            }
+        }
+        let placed = image.placedGroups
+        for group in image.groupsOnEveryMember + placed.map(\.group)
+        where shard.leader(of: group) == nil {
+            observed.leaderlessGroups.insert(group)
+        }
+        for group in placed {
+            let inSync = shard.inSyncReplicas(of: group)
+            if inSync != group.establishedReplicas {
+                observed.inSyncExceptions[group.group] = inSync
+            }
+        }
+    }
+
+    var response: DescribeHealthResponse {
+        let health = ClusterHealth(image, observed)
+        return DescribeHealthResponse(
+            source: source.number,
+            groups: Int64(health.groupCount),
+            leaderless: Int64(health.leaderlessCount),
+            underReplicated: Int64(health.underReplicatedCount),
+            unhealthy: health.leaderless.map { summary(of: $0, isLeaderless: true) }
+                + health.underReplicated.map { summary(of: $0, isLeaderless: false) },
+            violationCount: Int64(health.violationCount),
+            violations: health.violations.map {
+                ViolationSummary(name: image.name(of: $0.group), problem: $0.rule.text)
+            },
+            nodes: health.members.map {
+                StopSafetySummary(
+                    id: $0.id.number,
+                    isDown: $0.isDown,
+                    groupsAtRisk: Int64($0.groupsAtRisk.count),
+                    examples: $0.groupsAtRisk.examples.map(image.name(of:))
+                )
+            }
+        )
+    }
+
+    private func summary(
+        of group: ClusterHealth.UnhealthyGroup,
+        isLeaderless: Bool
+    ) -> UnhealthyGroupSummary {
+        UnhealthyGroupSummary(
+            name: image.name(of: group.group),
+            group: group.group.number,
+            isLeaderless: isLeaderless,
+            inSync: Int64(group.inSyncCount),
+            desired: Int64(group.desiredCount),
+            missing: group.missing.map(\.number)
+        )
+    }
+}
+
+extension MetadataImage {
+    /// The groups that are not among `placedGroups`.
+    var groupsOnEveryMember: [GroupID] {
+        [.control, .defaultKeyspace]
+            + keyspaces.filter { $0.placed == nil && $0.group != .defaultKeyspace }.map(\.group)
+    }
+}
