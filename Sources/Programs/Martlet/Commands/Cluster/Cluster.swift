@@ -2,9 +2,10 @@ import ArgumentParser
 
 struct Cluster: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Inspect the cluster, and change its members and settings.",
+        abstract: "Inspect the cluster, and manage its members, replicas and settings.",
         subcommands: [
-            Status.self, Add.self, Promote.self, Remove.self, Replace.self, TransferLeader.self,
+            Status.self, Health.self, Add.self, Promote.self, Remove.self, Replace.self, Drain.self,
+            Undrain.self, Rebalance.self, Moves.self, TransferLeader.self, ClusterUpgrade.self,
             ClusterConfig.self,
         ]
     )

@@ -75,7 +75,7 @@ extension Cluster {
             do throws(ClientError) {
                 node = try await client.listNodes().first { $0.id == member.id }
             } catch {
-                guard NodeRemoval.isUnsupported(error) else { throw error }
+                guard error.isUnimplemented else { throw error }
                 Output.warn(NodeRemoval.legacyWarning)
             }
             var message = "would remove \(member.label)"

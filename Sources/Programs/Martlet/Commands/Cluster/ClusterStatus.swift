@@ -6,7 +6,7 @@ import KeyspaceModel
 extension Cluster {
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show each node's role, Raft progress, broker ID and replicas.",
+            abstract: "Show each node's role, Raft progress, broker ID, replicas and location.",
             discussion: "Exits with 2 if a node is unreachable or down."
         )
 
@@ -27,10 +27,7 @@ extension Cluster {
                 }
                 var rows: [NodeStatus] = []
                 for query in queries { rows.append(await query.value) }
-                output.show(
-                    .list(rows.map(\.value)),
-                    table: [NodeStatus.header] + rows.map(\.cells)
-                )
+                output.show(.list(rows.map(\.value)), table: NodeStatus.table(rows))
                 for node in nodes where node.isRemoved && node.replicas > 0 {
                     Output.note(
                         "removed member \(String(node.id, radix: 16)): \(node.replicas - node.offline) "
@@ -49,11 +46,20 @@ extension Cluster {
 
 /// One row of `cluster status`.
 private struct NodeStatus {
-    static let header = [
+    private static let header = [
         "NODE", "ID", "ENDPOINT", "ROLE", "TERM", "APPLIED", "REVISION", "VERSION", "BROKER",
         "STATE",
         "IN-SYNC",
     ]
+
+    /// The table has the columns REGION and RACK only if some node has a location.
+    static func table(_ rows: [NodeStatus]) -> [[String]] {
+        guard rows.contains(where: { $0.region != nil || $0.rack != nil }) else {
+            return [header] + rows.map(\.cells)
+        }
+        return [header + ["REGION", "RACK"]]
+            + rows.map { $0.cells + [$0.region ?? "-", $0.rack ?? "-"] }
+    }
 
     let member: Member
 
@@ -92,14 +98,17 @@ private struct NodeStatus {
 
     private var broker: Int64? { summary.flatMap { $0.broker > 0 ? $0.broker : nil } }
     private var state: String? { summary.map { $0.isDown ? "down" : "up" } }
+    private var region: String? { summary.flatMap { $0.region.isEmpty ? nil : $0.region } }
+    private var rack: String? { summary.flatMap { $0.rack.isEmpty ? nil : $0.rack } }
 
-    var cells: [String] {
+    private var cells: [String] {
         let leaving = summary?.isLeaving == true ? ",leaving" : ""
+        let drained = summary?.isDrained == true ? ",drained" : ""
         let cells: [String?] = [
             member.name.isEmpty ? nil : member.name, member.hex, member.endpoint?.description, role,
             status?.raftTerm.description, status?.raftAppliedIndex.description,
             status?.header?.revision.description, status?.version, broker?.description,
-            state.map { $0 + leaving }, summary.map { "\($0.inSync)/\($0.replicas)" },
+            state.map { $0 + leaving + drained }, summary.map { "\($0.inSync)/\($0.replicas)" },
         ]
         return cells.map { $0 ?? "-" }
     }
@@ -113,6 +122,8 @@ private struct NodeStatus {
             "broker_id": .integer(broker), "state": .optional(state),
             "leaving": .flag(summary?.isLeaving == true), "replicas": .integer(summary?.replicas),
             "in_sync_replicas": .integer(summary?.inSync), "error": .optional(error?.description),
+            "region": .optional(region), "rack": .optional(rack),
+            "drained": .flag(summary?.isDrained == true),
         ]
     }
 }

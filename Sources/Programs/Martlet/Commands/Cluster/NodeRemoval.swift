@@ -26,11 +26,6 @@ struct NodeRemoval {
         "this server is too old to move replicas before a removal: the member is removed at once, "
         + "and partitions without a majority on the other nodes can lose records"
 
-    /// Whether the server predates the Nodes service, and so answers with gRPC's Unimplemented.
-    static func isUnsupported(_ error: ClientError) -> Bool {
-        if case .refused(12, _) = error { true } else { false }
-    }
-
     func run(_ client: EtcdClient) async throws {
         let members = try await client.memberList().members
         guard try await begin(client) else { return }
@@ -49,7 +44,7 @@ struct NodeRemoval {
             return true
         } catch {
             guard case .refused(_, let message) = error else { throw error }
-            if Self.isUnsupported(error) {
+            if error.isUnimplemented {
                 Output.warn(Self.legacyWarning)
                 let _: MemberRemoveResponse = try await client.call(
                     .memberRemove,

@@ -48,6 +48,13 @@ struct EtcdTarget {
                     "use another --user, or check the roles: etcdctl user get \(user ?? "NAME") --detail"
             )
         }
+        guard !error.isUnimplemented else {
+            return CommandFailure(
+                failure: "the server does not support this command",
+                cause: "it runs an older version of Martlet, or is not Martlet: \(message)",
+                fix: "upgrade the nodes; to see their versions: \(connection.statusCommand)"
+            )
+        }
         // Martlet's own messages may end with advice.
         let parts =
             message.hasPrefix("martlet: ")

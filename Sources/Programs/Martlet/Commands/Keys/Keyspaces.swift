@@ -8,14 +8,15 @@ import KeyspaceModel
 struct Keyspaces: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "keyspace",
-        abstract: "Create, list and drop keyspaces: isolated key-value stores in one cluster.",
+        abstract:
+            "Create, list, place and drop keyspaces: isolated key-value stores in one cluster.",
         discussion: """
             A client selects a keyspace as follows:
               martlet       --keyspace orders
               gRPC          the header martlet-keyspace: orders
               etcdctl       --endpoints orders.keyspace.HOST:PORT, which must resolve to a node
             """,
-        subcommands: [Create.self, List.self, Drop.self]
+        subcommands: [Create.self, List.self, Change.self, Drop.self]
     )
 
     struct Create: AsyncParsableCommand {
@@ -24,16 +25,13 @@ struct Keyspaces: AsyncParsableCommand {
         @Argument(help: "The keyspace's name: 1 to 63 characters of a-z, 0-9 and -.")
         var name: String
 
+        @OptionGroup(title: "Placement") var placement: PlacementOptions
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
         func run() async throws {
             try await etcd.withClient(.cluster) { client, _ in
-                let response: CreateKeyspaceResponse = try await client.call(
-                    .createKeyspace,
-                    CreateKeyspaceRequest(name: name)
-                )
-                let group = response.keyspace?.group ?? 0
+                let group = try await client.createKeyspace(name, policy: placement.policy).group
                 output.show(
                     ["name": .text(name), "group": .number(Int64(group))],
                     message: "created keyspace \(name), group \(group)"
@@ -44,7 +42,7 @@ struct Keyspaces: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "List the keyspaces with their leaders, revisions and sizes."
+            abstract: "List the keyspaces with their leaders, revisions, sizes and placement."
         )
 
         @OptionGroup var output: OutputOptions
@@ -57,7 +55,8 @@ struct Keyspaces: AsyncParsableCommand {
                     ListKeyspacesRequest()
                 )
                 let members = try await client.memberList().members
-                let rows = response.keyspaces.map { Row($0, members) }
+                let names = MemberNames(members)
+                let rows = response.keyspaces.map { Row($0, members, names) }
                 output.show(.list(rows.map(\.value)), table: [Row.header] + rows.map(\.cells))
             }
         }
@@ -120,13 +119,19 @@ struct Keyspaces: AsyncParsableCommand {
 extension Keyspaces {
     /// One row of `keyspace list`.
     private struct Row {
-        static let header = ["KEYSPACE", "GROUP", "LEADER", "REVISION", "BYTES"]
+        static let header = [
+            "KEYSPACE", "GROUP", "LEADER", "REVISION", "BYTES", "REPLICAS", "POLICY",
+        ]
 
         let keyspace: KeyspaceSummary
         let leader: String
 
-        init(_ keyspace: KeyspaceSummary, _ members: [Member]) {
+        /// The members that hold the keyspace, or nil if all of them do.
+        let replicas: [String]?
+
+        init(_ keyspace: KeyspaceSummary, _ members: [Member], _ names: MemberNames) {
             self.keyspace = keyspace
+            replicas = keyspace.replicas.isEmpty ? nil : keyspace.replicas.map { names[$0] }
             let member = members.first { $0.id == keyspace.leader }
             leader =
                 keyspace.leader == 0
@@ -136,7 +141,8 @@ extension Keyspaces {
         var cells: [String] {
             [
                 keyspace.name, "\(keyspace.group)", leader, "\(keyspace.revision)",
-                "\(keyspace.bytes)",
+                "\(keyspace.bytes)", replicas?.joined(separator: ",") ?? "all",
+                keyspace.policy?.text ?? "-",
             ]
         }
 
@@ -145,6 +151,8 @@ extension Keyspaces {
                 "name": .text(keyspace.name), "group": .number(Int64(keyspace.group)),
                 "leader": .text(String(keyspace.leader, radix: 16)),
                 "revision": .number(keyspace.revision), "bytes": .number(Int64(keyspace.bytes)),
+                "replicas": replicas.map(OutputValue.texts) ?? .null,
+                "policy": (keyspace.policy ?? KeyspacePolicy()).value,
             ]
         }
     }

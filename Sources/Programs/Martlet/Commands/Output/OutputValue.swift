@@ -19,6 +19,8 @@ indirect enum OutputValue: Equatable {
 
     static func optional(_ text: String?) -> OutputValue { text.map { .text($0) } ?? .null }
 
+    static func texts(_ texts: [String]) -> OutputValue { .list(texts.map { .text($0) }) }
+
     static func integer(_ number: (some BinaryInteger)?) -> OutputValue {
         number.map { .number(Int64(clamping: $0)) } ?? .null
     }

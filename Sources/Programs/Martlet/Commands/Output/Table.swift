@@ -4,6 +4,16 @@ enum Table {
         for line in lines(rows) { print(line) }
     }
 
+    /// Prints a blank line and the table, unless it has no rows.
+    ///
+    /// `total` is the length of the whole list, if the server may have cut it short.
+    static func showSection(_ header: [String], _ rows: [[String]], of total: Int64 = 0) {
+        guard !rows.isEmpty else { return }
+        print("")
+        show([header] + rows)
+        if total > rows.count { print("... and \(total - Int64(rows.count)) more") }
+    }
+
     static func lines(_ rows: [[String]]) -> [String] {
         let rows = rows.map { $0.map { TerminalText.escape($0) } }
         guard let columns = rows.first?.count else { return [] }

@@ -20,7 +20,7 @@ struct CommandFailure: Error {
 
 /// The codes of docs/reference/cli.md. 64, 69 and 77 come from sysexits.h, and 124 from timeout(1).
 extension ExitCode {
-    /// `cluster status` found a node that is down.
+    /// `cluster status` found a node that is down, or `cluster health` a problem.
     static let degraded = ExitCode(2)
 
     /// The node has left its cluster permanently, so restarting it is pointless.

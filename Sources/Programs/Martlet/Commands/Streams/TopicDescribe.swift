@@ -1,11 +1,12 @@
 import ArgumentParser
 import Client
 import KafkaWire
+import KeyspaceModel
 
 extension Topics {
     struct Describe: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show a topic's partitions, leaders, offsets and settings."
+            abstract: "Show a topic's partitions, leaders, offsets, placement and settings."
         )
 
         @Argument(help: "The topic's name.")
@@ -25,13 +26,15 @@ extension Topics {
                     PartitionRow(partition: $0, start: starts[$0.index], end: ends[$0.index])
                 }
                 let settings = try await client.settings(ofTopic: name).sorted { $0.name < $1.name }
+                let policy = Self.policy(in: settings)
                 let value: OutputValue = [
                     "name": .text(name), "id": .text("\(topic.topicID)"),
                     "partitions": .list(rows.map(\.value)),
-                    "settings": .list(settings.map(\.described)),
+                    "settings": .list(settings.map(\.described)), "policy": policy.value,
                 ]
                 value.show(as: output.format) {
                     Output.message("topic \(name), ID \(topic.topicID)")
+                    if let text = policy.text { Output.message("placement: \(text)") }
                     print("")
                     Table.show([PartitionRow.header] + rows.map(\.cells))
                     print("")
@@ -41,6 +44,20 @@ extension Topics {
                     )
                 }
             }
+        }
+
+        private static func policy(in settings: [DescribeConfigsResponse.Config]) -> KeyspacePolicy
+        {
+            func value(_ name: String) -> String {
+                settings.first { $0.name == name }?.value ?? ""
+            }
+            return KeyspacePolicy(
+                replicas: Int64(value(TopicSettingOptions.replicasName)) ?? 0,
+                regions: RegionOptions.split(value(TopicSettingOptions.regionsName)).filter {
+                    !$0.isEmpty
+                },
+                leaderRegion: value(TopicSettingOptions.leaderRegionName)
+            )
         }
     }
 }

@@ -13,6 +13,7 @@ struct Topics: AsyncParsableCommand {
               martlet topic create orders -p 12 -r 3 --set retention.ms=86400000
               martlet topic describe orders
               martlet topic set orders retention.ms= --partitions 24
+              martlet topic set orders --replicas 5 --regions eu-west,eu-north
               martlet topic list -o json
             """,
         subcommands: [Create.self, List.self, Describe.self, Change.self, Delete.self]
@@ -134,8 +135,12 @@ struct Topics: AsyncParsableCommand {
     struct Change: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "set",
-            abstract: "Change a topic's settings, or add partitions.",
-            discussion: "NAME= with an empty value restores a setting's default.",
+            abstract: "Change a topic's settings, replicas or regions, or add partitions.",
+            discussion: """
+                NAME= with an empty value restores a setting's default. --replicas, --regions and \
+                --leader-region stand for the settings replication.factor, placement.regions and \
+                placement.leader.region; the replicas then move in the background.
+                """,
             aliases: ["alter"]
         )
 
@@ -147,16 +152,30 @@ struct Topics: AsyncParsableCommand {
         @Option(name: .shortAndLong, help: "The new partition count. It can only be increased.")
         var partitions: Int32?
 
+        @Option(
+            name: [.short, .long, .customLong("replication-factor")],
+            help: "The new replication factor."
+        )
+        var replicas: Int16?
+
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
         private var dryRun: Bool { confirmation.dryRun }
 
+        private var changes: [(name: String, value: String?)] {
+            var changes = settings.all.map { (name: $0.name, value: $0.value) }
+            if let replicas { changes.append((TopicSettingOptions.replicasName, "\(replicas)")) }
+            return changes
+        }
+
         func validate() throws {
-            guard !settings.all.isEmpty || partitions != nil else {
+            if replicas != nil { try settings.checkNotAssigned(TopicSettingOptions.replicasName) }
+            guard !changes.isEmpty || partitions != nil else {
                 throw ValidationError(
-                    "Nothing to change: give NAME=VALUE or --partitions N."
+                    "Nothing to change: give NAME=VALUE, --partitions, --replicas, --regions or "
+                        + "--leader-region."
                 )
             }
         }
@@ -169,10 +188,7 @@ struct Topics: AsyncParsableCommand {
                         "Changing \(setting.name) can delete records of \(name). Continue?"
                     )
                 }
-                if !settings.all.isEmpty {
-                    let settings = settings.all.map { ($0.name, $0.value) }
-                    try await client.setTopic(name, settings, isDryRun: dryRun)
-                }
+                if !changes.isEmpty { try await client.setTopic(name, changes, isDryRun: dryRun) }
                 if let partitions {
                     try await client.growTopic(name, to: partitions, isDryRun: dryRun)
                 }
