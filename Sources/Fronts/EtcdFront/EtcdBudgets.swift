@@ -3,11 +3,11 @@ internal import Synchronization
 
 /// The node-wide limits of the etcd front; all fronts of a node must share one instance.
 public final class EtcdBudgets: Sendable {
-    /// Incomplete requests, and requests on their way to another shard.
+    /// Incomplete requests, and requests on their way to another shard or node.
     let requests: ByteBudget
     let requestsInTransit: SharedLimit
 
-    /// Responses that wait for their clients, and responses on their way to another shard.
+    /// Responses that wait for their clients, and responses on their way to another shard or node.
     let responses: ByteBudget
     let responsesInTransit: SharedLimit
 
@@ -31,6 +31,11 @@ final class SharedLimit: Sendable {
     init(_ limit: Int) { self.limit = limit }
 
     var used: Int { count.load(ordering: .relaxed) }
+
+    var isExhausted: Bool { used >= limit }
+
+    /// Takes `amount` regardless of the limit, or releases it if it is negative.
+    func adjust(by amount: Int) { if amount != 0 { release(-amount) } }
 
     /// Takes `amount` unless the limit is already reached, so one reservation may overshoot it.
     ///

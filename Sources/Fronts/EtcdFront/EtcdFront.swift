@@ -13,11 +13,13 @@ public import Telemetry
 //     … turn, sync, majority, turn …
 //     EtcdFront.deliver → KVHandler → ActiveCalls → ClientConnection → EtcdSession → one flush
 //
-// Otherwise `CallInput` and `CallOutput` messages connect the two halves.
+// Otherwise `CallInput` and `CallOutput` messages connect the two halves. If the node has no replica of
+// the keyspace, the executing half is a `CallForwarder`, which relays the call to a node that has one.
 //
 //   Sessions/    HTTP/2 and HTTP/1 sessions, and the routing of their calls
 //   Calls/       the executing half: admission, dispatch, deadlines and flow control
 //   Handlers/    one handler per API family
+//   Forwarding/  calls and health checks for keyspaces on other nodes
 //   Responses/   large and streamed responses
 //   Access/      tokens and the rights that methods need
 //   Recipes/     the state machines of locks and elections
@@ -31,14 +33,18 @@ public final class EtcdFront: ProtocolFront {
     let connections: ConnectionRegistry
     let keyspaces: KeyspaceResolver
     let probes: ProbeHandler
+    let forwarding: ForwardingService
 
     /// `budgets` must be the same instance on every shard of the node.
     public init(_ host: FrontContext, settings: EtcdFrontSettings, budgets: EtcdBudgets) {
         context = ShardContext(host, settings: settings, budgets: budgets)
         connections = ConnectionRegistry(budgets)
-        dispatcher = CallDispatcher(ActiveCalls(context, connections))
+        let sender = NoteSender(context)
+        let inspector = KeyspaceInspector(sender)
+        dispatcher = CallDispatcher(ActiveCalls(context, connections), sender)
+        forwarding = ForwardingService(dispatcher, sender, inspector)
         keyspaces = KeyspaceResolver(context)
-        probes = ProbeHandler(context, keyspaces)
+        probes = ProbeHandler(context, keyspaces, inspector)
         context.router.attach(self)
     }
 
@@ -48,7 +54,10 @@ public final class EtcdFront: ProtocolFront {
         return { EtcdFront($0, settings: settings, budgets: budgets) }
     }
 
-    public var connectionCount: Int { connections.count }
+    /// The client connections, and during a shutdown also the links with other nodes' unfinished calls.
+    public var connectionCount: Int {
+        connections.count + (context.admission.isShuttingDown ? forwarding.inbound.busyCount : 0)
+    }
 
     /// Answers a request for `/version`, `/health`, `/livez`, `/readyz` or `/metrics`.
     ///
@@ -60,12 +69,15 @@ public final class EtcdFront: ProtocolFront {
     public func advance(to now: Instant) {
         context.advance(to: now)
         dispatcher.tick()
+        forwarding.tick()
         for connection in connections.all { connection.tick() }
         flush()
     }
 
     public func deliver(_ effects: ShardEffects) {
         context.turnEnded()
+        // This precedes the completions, whose refusals would say that the keyspace was dropped.
+        if !effects.droppedGroups.isEmpty { forwarding.endCalls(ofMoved: effects.droppedGroups) }
         if !effects.completions.isEmpty || !effects.watches.isEmpty {
             context.refreshLeadership()
             context.readClock()
@@ -75,26 +87,33 @@ public final class EtcdFront: ProtocolFront {
                 case WaiterClient.calls: dispatcher.complete(id, completion.result)
                 case WaiterClient.recipes: dispatcher.recipes.complete(id, completion.result)
                 case WaiterClient.probes: probes.complete(id, completion.result)
+                case WaiterClient.inspections: forwarding.inspector.complete(id, completion.result)
                 default: continue
                 }
             }
             dispatcher.deliver(effects.watches)
         }
         if !effects.droppedGroups.isEmpty { dispatcher.drop(effects.droppedGroups) }
+        if !effects.notes.isEmpty { forwarding.route(effects.notes) }
         flush()
     }
 
-    public func flush() { connections.flush() }
+    public func flush() {
+        connections.flush()
+        forwarding.flush()
+    }
 
     public func beginShutdown() {
         guard !context.admission.isShuttingDown else { return }
         context.beginShutdown()
         dispatcher.beginShutdown()
+        forwarding.inbound.beginShutdown()
         for connection in connections.all { connection.beginShutdown() }
         flush()
     }
 
     public func finishShutdown() {
+        forwarding.inbound.finishShutdown()
         for connection in connections.all { connection.finishShutdown() }
         flush()
     }
@@ -106,7 +125,7 @@ public final class EtcdFront: ProtocolFront {
             page.write(.serverID, labelled: String(context.shard.node.number, radix: 16))
             probes.counters.write(into: &page)
         }
-        page.write(.connections, UInt64(connectionCount))
+        page.write(.connections, UInt64(connections.count))
         context.counters.write(into: &page)
     }
 }

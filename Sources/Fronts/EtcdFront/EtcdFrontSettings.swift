@@ -39,6 +39,12 @@ public struct EtcdFrontSettings: Sendable {
     /// The response bytes that a call may have on their way to, or waiting on, another shard.
     var remoteWindowBytes: Int { http2.streamWritableBytes }
 
+    /// How long a forwarded call waits for a holder, and a link for its peer: six election timeouts.
+    var forwardingTimeoutNanoseconds: UInt64 { 2 * leaderlessNanoseconds }
+
+    /// How long a holder may take to accept a link before the next is tried: one election timeout.
+    var connectTimeoutNanoseconds: UInt64 { leaderlessNanoseconds / 3 }
+
     /// Lengthens the timeouts that must outlast an election, by etcd's rules.
     public mutating func allow(electionMilliseconds: Int) {
         leaderlessNanoseconds = max(

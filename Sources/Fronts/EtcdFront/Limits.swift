@@ -146,3 +146,41 @@ public enum Limits {
     /// Peer URLs of one member: each is dialled in turn.
     static let peerURLsMax = 16
 }
+
+// Forwarding between nodes. The sizes of segments, windows and messages are part of the peer protocol.
+extension Limits {
+    /// The payload of one note, so that a large response delays Raft's messages only briefly.
+    static let segmentBytesMax = 64 << 10
+
+    /// The unacknowledged bytes and segments at which a link stops transmitting.
+    static let linkWindowBytes = 1 << 20
+    static let linkWindowSegments = 1_024
+
+    /// The response bytes of a forwarded call that may wait for its client before the holder pauses it.
+    static let forwardedCallWindowBytes = 256 << 10
+
+    /// One request or response on a link; no client connection would queue a larger one.
+    static let forwardedMessageBytesMax = 256 << 20
+
+    /// The delay before unacknowledged segments are sent again; it doubles up to the maximum.
+    static let retransmitNanoseconds: UInt64 = 250_000_000
+    static let retransmitNanosecondsMax: UInt64 = 1_000_000_000
+
+    /// The longest time for which an end of a link sends nothing.
+    static let linkHeartbeatNanoseconds: UInt64 = 500_000_000
+
+    /// How long a link without calls stays open.
+    static let linkIdleNanoseconds: UInt64 = 10_000_000_000
+
+    /// The number of times that one call is sent to a holder.
+    static let forwardingAttemptsMax = 8
+
+    /// The links that one shard accepts, one for each origin and keyspace; the origin tries another holder.
+    static let inboundLinksMax = 131_072
+
+    /// The open calls of one link; further calls fail with "too many requests".
+    static let callsPerLinkMax = 262_144
+
+    /// The queries for the state of other nodes' keyspaces that one shard has open.
+    static let keyspaceQueriesMax = 131_072
+}

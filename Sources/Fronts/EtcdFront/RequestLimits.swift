@@ -2,7 +2,8 @@ public import Keyspace
 
 /// The size of the requests that a node admits, and the buffer limits that follow from it.
 ///
-/// They apply only to this node's own clients. Forwarded and committed commands are not checked.
+/// They apply to the calls that execute on this node. Other nodes' proposals and committed commands are
+/// not checked.
 public struct RequestLimits: Sendable {
     /// `--max-request-bytes`: the encoded size of a write or a transaction.
     public let requestBytes: Int

@@ -12,6 +12,7 @@ enum WaiterClient {
     static let calls: UInt32 = 0
     static let recipes: UInt32 = 1
     static let probes: UInt32 = 2
+    static let inspections: UInt32 = 3
 }
 
 /// What the parts of one shard's front share: the shard, time, counters and the other shards.
@@ -123,7 +124,8 @@ final class ShardContext {
     /// Whether this node knows a leader of a keyspace; valid on its owner and on the home shard.
     func hasLeader(_ group: GroupID) -> Bool {
         guard group == .defaultKeyspace else {
-            return owns(group) ? shard.status(group)?.leader != nil : shard.leader(of: group) != nil
+            guard let status = shard.status(group) else { return shard.leader(of: group) != nil }
+            return status.leader != nil
         }
         if !defaultLeadership.hasLeader { refreshLeadership() }
         return defaultLeadership.hasLeader
@@ -134,10 +136,8 @@ final class ShardContext {
         let term =
             if group == .defaultKeyspace {
                 defaultLeadership.term
-            } else if owns(group) {
-                shard.status(group)?.term ?? .zero
             } else {
-                shard.lastTerm(of: group)
+                shard.status(group)?.term ?? shard.lastTerm(of: group)
             }
         return ResponseHeader(
             clusterID: clusterID.number,

@@ -65,7 +65,7 @@ public final class KafkaFront: ProtocolFront {
 
     public func deliver(_ effects: ShardEffects) {
         context.publishMetadataVersion()
-        for note in effects.notes { receive(note) }
+        for note in effects.notes where FrontNoteKind(of: note.bytes) == nil { receive(note) }
         for completion in effects.streamCompletions { context.complete(completion) }
         reader.notifySubscribers(of: effects.advancedGroups, dropped: effects.droppedGroups)
         fetches.wake(effects.advancedGroups)

@@ -51,6 +51,7 @@ public struct FuzzTarget: Sendable {
     public static let all: [FuzzTarget] =
         wireTargets + etcdTargets + kafkaTargets + frontTargets + peerTargets + storageTargets
         + streamTargets + coordinatorTargets + loginTargets + configurationTargets
+        + forwardingTargets
 }
 
 /// Measures what a piece of code holds; only the fuzzer's process can.

@@ -58,6 +58,19 @@ final class Node {
         pass(milliseconds: 50)
     }
 
+    /// A member of a `TestCluster`, which carries its frames and advances its clock.
+    init(_ id: NodeID, of members: [NodeID], shardCount: Int) {
+        var settings = EtcdFrontSettings()
+        settings.passwordIterations = 1
+        let factory = EtcdFront.factory(settings)
+        memory = InMemoryNode(
+            .inMemory(id, of: members),
+            shardCount: shardCount,
+            random: FixedRandom(),
+            fronts: [{ [overrides] in factory(overrides.applied(to: $0)) }]
+        )
+    }
+
     /// The home shard and its front.
     var shard: Shard { memory.home }
     var home: EtcdFront { memory.front(EtcdFront.self) }

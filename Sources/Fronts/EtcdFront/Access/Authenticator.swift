@@ -32,14 +32,18 @@ final class Authenticator {
     {
         let right = head.method.right
         let group = right == .rootOfCluster ? .defaultKeyspace : head.group
-        // Only the member list, which needs no login, runs away from its keyspace.
-        guard context.owns(group) else { return Caller() }
-        guard let machine = context.shard.keyspace(group) else { throw ErrorMapping.keyspaceGone }
+        guard let machine = context.shard.keyspace(group) else {
+            // Such a call needs no login, or its handler accepts only the default keyspace.
+            if group != .defaultKeyspace, !head.method.needsReplica { return Caller() }
+            throw ErrorMapping.keyspaceGone
+        }
         // Callers are identified even while authentication is off, as it may be on when they are served.
         guard machine.hasUsers else { return Caller() }
         let access = machine.keyspace.access
         let login =
-            metadata.token.map { self.login(by: $0, in: group, access) }
+            metadata.token.map {
+                self.login(by: $0, in: group, access, isInUse: metadata.isTokenInUse)
+            }
             ?? Login(metadata.certificateName.flatMap { access.user(named: $0) }?.login ?? 0)
         do throws(KeyspaceError) {
             switch right {
@@ -56,15 +60,33 @@ final class Authenticator {
     }
 
     /// The login that a token stands for, or `.ended` if it is invalid or has expired.
-    func login(by token: ByteSlice, in group: GroupID, _ access: AccessTable) -> Login {
+    ///
+    /// A token does not expire while it `isInUse` on the node that forwards the call.
+    func login(
+        by token: ByteSlice,
+        in group: GroupID,
+        _ access: AccessTable,
+        isInUse: Bool = false
+    ) -> Login {
         let (key, now) = (access.tokenKey, context.now)
         if let login = tokens.login(by: token, in: group, signedBy: key, at: now) { return login }
         let lifetimeMilliseconds = Int64(Limits.tokenNanoseconds / 1_000_000)
         guard let verified = LoginToken(token, signedBy: key),
-            context.shard.groupTime(group) <= verified.issuedAt + lifetimeMilliseconds
+            isInUse || renew(token, in: group)
+                || context.shard.groupTime(group) <= verified.issuedAt + lifetimeMilliseconds
         else { return .ended }
         tokens.insert(verified.login, by: token, in: group, signedBy: key, at: now)
         return verified.login
+    }
+
+    /// Records a use of a token, and returns whether it was valid and in use on this node.
+    func renew(_ token: ByteSlice, in group: GroupID) -> Bool {
+        tokens.renew(token, in: group, at: context.now)
+    }
+
+    /// Starts to track a token that a holder has accepted; its signature is checked wherever it is used.
+    func remember(_ token: ByteSlice, in group: GroupID) {
+        tokens.insert(.ended, by: token, in: group, signedBy: .empty, at: context.now)
     }
 
     func tick() { tokens.sweep(at: context.now) }

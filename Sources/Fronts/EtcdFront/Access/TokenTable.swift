@@ -51,6 +51,14 @@ struct TokenTable {
         return use.login
     }
 
+    /// Postpones the expiry of a token, whichever key signed it; false if it is unknown or has expired.
+    mutating func renew(_ text: ByteSlice, in group: GroupID, at now: Instant) -> Bool {
+        let name = Name(group: group, text: text)
+        guard let use = uses[name], isGood(use, at: now) else { return false }
+        uses[name]?.at = now
+        return true
+    }
+
     /// One that finds no room is good for as long as it would be unused.
     mutating func insert(
         _ login: Login,

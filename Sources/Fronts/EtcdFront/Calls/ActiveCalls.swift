@@ -13,6 +13,17 @@ internal import Sessions
 ///
 /// The value stays safe to use after the call has ended.
 struct Call: Sendable {
+    enum Role: Equatable, Sendable {
+        /// The call of this node's client executes here.
+        case local
+
+        /// The call of this node's client is relayed to a node that has the keyspace.
+        case forwarding
+
+        /// The call of another node's client executes here.
+        case serving(NodeID)
+    }
+
     let id: SlotID
     let method: EtcdMethod
 
@@ -22,6 +33,7 @@ struct Call: Sendable {
     /// The caller's login in that keyspace, or in the default one if the call manages the cluster.
     let login: Login
     let request: RequestContext
+    let role: Role
 
     /// The waiter whose completions reach the call's handler.
     var waiter: Waiter { Waiter(client: WaiterClient.calls, request: id.number) }
@@ -31,6 +43,14 @@ struct Call: Sendable {
 enum CallOrigin {
     case local(ClientConnection, SlotID)
     case remote(CallAddress)
+
+    /// On another node, which knows the call by the number.
+    case peer(InboundLink, UInt64)
+
+    /// The role of a call from here that executes on this node.
+    var role: Call.Role {
+        if case .peer(let link, _) = self { .serving(link.origin) } else { .local }
+    }
 }
 
 /// The calls that execute on one shard, and the way back to their sessions.
@@ -41,7 +61,7 @@ final class ActiveCalls {
         let call: Call
         let origin: CallOrigin
 
-        /// The response bytes sent to another shard for which no credit has come back.
+        /// The response bytes sent to another shard or node for which no credit has come back.
         var uncreditedBytes = 0
 
         /// The call fails with `NOSPACE` when its alarm's proposal completes.
@@ -78,6 +98,7 @@ final class ActiveCalls {
         _ head: CallHead,
         _ login: Login,
         _ request: RequestContext,
+        as role: Call.Role,
         from origin: CallOrigin
     )
         -> Call
@@ -87,7 +108,8 @@ final class ActiveCalls {
             method: head.method,
             group: head.group,
             login: login,
-            request: request
+            request: request,
+            role: role
         )
         if case .remote(let address) = origin { remoteCalls[address] = call.id }
         entries.insert(Entry(call: call, origin: origin))
@@ -100,7 +122,8 @@ final class ActiveCalls {
     /// Reopens the window of a remote call, and returns whether that made the call writable.
     func credit(_ call: Call, byteCount: Int) -> Bool {
         let wasWritable = isWritable(call)
-        entries[call.id]?.uncreditedBytes -= byteCount
+        guard let uncredited = entries[call.id]?.uncreditedBytes else { return false }
+        entries[call.id]?.uncreditedBytes = max(0, uncredited - byteCount)
         return !wasWritable && isWritable(call)
     }
 
@@ -115,6 +138,7 @@ final class ActiveCalls {
         switch entry.origin {
         case .local(let connection, let id): return connection.isWritable(id)
         case .remote: return entry.uncreditedBytes < context.settings.remoteWindowBytes
+        case .peer: return entry.uncreditedBytes < Limits.forwardedCallWindowBytes
         }
     }
 
@@ -122,9 +146,7 @@ final class ActiveCalls {
     func reply(_ call: Call, _ response: some WireMessage) {
         switch remove(call.id) {
         case .local(let connection, let id): connection.reply(id) { response.encode(into: &$0) }
-        case .remote(let address):
-            guard !post(.reply(response.encoded), to: address) else { return }
-            post(.end(ErrorMapping.clientTooSlow), to: address)
+        case let origin?: finish(with: .reply(response.encoded), origin)
         case nil: return
         }
     }
@@ -133,7 +155,7 @@ final class ActiveCalls {
     func sendHeaders(_ call: Call) {
         switch entries[call.id]?.origin {
         case .local(let connection, let id): connection.sendHeaders(id)
-        case .remote(let address): post(.headers, to: address)
+        case let origin?: post(.headers, to: origin)
         case nil: return
         }
     }
@@ -148,7 +170,7 @@ final class ActiveCalls {
                 response.encode(into: &$0)
                 $0.slice(tail)
             }
-        case .remote(let address): stream(.message(response.encoded, tail: tail), call, to: address)
+        case let origin?: stream(.message(response.encoded, tail: tail), call, to: origin)
         case nil: return
         }
     }
@@ -159,11 +181,19 @@ final class ActiveCalls {
         switch entries[call.id]?.origin {
         case .local(let connection, let id):
             connection.sendBody(id, bytes, beginsMessage: beginsMessage)
-        case .remote(let address):
-            stream(.body(bytes, beginsMessage: beginsMessage), call, to: address)
+        case let origin?: stream(.body(bytes, beginsMessage: beginsMessage), call, to: origin)
         case nil: break
         }
         return isActive(call)
+    }
+
+    /// Passes on the output of a call that executes on another node.
+    func relay(_ output: CallOutput, of call: Call) {
+        if output.isLast {
+            if let origin = remove(call.id) { finish(with: output, origin) }
+        } else if let origin = entries[call.id]?.origin {
+            stream(output, call, to: origin)
+        }
     }
 
     /// Ends a call with exactly this status.
@@ -175,7 +205,7 @@ final class ActiveCalls {
     func end(_ origin: CallOrigin, _ status: GRPCStatus) {
         switch origin {
         case .local(let connection, let id): connection.end(id, status)
-        case .remote(let address): post(.end(status), to: address)
+        case .remote, .peer: post(.end(status), to: origin)
         }
     }
 
@@ -203,23 +233,40 @@ final class ActiveCalls {
 
     private func remove(_ id: SlotID) -> CallOrigin? {
         guard let entry = entries.remove(id) else { return nil }
-        if case .remote(let address) = entry.origin { remoteCalls[address] = nil }
+        switch entry.origin {
+        case .local: break
+        case .remote(let address): remoteCalls[address] = nil
+        case .peer(let link, let number): link.forget(number)
+        }
         if let job = jobs.remove(id) { context.cancel(job) }
         onRelease(entry.call)
         return entry.origin
     }
 
-    private func stream(_ output: CallOutput, _ call: Call, to address: CallAddress) {
+    private func stream(_ output: CallOutput, _ call: Call, to origin: CallOrigin) {
         entries[call.id]?.uncreditedBytes += output.cost
-        if !post(output, to: address) { end(call, ErrorMapping.clientTooSlow) }
+        if !post(output, to: origin) { end(call, ErrorMapping.clientTooSlow) }
     }
 
-    /// Sends output to another shard; false if the node's response budget is exhausted.
+    private func finish(with output: CallOutput, _ origin: CallOrigin) {
+        if !post(output, to: origin) { post(.end(ErrorMapping.clientTooSlow), to: origin) }
+    }
+
+    /// Sends encoded output to a session half; false if the node's response budget is exhausted.
     @discardableResult
-    private func post(_ output: CallOutput, to address: CallAddress) -> Bool {
+    private func post(_ output: CallOutput, to origin: CallOrigin) -> Bool {
         let cost = output.cost
-        guard cost == 0 || connections.reserveResponseInTransit(cost) else { return false }
-        context.router.send(to: address.shard) { $0.connections.receive(output, for: address) }
+        switch origin {
+        case .local(let connection, let id): connection.receive(output, for: id)
+        case .remote(let address):
+            guard cost == 0 || connections.reserveResponseInTransit(cost) else { return false }
+            context.router.send(to: address.shard) { $0.connections.receive(output, for: address) }
+        case .peer(let link, let number):
+            guard cost <= Limits.forwardedMessageBytesMax,
+                cost == 0 || !context.budgets.responsesInTransit.isExhausted
+            else { return false }
+            link.send(.output(output), of: number)
+        }
         return true
     }
 }
@@ -288,8 +335,17 @@ extension ActiveCalls {
         return (try? machine.keyspace.authorize(events, by: call.login)) != nil
     }
 
+    /// Whether the node that the client is connected to is a learner.
+    func isOnLearner(_ call: Call) -> Bool {
+        guard case .serving(let origin) = call.role else { return context.isLearner }
+        return context.members.contains { $0.id == origin && $0.isLearner }
+    }
+
+    /// The response header, which names the member that the client is connected to.
     func header(_ call: Call, revision: Int64) -> ResponseHeader {
-        context.header(revision: revision, of: call.group)
+        var header = context.header(revision: revision, of: call.group)
+        if case .serving(let origin) = call.role { header.memberID = origin.number }
+        return header
     }
 
     /// The response header at the keyspace's current revision.

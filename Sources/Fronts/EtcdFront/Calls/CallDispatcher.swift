@@ -12,9 +12,11 @@ final class CallDispatcher {
     let calls: ActiveCalls
     let recipes: RecipeRunner
     let watch: WatchHandler
+    let forwarder: CallForwarder
 
     private let context: ShardContext
     private let authenticator: Authenticator
+    private let locator: KeyspaceLocator
     private let timers: CallTimers
     private let responses: ResponseWriter
     private let kv: KVHandler
@@ -29,10 +31,12 @@ final class CallDispatcher {
     /// joined may not know yet that authentication is enabled.
     private var managementRequests = SlotMap<ByteSlice>()
 
-    init(_ calls: ActiveCalls) {
+    init(_ calls: ActiveCalls, _ sender: NoteSender) {
         self.calls = calls
         context = calls.context
         authenticator = Authenticator(context)
+        locator = KeyspaceLocator(context)
+        forwarder = CallForwarder(calls, authenticator, sender)
         timers = CallTimers(calls)
         responses = ResponseWriter(calls)
         recipes = RecipeRunner(calls)
@@ -58,11 +62,20 @@ final class CallDispatcher {
     /// Admits a call and returns its ID, or ends its session half with an error and returns nil.
     @discardableResult
     func open(_ head: CallHead, _ metadata: some CallMetadata, from origin: CallOrigin) -> SlotID? {
+        let role = origin.role
+        if head.group != .defaultKeyspace, role == .local, head.method.needsReplica,
+            locator.shouldForward(head.group)
+        {
+            return forward(head, StoredCallMetadata(metadata, for: head.method), from: origin)
+        }
         let call: Call
         do throws(GRPCStatus) {
             let caller = try authenticator.authenticate(head, metadata)
-            let request = try admit(head, metadata, caller.principal)
-            call = calls.insert(head, caller.login, request, from: origin)
+            if !context.hasLeader(head.group), metadata.requiresLeader {
+                throw ErrorMapping.noLeader
+            }
+            let request = try admit(head, caller.principal)
+            call = calls.insert(head, caller.login, request, as: role, from: origin)
         } catch {
             calls.end(origin, error)
             return nil
@@ -83,7 +96,9 @@ final class CallDispatcher {
     /// Handles a request that lies in a local session's input; only the KV service avoids a copy.
     func receive(_ id: SlotID, inPlace message: UnsafeRawBufferPointer) {
         guard let call = calls[id] else { return }
-        guard call.method.family != .kv else { return kv.receive(call, inPlace: message) }
+        if call.method.family == .kv, call.role == .local {
+            return kv.receive(call, inPlace: message)
+        }
         receive(call, ByteSlice(copying: message))
     }
 
@@ -105,6 +120,15 @@ final class CallDispatcher {
         case .credit(let count): if calls.credit(call, byteCount: count) { resume(call.id) }
         case .cancel: calls.cancel(call.id)
         }
+    }
+
+    /// Handles a request that has its own storage.
+    func receive(_ call: Call, _ message: ByteSlice) {
+        guard call.method.right == .rootOfCluster else {
+            return handler(of: call).receive(call, message)
+        }
+        managementRequests.insert(message, for: call.id)
+        calls.requestRead(call, of: .defaultKeyspace)
     }
 
     func halfClose(_ id: SlotID) {
@@ -141,12 +165,14 @@ final class CallDispatcher {
         watch.tick()
         recipes.tick()
         cluster.tick()
+        forwarder.tick()
         authenticator.tick()
     }
 
-    /// Ends the calls of keyspaces that have been dropped.
+    /// Cleans up after replicas that have left this shard, and ends the calls of dropped keyspaces.
     func drop(_ groups: [GroupID]) {
-        for call in calls.all where groups.contains(call.group) && call.method != .dropKeyspace {
+        let deleted = groups.filter { !locator.isPlaced($0) }
+        for call in calls.all where deleted.contains(call.group) && call.method != .dropKeyspace {
             calls.end(call, ErrorMapping.keyspaceGone)
         }
         recipes.drop(groups)
@@ -157,14 +183,32 @@ final class CallDispatcher {
         for call in calls.all where calls.isActive(call) { handler(of: call).shutDown(call) }
     }
 
-    private func handler(of call: Call) -> any CallHandler { handlers[Int(call.method.rawValue)] }
+    private func handler(of call: Call) -> any CallHandler {
+        call.role == .forwarding ? forwarder : handlers[Int(call.method.rawValue)]
+    }
+
+    /// Admits a call for relaying; the node that executes it authenticates it and checks for a leader.
+    private func forward(
+        _ head: CallHead,
+        _ metadata: StoredCallMetadata,
+        from origin: CallOrigin
+    ) -> SlotID? {
+        do throws(GRPCStatus) {
+            let request = try admit(head, .anonymous)
+            let call = calls.insert(head, .none, request, as: .forwarding, from: origin)
+            timers.trackDeadline(of: call)
+            forwarder.begin(call, metadata)
+            return call.id
+        } catch {
+            calls.end(origin, error)
+            return nil
+        }
+    }
 
     private func admit(
         _ head: CallHead,
-        _ metadata: some CallMetadata,
         _ principal: Principal
     ) throws(GRPCStatus) -> RequestContext {
-        if !context.hasLeader(head.group), metadata.requiresLeader { throw ErrorMapping.noLeader }
         do throws(AdmissionError) {
             return try context.admission.admit(
                 principal,
@@ -177,14 +221,6 @@ final class CallDispatcher {
             case .authenticationRequired: throw ErrorMapping.status(of: .access(.notLoggedIn))
             }
         }
-    }
-
-    private func receive(_ call: Call, _ message: ByteSlice) {
-        guard call.method.right == .rootOfCluster else {
-            return handler(of: call).receive(call, message)
-        }
-        managementRequests.insert(message, for: call.id)
-        calls.requestRead(call, of: .defaultKeyspace)
     }
 
     private func release(_ call: Call) {

@@ -35,9 +35,14 @@ protocol CallMetadata {
 
     /// The request's authority, unless a header selected the keyspace.
     var keyspaceAuthority: String? { get }
+
+    /// Whether the node that forwards the call has seen its token in use; never set by a client.
+    var isTokenInUse: Bool { get }
 }
 
 extension CallMetadata {
+    var isTokenInUse: Bool { false }
+
     var token: ByteSlice? {
         guard let value = authorization else { return nil }
         let scheme: ByteSlice = "Bearer "
@@ -47,11 +52,12 @@ extension CallMetadata {
 }
 
 /// Metadata that no longer depends on its session.
-struct StoredCallMetadata: CallMetadata, Sendable {
+struct StoredCallMetadata: CallMetadata, Equatable, Sendable {
     var authorization: ByteSlice?
     var certificateName: String?
     var requiresLeader = false
     var keyspaceAuthority: String?
+    var isTokenInUse = false
 }
 
 extension StoredCallMetadata {
@@ -88,7 +94,7 @@ enum CallInput: Sendable {
 }
 
 /// A message from the executing half; `reply` and `end` are the last of their call.
-enum CallOutput: Sendable {
+enum CallOutput: Equatable, Sendable {
     case headers
 
     /// One message of a stream: its encoded fields, then further fields that other streams share.
@@ -107,6 +113,13 @@ enum CallOutput: Sendable {
         case .message(let bytes, let tail): Limits.hopOverheadBytes + bytes.count + tail.count
         case .body(let bytes, _), .reply(let bytes): Limits.hopOverheadBytes + bytes.count
         case .headers, .end: 0
+        }
+    }
+
+    var isLast: Bool {
+        switch self {
+        case .reply, .end: true
+        case .headers, .message, .body: false
         }
     }
 }

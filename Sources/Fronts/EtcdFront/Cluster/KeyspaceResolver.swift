@@ -10,7 +10,7 @@ internal import Sessions
 final class KeyspaceResolver {
     private let context: ShardContext
 
-    /// The groups that their owners are known to have created.
+    /// The groups that their owners are known to serve.
     private var confirmed: Set<GroupID> = []
 
     init(_ context: ShardContext) { self.context = context }
@@ -23,7 +23,7 @@ final class KeyspaceResolver {
         guard KeyspaceName.isSound(name) else { throw ErrorMapping.malformed(name) }
         let group = context.shard.metadata?.keyspace(named: name)?.group
         if let group, !context.owns(group) { return confirmed.contains(group) ? group : nil }
-        if let group, context.shard.keyspace(group) != nil { return group }
+        if let group, Self.isServed(group, context) { return group }
         if context.isHome { throw ErrorMapping.unknown(keyspace: name) }
         return nil
     }
@@ -47,6 +47,11 @@ final class KeyspaceResolver {
         }
     }
 
+    /// Whether the group's owner has a replica of the keyspace, or knows which nodes have one.
+    private static func isServed(_ group: GroupID, _ owner: ShardContext) -> Bool {
+        owner.shard.keyspace(group) != nil || KeyspaceLocator(owner).isPlaced(group)
+    }
+
     /// On the home shard, replies with the keyspace's group once its owner has it.
     private static func confirm(
         _ name: String,
@@ -58,9 +63,9 @@ final class KeyspaceResolver {
         }
         let version = home.shard.metadataVersion
         home.ask(home.owner(of: group)) { front, reply in
-            let shard = front.context.shard
-            guard shard.keyspace(group) == nil else { return reply(true) }
-            front.context.awaitMetadata(version: version) { reply(shard.keyspace(group) != nil) }
+            let owner = front.context
+            guard !Self.isServed(group, owner) else { return reply(true) }
+            owner.awaitMetadata(version: version) { reply(Self.isServed(group, owner)) }
         } completion: { (exists: Bool) in
             reply(exists ? group : nil)
         }

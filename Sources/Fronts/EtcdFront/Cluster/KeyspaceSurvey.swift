@@ -5,9 +5,11 @@ internal import KeyspaceModel
 internal import Model
 internal import Sessions
 
-/// The state of one keyspace on the shard that owns it.
+/// The state of one keyspace, from this node's replica or else from a holder's.
 struct KeyspaceState: Sendable {
     var summary: KeyspaceSummary
+
+    /// Whether the keyspace is on every member and is halted, so that it cannot take a new one.
     var isHalted: Bool
 }
 
@@ -31,14 +33,10 @@ final class KeyspaceSurvey {
         let version = context.shard.metadataVersion
         for target in context.router.shards {
             let owned = keyspaces.filter { context.owner(of: $0.group) == target }
-            guard target != .home else {
-                survey.add(owned.map { state(of: $0, on: context.shard) })
-                continue
-            }
             context.ask(target) { front, reply in
-                let shard = front.context.shard
-                front.context.awaitMetadata(version: version) {
-                    reply(owned.map { state(of: $0, on: shard) })
+                guard target != .home else { return Self.collect(owned, on: front, reply) }
+                front.context.awaitMetadata(version: version) { [unowned front] in
+                    Self.collect(owned, on: front, reply)
                 }
             } completion: {
                 survey.add($0)
@@ -57,15 +55,39 @@ final class KeyspaceSurvey {
         if missingShardCount == 0 { completion(states) }
     }
 
-    private static func state(of record: KeyspaceRecord, on shard: Shard) -> KeyspaceState {
-        let keyspace = shard.keyspace(record.group)?.keyspace
-        let summary = KeyspaceSummary(
+    /// Runs on the shard that owns the keyspaces; one that no holder reports on has an empty summary.
+    private static func collect(
+        _ keyspaces: [KeyspaceRecord],
+        on front: EtcdFront,
+        _ completion: @escaping ([KeyspaceState]) -> Void
+    ) {
+        let (shard, locator) = (front.context.shard, KeyspaceLocator(front.context))
+        let results = ResultCollector(count: keyspaces.count, completion: completion)
+        for (slot, record) in keyspaces.enumerated() {
+            let group = record.group
+            let isPlaced = locator.isPlaced(group)
+            guard isPlaced, !locator.hasUsableReplica(of: group) else {
+                let summary = KeyspaceSummary(record, KeyspaceReport(of: group, on: shard))
+                let isHalted = !isPlaced && shard.isHalted(group)
+                results.set(KeyspaceState(summary: summary, isHalted: isHalted), at: slot)
+                continue
+            }
+            front.forwarding.inspector.inspect(group, isLinearizable: false) { report in
+                let summary = KeyspaceSummary(record, report ?? KeyspaceReport())
+                results.set(KeyspaceState(summary: summary, isHalted: false), at: slot)
+            }
+        }
+    }
+}
+
+extension KeyspaceSummary {
+    fileprivate init(_ record: KeyspaceRecord, _ report: KeyspaceReport) {
+        self.init(
             name: record.name,
             group: record.group.number,
-            leader: shard.status(record.group)?.leader?.number ?? 0,
-            revision: keyspace?.revision.number ?? 0,
-            bytes: Int64(keyspace?.byteCount ?? 0)
+            leader: report.leader?.number ?? 0,
+            revision: report.revision,
+            bytes: report.byteCount
         )
-        return KeyspaceState(summary: summary, isHalted: shard.isHalted(record.group))
     }
 }

@@ -91,7 +91,7 @@ final class KVHandler: CallHandler {
             guard !request.isFiltered else { return calls.fail(call, ErrorMapping.filters) }
         }
         if request.serializable { return read(call, request) }
-        if calls.context.isLearner { return calls.fail(call, ErrorMapping.learner) }
+        if calls.isOnLearner(call) { return calls.fail(call, ErrorMapping.learner) }
         pendingReads.insert(.range(request), for: call.id)
         calls.requestRead(call, of: call.group)
     }

@@ -77,7 +77,7 @@ final class MaintenanceHandler: CallHandler {
             raftAppliedIndex: status.appliedIndex.number,
             errors: errors,
             dbSizeInUse: size,
-            isLearner: context.isLearner,
+            isLearner: calls.isOnLearner(call),
             storageVersion: ServerVersion.storage,
             dbSizeQuota: context.shard.quotaBytes.map { Int64($0) } ?? -1,
             downgradeInfo: DowngradeInfo()

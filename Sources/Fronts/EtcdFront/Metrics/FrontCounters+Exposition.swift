@@ -8,6 +8,7 @@ extension FrontCounters {
         page.write(.events, events)
         page.write(.clientReceivedBytes, receivedBytes)
         page.write(.clientSentBytes, sentBytes)
+        page.write(.forwardedCalls, forwardedCalls)
         writeCalls(into: &page)
     }
 

@@ -10,6 +10,7 @@ struct FrontCounters {
     var receivedBytes: UInt64 = 0
     var sentBytes: UInt64 = 0
     var events: UInt64 = 0
+    var forwardedCalls: UInt64 = 0
 
     private(set) var started = Self.oneEach
     private(set) var messagesReceived = Self.oneEach

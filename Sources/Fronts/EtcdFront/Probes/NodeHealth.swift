@@ -5,13 +5,22 @@ internal import KeyspaceModel
 struct NodeHealth: Equatable {
     var hasLeader: Bool
     var isLearner: Bool
-    var alarms = AlarmTable()
 
-    var isCorrupt: Bool { alarms.isCorrupt }
+    /// The names of the active alarms.
+    var alarms: [String] = []
+
+    var isCorrupt: Bool { alarms.contains(AlarmType.corrupt.name) }
 
     /// The first alarm whose name is not excluded; nil if there is none.
     func alarm(excluding excluded: [String]) -> String? {
-        alarms.members.map(\.alarm.name).first { !excluded.contains($0) }
+        alarms.first { !excluded.contains($0) }
+    }
+}
+
+extension AlarmTable {
+    /// The names of the active alarms, each once.
+    var names: [String] {
+        members.map(\.alarm.name).reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
     }
 }
 

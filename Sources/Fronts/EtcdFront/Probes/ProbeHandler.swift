@@ -5,7 +5,7 @@ internal import Telemetry
 
 /// Serves the monitoring endpoints.
 ///
-/// A health check runs on the shard that owns its keyspace.
+/// A health check runs on the shard that owns its keyspace, which asks a holder if the node has no replica.
 final class ProbeHandler {
     /// A health check that waits for a linearizable read.
     private struct PendingCheck {
@@ -19,9 +19,11 @@ final class ProbeHandler {
 
     private let context: ShardContext
     private let keyspaces: KeyspaceResolver
+    private let inspector: KeyspaceInspector
     private var pending = SlotTable<PendingCheck>()
 
-    init(_ context: ShardContext, _ keyspaces: KeyspaceResolver) {
+    init(_ context: ShardContext, _ keyspaces: KeyspaceResolver, _ inspector: KeyspaceInspector) {
+        self.inspector = inspector
         self.context = context
         self.keyspaces = keyspaces
     }
@@ -69,6 +71,9 @@ final class ProbeHandler {
         in group: GroupID,
         reply: @escaping (ProbeResponse) -> Void
     ) {
+        guard !KeyspaceLocator(context).shouldForward(group) else {
+            return checkHolder(route, in: group, reply: reply)
+        }
         context.refreshLeadership()
         let health = health(of: group)
         guard route.needsRead(health), health.hasLeader else {
@@ -80,11 +85,28 @@ final class ProbeHandler {
         context.requestTurn()
     }
 
+    private func checkHolder(
+        _ route: ProbeRoute,
+        in group: GroupID,
+        reply: @escaping (ProbeResponse) -> Void
+    ) {
+        let own = NodeHealth(hasLeader: false, isLearner: context.isLearner)
+        guard route.dependsOnReplica else { return reply(route.response(own, readFailure: nil)) }
+        inspector.inspect(group, isLinearizable: route.needsRead(own)) { report in
+            var health = own
+            health.hasLeader = report?.leader != nil
+            health.alarms = report?.alarms ?? []
+            let failure =
+                report == nil ? ErrorMapping.noReplicaAvailable.message : report?.readFailure
+            reply(route.response(health, readFailure: failure))
+        }
+    }
+
     private func health(of group: GroupID) -> NodeHealth {
         NodeHealth(
             hasLeader: context.hasLeader(group),
             isLearner: context.isLearner,
-            alarms: context.shard.keyspace(group)?.keyspace.alarms ?? AlarmTable()
+            alarms: context.shard.keyspace(group)?.keyspace.alarms.names ?? []
         )
     }
 

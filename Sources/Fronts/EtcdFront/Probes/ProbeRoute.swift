@@ -76,6 +76,12 @@ enum ProbeRoute: Equatable {
         }
     }
 
+    /// Whether the answer depends on the state of a replica; liveness does not.
+    var dependsOnReplica: Bool {
+        guard case .probe(let probe) = self else { return isPerKeyspace }
+        return probe.checks.contains(.dataCorruption) || probe.checks.contains(.linearizableRead)
+    }
+
     /// Whether the answer depends on a linearizable read.
     func needsRead(_ health: NodeHealth) -> Bool {
         switch self {

@@ -2,7 +2,8 @@
 extension Metric {
     static var ours: [Metric] {
         [
-            build, connections, turns, turnTimes, loopHolds, journalBatches, journalWrites,
+            build, connections, forwardedCalls, turns, turnTimes, loopHolds, journalBatches,
+            journalWrites,
             journalEntriesCarried, storageFull, diskPressure, groups, groupsAwake, groupsDamaged,
             groupsHalted,
             scrubbedBytes, scrubDamages, groupsRepaired,
@@ -21,6 +22,11 @@ extension Metric {
         "martlet_connections",
         .gauge,
         "Open client connections on the etcd and HTTP ports."
+    )
+    public static let forwardedCalls = Metric(
+        "martlet_forwarded_calls_total",
+        .counter,
+        "etcd calls that this node forwarded to a node with a replica of their keyspace."
     )
     public static let turns = Metric(
         "martlet_shard_turns_total",

@@ -1,0 +1,224 @@
+internal import Bytes
+internal import EtcdWire
+internal import Groups
+internal import Model
+internal import Sessions
+
+/// The handler of calls whose keyspace has no usable replica on this node: it relays them to a holder.
+///
+/// A call is sent to another holder only if the first has declined it, or if it changes nothing and the
+/// client has seen no response. A write is therefore executed at most once.
+final class CallForwarder: CallHandler {
+    private struct Forwarded {
+        let metadata: StoredCallMetadata
+
+        /// Nil while the call waits for a link, which it does until `giveUpAt`.
+        var link: OutboundLinks.Link?
+        var giveUpAt = Instant.zero
+        var attemptCount = 0
+
+        /// The client's input, kept for another attempt; nil once the holder has responded.
+        var replay: [ForwardedRequest.Content]? = []
+        var replayBytes = 0
+
+        /// The cost of the responses for which the holder has not been given credit.
+        var uncreditedBytes = 0
+    }
+
+    let links: OutboundLinks
+
+    private let calls: ActiveCalls
+    private let context: ShardContext
+    private let authenticator: Authenticator
+    private let locator: KeyspaceLocator
+    private var forwarded = SlotMap<Forwarded>()
+
+    /// The calls without a link, oldest first; those that have ended stay until the next tick.
+    private var waiting: [Call] = []
+
+    /// The sum of `replayBytes` for each keyspace; no entry is zero.
+    private var replayBytesOfGroup: [GroupID: Int] = [:]
+
+    init(_ calls: ActiveCalls, _ authenticator: Authenticator, _ sender: NoteSender) {
+        self.calls = calls
+        self.authenticator = authenticator
+        context = calls.context
+        locator = KeyspaceLocator(context)
+        links = OutboundLinks(sender)
+        links.onConnect = { [unowned self] group in retryWaiting { $0.group == group } }
+        links.onResponse = { [unowned self] in receive($0, on: $1) }
+        links.onFailure = { [unowned self] in failCalls(on: $0) }
+    }
+
+    /// Starts to forward a call that was admitted without authentication.
+    func begin(_ call: Call, _ metadata: StoredCallMetadata) {
+        context.counters.forwardedCalls &+= 1
+        var metadata = metadata
+        metadata.isTokenInUse = renewToken(of: metadata, in: call.group)
+        forwarded.insert(Forwarded(metadata: metadata), for: call.id)
+        let cost = Limits.hopOverheadBytes + (metadata.authorization?.count ?? 0)
+        if retain(cost, for: call) { startAttempt(call) }
+    }
+
+    func receive(_ call: Call, _ message: ByteSlice) {
+        guard let metadata = forwarded[call.id]?.metadata else { return }
+        // As on a holder, each renewal counts as a use of the stream's token.
+        if call.method == .leaseKeepAlive { _ = renewToken(of: metadata, in: call.group) }
+        guard message.count < Limits.forwardedMessageBytesMax - Limits.hopOverheadBytes else {
+            return calls.fail(call, ErrorMapping.status(of: Refusal.commandTooLarge))
+        }
+        if retain(CallInput.message(message).cost, for: call) { send(.message(message), of: call) }
+    }
+
+    func halfClose(_ call: Call) { send(.halfClose, of: call) }
+
+    func resume(_ call: Call) { sendCredit(call) }
+
+    func shutDown(_ call: Call) {
+        guard call.method.streamsRequests || call.method.waitsIndefinitely else { return }
+        calls.end(call, ErrorMapping.stopped)
+    }
+
+    func release(_ call: Call) {
+        detach(call)?.send(.cancel, of: call)
+        discardReplay(of: call)
+        forwarded.remove(call.id)
+    }
+
+    func tick() {
+        links.tick()
+        if !waiting.isEmpty { retryWaiting { _ in true } }
+    }
+
+    private func renewToken(of metadata: StoredCallMetadata, in group: GroupID) -> Bool {
+        metadata.token.map { authenticator.renew($0, in: group) } ?? false
+    }
+
+    /// Accounts for client input; if there is no room for it, the call fails and the result is false.
+    private func retain(_ cost: Int, for call: Call) -> Bool {
+        guard let state = forwarded[call.id] else { return false }
+        let retained = replayBytesOfGroup[call.group, default: 0]
+        guard max(retained, state.link?.bufferedBytes ?? 0) < context.settings.limits.gatheredBytes,
+            !context.budgets.requestsInTransit.isExhausted
+        else {
+            calls.fail(call, ErrorMapping.tooManyRequests)
+            return false
+        }
+        guard state.replay != nil else { return true }
+        forwarded[call.id]?.replayBytes += cost
+        replayBytesOfGroup[call.group] = retained + cost
+        context.budgets.requestsInTransit.adjust(by: cost)
+        return true
+    }
+
+    private func discardReplay(of call: Call) {
+        guard forwarded[call.id]?.replay != nil, let cost = forwarded[call.id]?.replayBytes else {
+            return
+        }
+        forwarded[call.id]?.replay = nil
+        let rest = replayBytesOfGroup[call.group, default: 0] - cost
+        replayBytesOfGroup[call.group] = rest == 0 ? nil : rest
+        context.budgets.requestsInTransit.release(cost)
+    }
+
+    private func send(_ content: ForwardedRequest.Content, of call: Call) {
+        forwarded[call.id]?.replay?.append(content)
+        forwarded[call.id]?.link?.send(content, of: call)
+    }
+
+    private func startAttempt(_ call: Call) {
+        guard let count = forwarded[call.id]?.attemptCount, count < Limits.forwardingAttemptsMax
+        else { return calls.end(call, ErrorMapping.noReplicaAvailable) }
+        forwarded[call.id]?.attemptCount += 1
+        forwarded[call.id]?.giveUpAt = context.now + context.settings.forwardingTimeoutNanoseconds
+        if !attach(call) { waiting.append(call) }
+    }
+
+    /// Sends the call and its input so far; false if its keyspace has no link yet.
+    private func attach(_ call: Call) -> Bool {
+        guard let state = forwarded[call.id], let link = links.link(to: call.group) else {
+            return false
+        }
+        forwarded[call.id]?.link = link
+        link.callCount += 1
+        let now = context.moment
+        let open = ForwardedRequest.Open(
+            path: call.method.path,
+            timeoutNanoseconds: call.request.deadline.map { max($0, now).number - now.number },
+            metadata: state.metadata
+        )
+        link.send(.open(open), of: call)
+        for content in state.replay ?? [] { link.send(content, of: call) }
+        return true
+    }
+
+    @discardableResult
+    private func detach(_ call: Call) -> OutboundLinks.Link? {
+        guard let link = forwarded[call.id]?.link else { return nil }
+        forwarded[call.id]?.link = nil
+        link.callCount -= 1
+        return link
+    }
+
+    private func retryWaiting(where isDue: (Call) -> Bool) {
+        let candidates = waiting
+        waiting = []
+        for call in candidates {
+            guard let giveUpAt = forwarded[call.id]?.giveUpAt else { continue }
+            if !isDue(call) {
+                waiting.append(call)
+            } else if !locator.isPlaced(call.group) {
+                calls.end(call, ErrorMapping.keyspaceGone)
+            } else if context.now >= giveUpAt {
+                calls.end(call, ErrorMapping.noReplicaAvailable)
+            } else if !attach(call) {
+                waiting.append(call)
+            }
+        }
+    }
+
+    private func receive(_ response: ForwardedResponse, on link: OutboundLinks.Link) {
+        guard let call = calls[SlotID(number: response.call)], forwarded[call.id]?.link === link
+        else { return }
+        switch response.content {
+        case .tokenAccepted:
+            if let token = forwarded[call.id]?.metadata.token {
+                authenticator.remember(token, in: call.group)
+            }
+        case .declined:
+            detach(call)
+            links.retire(link)
+            guard forwarded[call.id]?.replay != nil else {
+                return calls.end(call, ErrorMapping.replicaLost)
+            }
+            startAttempt(call)
+        case .output(let output):
+            discardReplay(of: call)
+            if output.isLast { detach(call) }
+            calls.relay(output, of: call)
+            forwarded[call.id]?.uncreditedBytes += output.cost
+            sendCredit(call)
+        }
+    }
+
+    /// Credit goes back in halves of the window, and only while the client keeps up.
+    private func sendCredit(_ call: Call) {
+        guard let count = forwarded[call.id]?.uncreditedBytes,
+            count >= Limits.forwardedCallWindowBytes / 2, calls.isWritable(call)
+        else { return }
+        forwarded[call.id]?.uncreditedBytes = 0
+        forwarded[call.id]?.link?.send(.credit(count), of: call)
+    }
+
+    private func failCalls(on link: OutboundLinks.Link) {
+        for id in forwarded.ids where forwarded[id]?.link === link {
+            guard let call = calls[id] else { continue }
+            detach(call)
+            if call.method.isSafeToRepeat, forwarded[id]?.replay != nil {
+                startAttempt(call)
+            } else {
+                calls.end(call, ErrorMapping.replicaLost)
+            }
+        }
+    }
+}

@@ -1,0 +1,152 @@
+internal import Bytes
+internal import HTTP2Wire
+
+// The messages of a link's two streams. Each is the call's number, one byte for the kind and then the
+// kind's fields. The origin chooses the number.
+
+/// A message from the origin to the holder.
+struct ForwardedRequest: Equatable, Sendable {
+    /// The start of a call, with the credentials by which the holder authenticates the caller.
+    struct Open: Equatable, Sendable {
+        /// The method's gRPC path, because method numbers differ between versions.
+        var path: String
+
+        /// The time that is left until the client's deadline.
+        var timeoutNanoseconds: UInt64?
+        var metadata: StoredCallMetadata
+    }
+
+    enum Content: Equatable, Sendable {
+        case open(Open)
+        case message(ByteSlice)
+        case halfClose
+
+        /// The client has taken responses of this `CallOutput.cost`.
+        case credit(Int)
+        case cancel
+    }
+
+    var call: UInt64
+    var content: Content
+}
+
+/// A message from the holder to the origin.
+struct ForwardedResponse: Equatable, Sendable {
+    enum Content: Equatable, Sendable {
+        case output(CallOutput)
+
+        /// The call's token is valid, so the origin may track its use.
+        case tokenAccepted
+
+        /// The call was not started, so the origin may send it to another holder.
+        case declined
+    }
+
+    var call: UInt64
+    var content: Content
+}
+
+extension ForwardedRequest {
+    private enum Kind: UInt8 {
+        case open = 1
+        case message, halfClose, credit, cancel
+    }
+
+    init(decoding bytes: ByteSlice) throws(DecodeError) {
+        var reader = ByteReader(bytes)
+        call = try reader.varint()
+        switch try reader.enumeration(Kind.self) {
+        case .open:
+            let path = try reader.lengthPrefixed().text
+            let timeout: UInt64? = try reader.flag() ? reader.varint() : nil
+            var metadata = StoredCallMetadata()
+            metadata.authorization = try reader.optionalBytes()
+            metadata.certificateName = try reader.optionalBytes()?.text
+            metadata.requiresLeader = try reader.flag()
+            metadata.isTokenInUse = try reader.flag()
+            content = .open(Open(path: path, timeoutNanoseconds: timeout, metadata: metadata))
+        case .message: content = .message(try reader.slice(reader.remaining))
+        case .halfClose: content = .halfClose
+        case .credit: content = .credit(Int(clamping: try reader.varint()))
+        case .cancel: content = .cancel
+        }
+    }
+
+    var encoded: ByteSlice {
+        var writer = ByteWriter(capacity: 64)
+        writer.varint(call)
+        switch content {
+        case .open(let open):
+            writer.byte(Kind.open.rawValue)
+            writer.lengthPrefixed(ByteSlice(open.path))
+            writer.flag(open.timeoutNanoseconds != nil)
+            if let timeout = open.timeoutNanoseconds { writer.varint(timeout) }
+            writer.optionalBytes(open.metadata.authorization)
+            writer.optionalBytes(open.metadata.certificateName.map { ByteSlice($0) })
+            writer.flag(open.metadata.requiresLeader)
+            writer.flag(open.metadata.isTokenInUse)
+        case .message(let message):
+            writer.byte(Kind.message.rawValue)
+            writer.slice(message)
+        case .halfClose: writer.byte(Kind.halfClose.rawValue)
+        case .credit(let count):
+            writer.byte(Kind.credit.rawValue)
+            writer.varint(UInt64(count))
+        case .cancel: writer.byte(Kind.cancel.rawValue)
+        }
+        return writer.slice
+    }
+}
+
+extension ForwardedResponse {
+    private enum Kind: UInt8 {
+        case headers = 1
+        case message, body, reply, end, tokenAccepted, declined
+    }
+
+    /// Decodes a response; a stream's message arrives with its tail appended.
+    init(decoding bytes: ByteSlice) throws(DecodeError) {
+        var reader = ByteReader(bytes)
+        call = try reader.varint()
+        switch try reader.enumeration(Kind.self) {
+        case .headers: content = .output(.headers)
+        case .message: content = .output(.message(try reader.slice(reader.remaining), tail: .empty))
+        case .body:
+            let beginsMessage = try reader.flag()
+            let body = try reader.slice(reader.remaining)
+            content = .output(.body(body, beginsMessage: beginsMessage))
+        case .reply: content = .output(.reply(try reader.slice(reader.remaining)))
+        case .end:
+            let code = GRPCStatusCode(rawValue: Int32(try reader.byte()))
+            content = .output(.end(GRPCStatus(code, try reader.lengthPrefixed().text)))
+        case .tokenAccepted: content = .tokenAccepted
+        case .declined: content = .declined
+        }
+    }
+
+    var encoded: ByteSlice {
+        var writer = ByteWriter(capacity: 64)
+        writer.varint(call)
+        switch content {
+        case .output(.headers): writer.byte(Kind.headers.rawValue)
+        case .output(.message(let message, let tail)):
+            writer.byte(Kind.message.rawValue)
+            writer.slice(message)
+            writer.slice(tail)
+        case .output(.body(let body, let beginsMessage)):
+            writer.byte(Kind.body.rawValue)
+            writer.flag(beginsMessage)
+            writer.slice(body)
+        case .output(.reply(let message)):
+            writer.byte(Kind.reply.rawValue)
+            writer.slice(message)
+        case .output(.end(let status)):
+            writer.byte(Kind.end.rawValue)
+            writer.byte(UInt8(clamping: status.code.rawValue))
+            writer.lengthPrefixed(ByteSlice(status.message))
+        case .tokenAccepted: writer.byte(Kind.tokenAccepted.rawValue)
+        case .declined: writer.byte(Kind.declined.rawValue)
+        }
+        return writer.slice
+    }
+}

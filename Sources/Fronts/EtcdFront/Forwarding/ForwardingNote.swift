@@ -1,0 +1,161 @@
+internal import Bytes
+internal import Model
+internal import Sessions
+
+/// A peer note between an origin, which has a keyspace's client, and a holder, which has a replica.
+///
+/// The encoding is the `FrontNoteKind`, the group, the ID, one byte for the body's kind and then the
+/// body's fields. Numbers are varints, and byte strings have a varint length.
+struct ForwardingNote: Equatable, Sendable {
+    enum Body: Equatable, Sendable {
+        /// The origin asks for a link.
+        case connect
+
+        /// The holder has created the link. It never issues a token twice, even across restarts.
+        case accept(token: UInt64)
+
+        /// The holder has no usable replica, or is shutting down.
+        case refuse
+
+        case request(token: UInt64, ReliableStream.Segment)
+        case response(token: UInt64, HolderState, ReliableStream.Segment)
+
+        /// The origin has closed the link, or does not know it.
+        case close(token: UInt64)
+
+        /// The holder has closed the link, or does not know it.
+        case reset(token: UInt64)
+
+        /// The origin asks for the keyspace's state, optionally after a linearizable read.
+        case query(isLinearizable: Bool)
+
+        /// The answer to a query; nil if the holder has no usable replica.
+        case report(KeyspaceReport?)
+    }
+
+    /// Both nodes handle the note on the shard that owns this group.
+    var group: GroupID
+
+    /// The link or query; the origin never uses an ID twice for a group, even across restarts.
+    var id: UInt64
+    var body: Body
+}
+
+/// A holder's condition, which it sends with every segment.
+enum HolderState: UInt8, Sendable {
+    case serving = 0
+
+    /// The replica knows no leader, so another holder may be a better choice.
+    case leaderless = 1
+
+    /// The holder finishes its calls and declines new ones.
+    case draining = 2
+}
+
+extension ForwardingNote {
+    private enum Kind: UInt8 {
+        case connect = 1
+        case accept, refuse, request, response, close, reset, query, report
+    }
+
+    /// Decodes a note; the payload of a segment shares the note's storage.
+    init(decoding bytes: ByteSlice) throws(DecodeError) {
+        var reader = ByteReader(bytes)
+        guard try reader.byte() == FrontNoteKind.keyspaceForwarding.rawValue else {
+            throw .malformed("not a forwarding note")
+        }
+        group = GroupID(try reader.varint())
+        id = try reader.varint()
+        switch try reader.enumeration(Kind.self) {
+        case .connect: body = .connect
+        case .accept: body = .accept(token: try reader.varint())
+        case .refuse: body = .refuse
+        case .request: body = try .request(token: reader.varint(), reader.segment())
+        case .response:
+            let token = try reader.varint()
+            let state = try reader.enumeration(HolderState.self)
+            body = .response(token: token, state, try reader.segment())
+        case .close: body = .close(token: try reader.varint())
+        case .reset: body = .reset(token: try reader.varint())
+        case .query: body = .query(isLinearizable: try reader.flag())
+        case .report: body = try .report(reader.flag() ? KeyspaceReport(from: &reader) : nil)
+        }
+    }
+
+    var encoded: ByteSlice {
+        var writer = ByteWriter(capacity: 64)
+        writer.byte(FrontNoteKind.keyspaceForwarding.rawValue)
+        writer.varints(group.number, id)
+        switch body {
+        case .connect: writer.byte(Kind.connect.rawValue)
+        case .accept(let token):
+            writer.byte(Kind.accept.rawValue)
+            writer.varint(token)
+        case .refuse: writer.byte(Kind.refuse.rawValue)
+        case .request(let token, let segment):
+            writer.byte(Kind.request.rawValue)
+            writer.varint(token)
+            writer.segment(segment)
+        case .response(let token, let state, let segment):
+            writer.byte(Kind.response.rawValue)
+            writer.varint(token)
+            writer.byte(state.rawValue)
+            writer.segment(segment)
+        case .close(let token):
+            writer.byte(Kind.close.rawValue)
+            writer.varint(token)
+        case .reset(let token):
+            writer.byte(Kind.reset.rawValue)
+            writer.varint(token)
+        case .query(let isLinearizable):
+            writer.byte(Kind.query.rawValue)
+            writer.flag(isLinearizable)
+        case .report(let report):
+            writer.byte(Kind.report.rawValue)
+            writer.flag(report != nil)
+            report?.encode(into: &writer)
+        }
+        return writer.slice
+    }
+}
+
+// The field types that the forwarding protocol's encodings share.
+extension ByteReader {
+    mutating func flag() throws(DecodeError) -> Bool { try byte() != 0 }
+
+    mutating func enumeration<Value: RawRepresentable<UInt8>>(
+        _ type: Value.Type
+    ) throws(DecodeError) -> Value {
+        let number = try byte()
+        guard let value = Value(rawValue: number) else {
+            throw .malformed("unknown kind \(number)")
+        }
+        return value
+    }
+
+    mutating func optionalBytes() throws(DecodeError) -> ByteSlice? {
+        try flag() ? lengthPrefixed() : nil
+    }
+
+    fileprivate mutating func segment() throws(DecodeError) -> ReliableStream.Segment {
+        try ReliableStream.Segment(
+            acknowledged: varint(),
+            sequence: varint(),
+            payload: lengthPrefixed(limit: Limits.segmentBytesMax)
+        )
+    }
+}
+
+extension ByteWriter {
+    mutating func flag(_ value: Bool) { byte(value ? 1 : 0) }
+
+    mutating func optionalBytes(_ value: ByteSlice?) {
+        flag(value != nil)
+        if let value { lengthPrefixed(value) }
+    }
+
+    fileprivate mutating func segment(_ segment: ReliableStream.Segment) {
+        varints(segment.acknowledged, segment.sequence)
+        lengthPrefixed(segment.payload)
+    }
+}

@@ -1,0 +1,141 @@
+internal import Groups
+internal import Model
+
+/// Fetches a `KeyspaceReport` from the holders of a keyspace, and answers other nodes' queries.
+///
+/// A query changes nothing, so it needs no link: it is repeated with each holder in turn until one has a
+/// leader or the time is up.
+final class KeyspaceInspector {
+    private final class Query {
+        let id: UInt64
+        let group: GroupID
+        let isLinearizable: Bool
+        let deadline: Instant
+        let completion: (KeyspaceReport?) -> Void
+
+        /// The holders that were asked in this round, and when the next one is.
+        var asked: [NodeID] = []
+        var nextAttemptAt = Instant.zero
+
+        /// The holders that have reported a problem, and the last such report.
+        var unhealthy: [NodeID] = []
+        var fallback: KeyspaceReport?
+
+        init(
+            id: UInt64,
+            group: GroupID,
+            isLinearizable: Bool,
+            deadline: Instant,
+            completion: @escaping (KeyspaceReport?) -> Void
+        ) {
+            self.id = id
+            self.group = group
+            self.isLinearizable = isLinearizable
+            self.deadline = deadline
+            self.completion = completion
+        }
+    }
+
+    private let context: ShardContext
+    private let sender: NoteSender
+    private let locator: KeyspaceLocator
+    private var queries: [UInt64: Query] = [:]
+
+    /// Other nodes' queries that wait for a linearizable read.
+    private var reads = SlotTable<(note: ForwardingNote, origin: NodeID)>()
+
+    init(_ sender: NoteSender) {
+        self.sender = sender
+        context = sender.context
+        locator = KeyspaceLocator(context)
+    }
+
+    /// Calls `completion` once, possibly before returning, with nil if no holder has answered.
+    func inspect(
+        _ group: GroupID,
+        isLinearizable: Bool,
+        completion: @escaping (KeyspaceReport?) -> Void
+    ) {
+        guard queries.count < Limits.keyspaceQueriesMax else { return completion(nil) }
+        let query = Query(
+            id: sender.makeID(),
+            group: group,
+            isLinearizable: isLinearizable,
+            deadline: context.now + context.settings.leaderlessNanoseconds,
+            completion: completion
+        )
+        queries[query.id] = query
+        askNextHolder(query)
+    }
+
+    func receive(_ report: KeyspaceReport?, for note: ForwardingNote, from node: NodeID) {
+        guard let query = queries[note.id], query.group == note.group else { return }
+        if let report {
+            query.fallback = report
+            guard report.leader == nil || report.readFailure != nil else { return finish(query) }
+            if !query.unhealthy.contains(node) { query.unhealthy.append(node) }
+        }
+        if query.asked.last == node { askNextHolder(query) }
+    }
+
+    /// Answers another node's query.
+    func answer(_ note: ForwardingNote, isLinearizable: Bool, from node: NodeID) {
+        guard isLinearizable, locator.hasUsableReplica(of: note.group) else {
+            return report(to: note, of: node, readFailure: nil)
+        }
+        guard context.hasLeader(note.group) else {
+            return report(to: note, of: node, readFailure: ErrorMapping.noLeader.message)
+        }
+        let id = reads.insert((note, node))
+        let waiter = Waiter(client: WaiterClient.inspections, request: id.number)
+        context.shard.read(note.group, for: waiter)
+        context.requestTurn()
+    }
+
+    /// Answers the query whose linearizable read has completed.
+    func complete(_ id: SlotID, _ result: CompletionResult) {
+        guard let read = reads.remove(id) else { return }
+        var failure: String?
+        if case .refused(let refusal) = result {
+            failure = ErrorMapping.status(of: refusal).message
+        }
+        report(to: read.note, of: read.origin, readFailure: failure)
+    }
+
+    func tick() {
+        guard !queries.isEmpty else { return }
+        for id in queries.keys.sorted() {
+            if let query = queries[id], context.now >= query.nextAttemptAt { askNextHolder(query) }
+        }
+    }
+
+    private func report(to note: ForwardingNote, of node: NodeID, readFailure: String?) {
+        guard locator.hasUsableReplica(of: note.group) else {
+            return sender.reply(.report(nil), to: note, of: node)
+        }
+        var report = KeyspaceReport(of: note.group, on: context.shard)
+        report.readFailure = readFailure
+        sender.reply(.report(report), to: note, of: node)
+    }
+
+    private func askNextHolder(_ query: Query) {
+        let candidates = locator.holders(of: query.group).filter {
+            !context.shard.isDown($0) && !query.unhealthy.contains($0)
+        }
+        guard !candidates.isEmpty, context.now < query.deadline else { return finish(query) }
+        guard let holder = candidates.first(where: { !query.asked.contains($0) }) else {
+            // The holders of a new keyspace may not have opened it yet; the next tick starts over.
+            (query.asked, query.nextAttemptAt) = ([], context.now)
+            return
+        }
+        query.asked.append(holder)
+        query.nextAttemptAt = context.now + context.settings.connectTimeoutNanoseconds / 2
+        let body = ForwardingNote.Body.query(isLinearizable: query.isLinearizable)
+        sender.send(body, id: query.id, about: query.group, to: holder)
+    }
+
+    private func finish(_ query: Query) {
+        queries[query.id] = nil
+        query.completion(query.fallback)
+    }
+}

@@ -1,0 +1,45 @@
+internal import Bytes
+internal import Groups
+internal import Keyspace
+internal import Model
+
+/// The state of one replica of a keyspace, for keyspace lists and health checks.
+struct KeyspaceReport: Equatable, Sendable {
+    var leader: NodeID?
+    var revision: Int64 = 0
+    var byteCount: Int64 = 0
+
+    /// The names of the active alarms, each once.
+    var alarms: [String] = []
+
+    /// Why the linearizable read failed, if one was asked for and did.
+    var readFailure: String?
+}
+
+extension KeyspaceReport {
+    /// The state of this shard's replica; empty if it has none.
+    init(of group: GroupID, on shard: Shard) {
+        self.init(leader: shard.status(group)?.leader)
+        guard let keyspace = shard.keyspace(group)?.keyspace else { return }
+        revision = keyspace.revision.number
+        byteCount = Int64(keyspace.byteCount)
+        alarms = keyspace.alarms.names
+    }
+
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        let leader = try reader.varint()
+        self.init(leader: leader == 0 ? nil : NodeID(leader))
+        revision = Int64(truncatingIfNeeded: try reader.varint())
+        byteCount = Int64(truncatingIfNeeded: try reader.varint())
+        for _ in 0..<(try reader.byte()) { alarms.append(try reader.lengthPrefixed().text) }
+        readFailure = try reader.optionalBytes()?.text
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.varint(leader?.number ?? 0)
+        writer.varints(UInt64(truncatingIfNeeded: revision), UInt64(truncatingIfNeeded: byteCount))
+        writer.byte(UInt8(alarms.count))
+        for name in alarms { writer.lengthPrefixed(ByteSlice(name)) }
+        writer.optionalBytes(readFailure.map { ByteSlice($0) })
+    }
+}

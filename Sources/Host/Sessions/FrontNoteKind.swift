@@ -1,0 +1,15 @@
+public import Bytes
+
+/// The first byte of a peer note that belongs to a front other than Kafka's.
+///
+/// Every front sees every note. Kafka's notes begin with a byte below 0xc0, and the control plane's
+/// (`ShardNoteKind`) never reach the fronts.
+public enum FrontNoteKind: UInt8, Sendable {
+    /// Calls and queries that the etcd front forwards to a keyspace's replicas.
+    case keyspaceForwarding = 0xe7
+
+    public init?(of note: ByteSlice) {
+        guard !note.isEmpty else { return nil }
+        self.init(rawValue: note[0])
+    }
+}

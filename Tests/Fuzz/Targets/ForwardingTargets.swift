@@ -1,0 +1,61 @@
+import Bytes
+import Model
+
+@testable import EtcdFront
+
+/// The peer notes by which nodes forward etcd calls, and the messages of their streams.
+///
+/// A report's list of at most 255 alarms fits into `FuzzTarget.freeBytes`.
+extension FuzzTarget {
+    static let forwardingTargets: [FuzzTarget] = [
+        FuzzTarget("forwarding", samples: forwardingSamples, forwarding)
+    ]
+
+    private static func forwardingSamples() -> [ByteSlice] {
+        let metadata = StoredCallMetadata(authorization: "token", certificateName: "ann")
+        let open = ForwardedRequest.Open(
+            path: "/etcdserverpb.KV/Put",
+            timeoutNanoseconds: 5,
+            metadata: metadata
+        )
+        let request = ForwardedRequest(call: 1, content: .open(open)).encoded
+        let response = ForwardedResponse(
+            call: 1,
+            content: .output(.body("ab", beginsMessage: true))
+        )
+        var stream = ReliableStream(at: .zero)
+        stream.send(request)
+        let report = KeyspaceReport(leader: NodeID(2), alarms: ["NOSPACE"], readFailure: "no")
+        let bodies: [ForwardingNote.Body] =
+            stream.takeSegments(at: .zero).map { .request(token: 3, $0) } + [.report(report)]
+        return [request, response.encoded]
+            + bodies.map { ForwardingNote(group: GroupID(9), id: 7, body: $0).encoded }
+    }
+
+    /// The input is tried as a note, as a request and as a response.
+    private static func forwarding(_ input: ByteSlice, _ run: FuzzRun) {
+        checkMessage(input, run)
+        guard let note = run.decoding({ try? ForwardingNote(decoding: input) }) else { return }
+        run.expect(
+            (try? ForwardingNote(decoding: note.encoded)) == note,
+            "\(note) came back changed"
+        )
+        guard case .request(_, let segment) = note.body else { return }
+        var stream = ReliableStream(at: .zero)
+        guard let messages = try? stream.receive(segment, at: .zero) else { return }
+        for message in messages { checkMessage(message, run) }
+        let again = try? stream.receive(segment, at: .zero)
+        run.expect(again == [], "a duplicate segment was delivered")
+    }
+
+    private static func checkMessage(_ bytes: ByteSlice, _ run: FuzzRun) {
+        if let request = run.decoding({ try? ForwardedRequest(decoding: bytes) }) {
+            let again = try? ForwardedRequest(decoding: request.encoded)
+            run.expect(again == request, "\(request) came back changed")
+        }
+        if let response = run.decoding({ try? ForwardedResponse(decoding: bytes) }) {
+            let again = try? ForwardedResponse(decoding: response.encoded)
+            run.expect(again == response, "\(response) came back changed")
+        }
+    }
+}
