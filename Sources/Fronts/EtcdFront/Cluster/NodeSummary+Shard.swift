@@ -7,20 +7,20 @@ extension NodeSummary {
     /// Summarizes every member, and every former member that some group still includes.
     static func all(on shard: Shard) -> [NodeSummary] {
         guard let image = shard.metadata else { return [] }
-        var replicas: [NodeID: Int64] = [:]
+        var replicaCounts: [NodeID: Int64] = [:]
         var inSync: [NodeID: Int64] = [:]
         var offline: [NodeID: Int64] = [:]
         let down = shard.downMembers
         for group in image.placedGroups {
             let isOffline = !image.hasMajority(group, down: down)
             for node in group.holders {
-                replicas[node, default: 0] += 1
+                replicaCounts[node, default: 0] += 1
                 if isOffline { offline[node, default: 0] += 1 }
             }
             for node in shard.inSyncReplicas(of: group) { inSync[node, default: 0] += 1 }
         }
         let former = image.removed.map(\.id).filter {
-            replicas[$0] != nil || shard.peers.contains($0)
+            replicaCounts[$0] != nil || shard.peers.contains($0)
         }
         return (image.members.map(\.id) + former).map { node in
             NodeSummary(
@@ -28,7 +28,7 @@ extension NodeSummary {
                 isDown: shard.isDown(node),
                 isLeaving: image.isLeaving(node),
                 isRemoved: former.contains(node),
-                replicas: replicas[node] ?? 0,
+                replicas: replicaCounts[node] ?? 0,
                 inSync: inSync[node] ?? 0,
                 offline: offline[node] ?? 0,
                 votes: former.contains(node) ? Int64(shard.groupsWith(voteOf: node)) : 0,

@@ -9,6 +9,19 @@ extension ErrorMapping {
         "martlet: the health report is about the whole cluster; omit the keyspace"
     )
 
+    static func status(of problem: PlacementProblem) -> GRPCStatus {
+        let hasFix =
+            switch problem {
+            case .notEnabled, .tooFewNodes, .leaderRegionEmpty, .defaultKeyspace,
+                .lastUndrainedNode,
+                .removalBreaksPin:
+                true
+            default: false
+            }
+        let text = problem.description.replacing(": ", with: "; ", maxReplacements: hasFix ? 1 : 0)
+        return GRPCStatus(.failedPrecondition, "martlet: \(text)")
+    }
+
     static func needsBalancer(level: FeatureLevel) -> GRPCStatus {
         GRPCStatus(
             .failedPrecondition,

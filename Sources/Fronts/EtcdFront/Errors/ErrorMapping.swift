@@ -106,7 +106,7 @@ enum ErrorMapping {
         case .lastVoter: notEnoughStarted
         case .removalLosesData(let groups): removalLoses(groups)
         case .notFounded: unhealthy
-        case .placement(let problem): GRPCStatus(.failedPrecondition, "martlet: \(problem)")
+        case .placement(let problem): status(of: problem)
         case .tooManyNodes(let limit):
             GRPCStatus(.resourceExhausted, "etcdserver: more than \(limit) members")
         case .nameTaken(let keyspace):
