@@ -264,6 +264,8 @@ extension FuzzTarget {
         Codec(ListUsersRequest()), Codec(DeleteUserRequest(name: "ann")), Codec(SetUserResponse()),
         Codec(ListUsersResponse(users: [UserSummary(name: "ann", credentials: [credential])])),
         Codec(DeleteUserResponse()),
+        Codec(SetKeyspacePolicyRequest(name: "orders", policy: KeyspacePolicy(regions: ["eu"]))),
+        Codec(ListMovesResponse(active: [MoveSummary(name: "t/0", source: [7], target: [8, 9])])),
     ]
 
     private static let place = LeaderKey(name: "e", key: "e/4d", rev: 9, lease: 77)

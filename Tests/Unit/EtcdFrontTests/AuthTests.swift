@@ -82,6 +82,16 @@ import Testing
         }
     }
 
+    @Test func operationsNeedRoot() throws {
+        let (_, client) = try Self.guarded()
+        let ann = try Self.logIn(client, "ann", "a")
+        let methods = EtcdMethod.allCases.filter { $0.isOperation || $0.family == .keyspaces }
+        for method in methods {
+            let reply = try client.call(method, DescribeHealthRequest(), fields: ann)
+            #expect((Self.said(reply) == Self.denied) == (method != .describeUpgrade), "\(method)")
+        }
+    }
+
     @Test func leaseCallsNeedPermissionOnTheLeasedKeys() throws {
         let (node, client) = try Self.guarded()
         let root = try Self.logIn(client, "root", "r")

@@ -140,5 +140,12 @@ struct Codec: Sendable {
         "CreateKeyspaceResponse": of(CreateKeyspaceResponse.self),
         "ListKeyspacesResponse": of(ListKeyspacesResponse.self),
         "DropKeyspaceRequest": of(DropKeyspaceRequest.self),
+        "KeyspacePolicy": of(KeyspacePolicy.self),
+        "CreatePlacedKeyspaceRequest": of(CreatePlacedKeyspaceRequest.self),
+        "SetKeyspacePolicyRequest": of(SetKeyspacePolicyRequest.self),
+        "SetKeyspacePolicyResponse": of(SetKeyspacePolicyResponse.self),
+        "UnhealthyGroupSummary": of(UnhealthyGroupSummary.self),
+        "MoveSummary": of(MoveSummary.self),
+        "DrainNodeRequest": of(DrainNodeRequest.self),
     ]
 }

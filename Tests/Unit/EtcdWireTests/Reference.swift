@@ -420,6 +420,8 @@ enum Reference {
           3 leader uint64
           4 revision int64
           5 bytes int64
+          6 replicas repeated uint64
+          7 policy KeyspacePolicy
         CreateKeyspaceRequest
           1 name string
         CreateKeyspaceResponse
@@ -428,5 +430,39 @@ enum Reference {
           1 keyspaces repeated KeyspaceSummary
         DropKeyspaceRequest
           1 name string
+        KeyspacePolicy
+          1 replicas int64
+          2 regions repeated string
+          3 leader_region string
+        CreatePlacedKeyspaceRequest
+          1 name string
+          2 policy KeyspacePolicy
+        SetKeyspacePolicyRequest
+          1 name string
+          2 policy KeyspacePolicy
+          3 set_replicas bool
+          4 set_regions bool
+          5 set_leader_region bool
+        SetKeyspacePolicyResponse
+          1 policy KeyspacePolicy
+        UnhealthyGroupSummary
+          1 name string
+          2 group uint64
+          3 is_leaderless bool
+          4 in_sync int64
+          5 desired int64
+          6 missing repeated uint64
+        MoveSummary
+          1 name string
+          2 group uint64
+          3 source repeated uint64
+          4 target repeated uint64
+          5 bytes int64
+          6 percent_copied int64
+          7 stalled_by repeated uint64
+          8 reason string
+        DrainNodeRequest
+          1 ID uint64
+          2 is_drained bool
         """
 }

@@ -58,7 +58,9 @@ struct ReferenceSchema {
         into writer: inout ByteWriter
     ) {
         let count = field.isRepeated ? Int.random(in: 1...3, using: &random) : 1
-        if field.isRepeated, Reference.enumerations.contains(field.type) || field.type == "int32" {
+        let isPackable =
+            Reference.enumerations.contains(field.type) || ["int32", "uint64"].contains(field.type)
+        if field.isRepeated, isPackable {
             var packed = ByteWriter()
             for _ in 0..<count { packed.varint(UInt64.random(in: 0...5, using: &random)) }
             writer.varint(field.number << 3 | 2)
