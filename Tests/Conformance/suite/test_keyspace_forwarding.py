@@ -23,23 +23,29 @@ def cluster(make_module_cluster):
     cluster = make_module_cluster(6, secured=True, client_certs=True, start=False)
     for node in cluster.nodes:
         node.identity = cluster.ca.issue(node.name, cluster.sans + ",DNS:*.keyspace.localhost")
-    return cluster.start()
+    cluster.start()
+    # Replicas stay where they are created, until a test moves them.
+    wait_until(lambda: cluster.cli("cluster", "rebalance", "--pause"), "placement", ignore=AssertionError)
+    return cluster
 
 
 @pytest.fixture
 def keyspace(cluster, name):
     """A keyspace with authentication, and the node without a replica."""
-    cluster.start()
     create = ("keyspace", "create", name, "--replicas", "5")
-    wait_until(lambda: cluster.cli(*create), "the keyspace to be created", ignore=AssertionError)
+    wait_until(lambda: cluster.cli(*create), "placement to be enabled", ignore=AssertionError)
     for node in cluster.nodes:
         wait_until(lambda node=node: is_ready(node, name), f"the keyspace to be ready on {node}")
-    (origin,) = (node for node in cluster.nodes if node.name not in listed(cluster, name)["replicas"])
+    replicas = listed(cluster, name)["replicas"]
+    (origin,) = (node for node in cluster.nodes if node.name not in replicas)
     auth = cluster.etcd(origin, name).auth
     auth.UserAdd(rpc.AuthUserAddRequest(name=USER, password=PASSWORD))
     auth.UserGrantRole(rpc.AuthUserGrantRoleRequest(user=USER, role="root"))
     auth.AuthEnable(rpc.AuthEnableRequest())
     yield SimpleNamespace(name=name, origin=origin)
+    for node in cluster.nodes:
+        if not node.is_running:
+            node.start()
     cluster.cli("keyspace", "drop", name)
 
 
@@ -226,6 +232,7 @@ def test_watches_and_leases_continue_when_the_keyspace_moves(cluster, keyspace):
         put(writer, b"k", b"v")
         wait_until(seen, "etcdctl to watch")
         cluster.cli("cluster", "drain", holder.name, "--no-wait")
+        cluster.cli("cluster", "rebalance", "--resume")
         wait_until(write_until_moved, "the streams on the former holder to end", 120)
         assert code_of(next, events) == code_of(next, renewals) == grpc.StatusCode.UNAVAILABLE
         wait_until(lambda: holder.name not in listed(cluster, name)["replicas"], "the move to end")
