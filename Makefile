@@ -69,7 +69,7 @@ RELEASED_COMMIT := 5426670
 RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
-	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams robustness failover \
+	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement robustness failover \
 	slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone
@@ -131,16 +131,16 @@ format: ## format every Swift file in place
 scenarios: ## run only the text scenarios; REWRITE=1 accepts their current output
 	SCENARIOS_REWRITE=$(REWRITE) swift test --filter Scenario
 
-simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, LEASES=1, REPLACEMENTS=1, COMBINED=1
+simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, LEASES=1, REPLACEMENTS=1, COMBINED=1, PLACEMENT=1
 	swift build $(RELEASE) --product Simulator
 	$(BUILT)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) \
-		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) \
+		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) $(if $(PLACEMENT),--placement) \
 		$(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(FROM) --seeds $(SEEDS) --twice $(TWICE))
 
 probes: libraries ## report which coverage probes the simulation reaches: PROBE_SEEDS=1500 per mode (FROM=1)
 	swift build $(RELEASE) --product Simulator
-	@for kind in seeds streams access membership leases replacements combined; do \
+	@for kind in seeds streams access membership leases replacements combined placement; do \
 		[ $$kind = seeds ] && flag= || flag=--$$kind; \
 		$(BUILT)/Simulator $$flag --seed $(FROM) --seeds $(PROBE_SEEDS) --once >$(BUILT)/probes-$$kind.txt \
 			|| { cat $(BUILT)/probes-$$kind.txt; exit 1; }; \
@@ -148,7 +148,7 @@ probes: libraries ## report which coverage probes the simulation reaches: PROBE_
 	done
 	@Tools/probes $(BUILT)/probes-seeds.txt $(BUILT)/probes-streams.txt $(BUILT)/probes-access.txt \
 		$(BUILT)/probes-membership.txt $(BUILT)/probes-leases.txt $(BUILT)/probes-replacements.txt \
-		$(BUILT)/probes-combined.txt
+		$(BUILT)/probes-combined.txt $(BUILT)/probes-placement.txt
 
 mutants: ## plant each known bug and report the first seed that finds it
 	Tools/mutants apply
@@ -241,6 +241,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-targets
 	$(MAKE) bench-kv
 	$(MAKE) bench-streams
+	$(MAKE) bench-placement
 
 bench-targets: setup build ## benchmark latency beside producers, CPU cost and shards; QUICK=1, OLDER=binary
 	$(PYTHON) Tests/Performance/targets.py $(if $(QUICK),--quick) $(if $(OLDER),--older $(OLDER))
@@ -251,6 +252,11 @@ bench-kv: setup build ## benchmark keys against etcd 3.5.1; QUICK=1, LONG=1
 bench-streams: setup build ## benchmark topics against NATS JetStream and RabbitMQ; QUICK=1, LONG=1, ROUNDS=1
 	@Tools/setup-streams $(VENV)-streams
 	$(PYTHON) Tests/Performance/streams.py $(if $(QUICK),--quick) $(if $(LONG),--long) $(if $(filter file,$(origin ROUNDS)),,--rounds $(ROUNDS))
+
+bench-placement: setup build ## benchmark the placement planner, and client latency during a rebalance
+	swift build $(RELEASE) --product Simulator
+	$(BUILT)/Simulator --planner-benchmark
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/rebalance.py
 
 hooks: ## lint what is staged before each commit
 	git config core.hooksPath Tools/hooks

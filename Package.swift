@@ -297,7 +297,7 @@ let modules: [Module] = [
     Module(
         name: "Simulator",
         layer: .programs,
-        uses: ["Checkers", "Simulation"],
+        uses: ["Checkers", "Controller", "Model", "Simulation"],
         packages: [argumentParser],
         hasTests: false
     ),

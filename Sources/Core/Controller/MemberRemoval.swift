@@ -148,16 +148,16 @@ extension MetadataImage {
             }
         }
         var rules = RuleCache(Topology(self, down: down))
-        var targets: [GroupID: [NodeID]] = [:]
+        var substitutions: [GroupID: [NodeID]] = [:]
         for kind in GroupKind.allCases {
             var placer = ReplicaPlacer(kind, self, rules.topology, hints: PlacementHints())
             rules.forEachGroup(kind, in: self) { group, rule, unplaced in
                 guard unplaced == nil, group.replicas.contains(node) else { return }
-                targets[group.group] = placer.replicas(of: group, without: node, by: rule)
+                substitutions[group.group] = placer.replicas(of: group, without: node, by: rule)
             }
         }
         updatePlacedGroups { group in
-            if let target = targets[group.group], !target.isEmpty { group.move(to: target) }
+            if let target = substitutions[group.group], !target.isEmpty { group.move(to: target) }
         }
     }
 }

@@ -50,6 +50,12 @@ struct Simulator: AsyncParsableCommand {
     @Flag(help: "With topics, node replacements and authentication on both ports.")
     var combined = false
 
+    @Flag(help: "With up to 15 nodes that join, leave, are drained and lose racks.")
+    var placement = false
+
+    @Flag(help: "Measure the placement planner on 100 nodes and 200,000 partitions instead.")
+    var plannerBenchmark = false
+
     @Option(help: "The largest number of shards on a node.")
     var shards: Int?
 
@@ -75,6 +81,7 @@ struct Simulator: AsyncParsableCommand {
     var traces = false
 
     mutating func run() async throws {
+        if plannerBenchmark { return PlannerBenchmark.run() }
         var campaign = Campaign()
         campaign.isVerbose = verbose
         campaign.repeatEvery = once ? 0 : twice
@@ -86,6 +93,7 @@ struct Simulator: AsyncParsableCommand {
         if leases { campaign.options = { SimulationOptions(leaseSeed: $0) } }
         if replacements { campaign.options = { SimulationOptions(replacementSeed: $0) } }
         if combined { campaign.options = { SimulationOptions(combinedSeed: $0) } }
+        if placement { campaign.options = { SimulationOptions(placementSeed: $0) } }
         guard !mutants, mutant == nil else {
             throw ValidationError(
                 "This build has no mutants: use the one that `make mutants` builds."

@@ -74,7 +74,8 @@ extension FuzzTarget {
         .updateMember, .dropKeyspace, .createTopic, .createPlacedTopic, .dropTopic, .addPartitions,
         .addPlacedPartitions, .configureTopic, .foundCoordinators, .movePartition, .concludeMove,
         .throttleCopies, .wantLeaders, .changeUser, .dropUser, .configureGroup, .advanceRemoval,
-        .withLiveness, .withCapacities, .configureCluster,
+        .withLiveness, .withCapacities, .configureCluster, .locateNode, .drainMember,
+        .createPlacedKeyspace, .setKeyspacePolicy, .startMoves, .chooseControlVoters,
     ]
 
     private static let topic = TopicCreation(
@@ -110,6 +111,13 @@ extension FuzzTarget {
             .withLiveness(down: [NodeID(2)], .coordinatorsFounded),
             .withCapacities([ReplicaCapacity(node: NodeID(2), replicas: 9)], .keyspaceCreated("k")),
             .clusterConfigured(ClusterConfigChange(settings: topic.settings, removed: ["a"])),
+            .nodeLocated(NodeID(1), region: "eu"), .memberDrained(NodeID(1), true),
+            .placedKeyspaceCreated("k", PlacementPolicy(replicas: 3, regions: ["eu"])),
+            .keyspacePolicySet("k", PlacementPolicy(leaderRegion: "eu")),
+            .movesStarted([
+                ReplicaMove(group: GroupID(1024), changes: 1, from: [NodeID(1)], to: [NodeID(2)])
+            ]),
+            .controlVotersChosen([NodeID(1)]),
         ]
     }()
 
@@ -121,6 +129,13 @@ extension FuzzTarget {
                 .memberUpdated(NodeID(1), peerURLs: ["http://127.0.0.1:2380"]),
                 .keyspaceDropped("orders"),
             ] + topicRecords
+        var controller = Controller()
+        for record in [
+            .membersFounded([member]), .nodeRegistered(node), .nodeLocated(member.id, region: "eu"),
+            .topicCreated(topic), .keyspaceCreated("k"),
+        ] as [ClusterRecord] {
+            _ = controller.apply(record)
+        }
         let image = MetadataImage(
             nodes: [node],
             keyspaces: [keyspace],
@@ -137,16 +152,20 @@ extension FuzzTarget {
             ControlRecordCodec.encode(record).prefixed(UInt8(place))
         } + [
             ControlRecordCodec.encode(image).prefixed(UInt8(records.count)),
+            ControlRecordCodec.encode(controller.image).prefixed(UInt8(records.count)),
             configuration.encoded.prefixed(UInt8(records.count + 1)),
             InSyncReport([GroupID(1024): [NodeID(1)]]).encoded.prefixed(UInt8(records.count + 2)),
             ShardWatermarks(incarnation: Incarnation(7), batches: [0, 300])
                 .encoded(as: .ownWatermarks).prefixed(UInt8(records.count + 3)),
+            LoadReport([GroupID(1024): GroupLoad(bytes: 300, copiedPercent: 5)]).encoded.prefixed(
+                UInt8(records.count + 4)
+            ),
         ]
     }
 
     private static func controlRecords(_ input: ByteSlice, _ run: FuzzRun) {
         var choices = Choices(input)
-        let choice = Int(choices.byte()) % (controlKinds.count + 4)
+        let choice = Int(choices.byte()) % (controlKinds.count + 5)
         let bytes = choices.rest()
         if choice < controlKinds.count {
             let kind = controlKinds[choice]
@@ -170,6 +189,13 @@ extension FuzzTarget {
             guard let watermarks = decoded else { return }
             let again = try? ShardWatermarks(decoding: watermarks.encoded(as: .ownWatermarks))
             run.expect(again == watermarks, "\(watermarks) came back changed")
+        } else if choice == controlKinds.count + 4 {
+            let decoded = run.decoding { try? LoadReport(decoding: bytes) }
+            guard let report = decoded else { return }
+            run.expect(
+                (try? LoadReport(decoding: report.encoded)) == report,
+                "\(report) came back changed"
+            )
         } else {
             let decoded = run.decoding { try? GroupConfiguration(decoding: bytes) }
             guard let configuration = decoded else { return }

@@ -108,6 +108,23 @@ import Testing
         .memberRemoval(NodeID(3), .force),
         .withLiveness(down: [NodeID(2)], .memberRemoval(NodeID(3), .finish)),
         .withCapacities([ReplicaCapacity(node: NodeID(2), replicas: 300)], .keyspaceCreated("k")),
+        .nodeLocated(NodeID(2), region: "eu"),
+        .memberDrained(NodeID(2), true),
+        .placedKeyspaceCreated(
+            "k",
+            PlacementPolicy(replicas: 3, regions: ["eu", "us"], leaderRegion: "eu")
+        ),
+        .keyspacePolicySet("k", PlacementPolicy()),
+        .movesStarted([
+            ReplicaMove(
+                group: GroupID(1024),
+                changes: 2,
+                isManual: true,
+                from: [NodeID(1)],
+                to: [NodeID(2)]
+            )
+        ]),
+        .controlVotersChosen([NodeID(1), NodeID(2)]),
         .topicDropped("orders"),
         .partitionsAdded(topic: "orders", count: 24),
         .partitionsAdded(topic: "orders", count: 25, placement: [[NodeID(1), NodeID(2)]]),

@@ -42,11 +42,11 @@ public struct PlacementPlanner {
                 ? 0
                 : (image.node(node.id)?.replicaCapacity ?? .max) - image.replicaCount(on: node.id)
         }
-        var moves: [MoveReason: [PlannedMove]] = [:]
+        var byReason: [MoveReason: [PlannedMove]] = [:]
         for kind in GroupKind.allCases {
             let assignment = assignment(of: kind, room: room)
             for move in self.moves(in: assignment, isStable: isStable) {
-                moves[move.reason, default: []].append(move)
+                byReason[move.reason, default: []].append(move)
             }
             room = assignment.room
             for group in assignment.groups
@@ -56,7 +56,7 @@ public struct PlacementPlanner {
                 plan.activeGroups.append(group.id)
             }
         }
-        plan.moves = moves.sorted { $0.key < $1.key }.flatMap(\.value)
+        plan.moves = byReason.sorted { $0.key < $1.key }.flatMap(\.value)
         return plan
     }
 

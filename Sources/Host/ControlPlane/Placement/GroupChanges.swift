@@ -27,7 +27,7 @@ public struct WantedGroup: Sendable {
     /// A description for error messages.
     public let name: String
 
-    init(_ keyspace: KeyspaceRecord, in image: MetadataImage) {
+    public init(_ keyspace: KeyspaceRecord, in image: MetadataImage) {
         let name = "keyspace \(keyspace.name)"
         if let group = keyspace.placed {
             self.init(group, .keyspace, name, in: image)

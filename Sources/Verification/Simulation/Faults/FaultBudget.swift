@@ -71,8 +71,11 @@ final class FaultBudget: SimulationComponent {
 
     func hasMajority(without lost: [SimulatedNode]) -> Bool {
         let unavailable = lost + network.isolatedNodes
-        let left = cluster.awakeNodes.count { node in !unavailable.contains { $0 === node } }
-        return left > cluster.nodes.count / 2
+        let left = cluster.awakeNodes.filter { node in !unavailable.contains { $0 === node } }
+        guard let image = cluster.leaderMetadata, image.votingMembers != image.controlVoters else {
+            return left.count > cluster.nodes.count / 2
+        }
+        return left.count { image.controlVoters.contains($0.id) } > image.controlVoters.count / 2
     }
 
     /// Whether the node's disks may lose data: only a minority of every quorum may.
@@ -132,6 +135,11 @@ final class FaultBudget: SimulationComponent {
                 image.member($0)?.isLearner ?? (joiningVoters.contains($0) && !image.isRemoved($0))
             }
             sets.append(image.votingMembers + joining)
+            // Any of them may be chosen as one of the few control voters.
+            let members = (image.votingMembers + joining).sorted {
+                lost.contains($0) && !lost.contains($1)
+            }
+            sets.append(Array(members.prefix(Controller.controlVotersMax)))
         }
         for group in catalog.fixedGroups {
             guard let members = node.members(group) else { continue }

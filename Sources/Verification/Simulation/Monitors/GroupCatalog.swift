@@ -17,6 +17,9 @@ final class GroupCatalog: SimulationComponent {
     private(set) var createdKeyspaces: [GroupID] = []
     /// All partitions and coordinators, with their latest known placement.
     private(set) var streamGroups: [ReplicatedGroup] = []
+    /// The clients' second keyspace, once it is no longer on every member.
+    private var placedKeyspace: ReplicatedGroup?
+    private var keyspaceFounders: [GroupID: [NodeID]] = [:]
     private(set) var partitions: [GroupID] = []
     private(set) var coordinators: [GroupID] = []
     /// The coordinators that clients use.
@@ -34,8 +37,10 @@ final class GroupCatalog: SimulationComponent {
     /// The keyspaces that receive writes, or the control group if there are none.
     var busyGroups: [GroupID] { keyspaceGroups.isEmpty ? [.control] : keyspaceGroups }
 
-    /// The groups that every member has a replica of for the whole run.
+    /// The control group and the clients' keyspaces.
     var permanentGroups: [GroupID] { fixedGroups + keyspaceGroups.dropFirst() }
+
+    var placedGroups: [ReplicatedGroup] { streamGroups + [placedKeyspace].compactMap(\.self) }
 
     var activeStreamGroups: [GroupID] { partitions + activeCoordinators }
 
@@ -60,14 +65,15 @@ final class GroupCatalog: SimulationComponent {
 
     /// Whether the node should have a replica of the group.
     func isPlaced(_ group: GroupID, on node: NodeID) -> Bool {
-        streamGroups.first { $0.group == group }?.replicas.contains(node) ?? true
+        placedGroups.first { $0.group == group }?.replicas.contains(node) ?? true
     }
 
     func noteDataLoss() { hasLostData = true }
 
-    func addClientKeyspace(_ group: GroupID) {
-        keyspaceGroups.append(group)
-        addKeyspace(group)
+    func addClientKeyspace(_ keyspace: KeyspaceRecord) {
+        keyspaceGroups.append(keyspace.group)
+        keyspaceFounders[keyspace.group] = keyspace.founders
+        addKeyspace(keyspace.group)
     }
 
     func addKeyspace(_ group: GroupID) { createdKeyspaces.append(group) }
@@ -91,6 +97,13 @@ final class GroupCatalog: SimulationComponent {
 
     /// Takes over a placement that is newer than the known one, and returns whether it was.
     func updatePlacement(_ placed: ReplicatedGroup) -> Bool {
+        if keyspaceGroups.contains(placed.group) {
+            guard placedKeyspace.map({ placed.moves.changes > $0.moves.changes }) ?? true else {
+                return false
+            }
+            placedKeyspace = placed
+            return true
+        }
         guard let index = streamGroups.firstIndex(where: { $0.group == placed.group }),
             placed.moves.changes > streamGroups[index].moves.changes
         else { return false }
@@ -107,12 +120,16 @@ final class GroupCatalog: SimulationComponent {
     }
 
     private var dynamicSeeds: [GroupSeed] {
-        let founders = (1...options.founders).map { ReplicaID(UInt64($0)) }
-        let keyspaces = createdKeyspaces.map {
+        let founders = (1...options.founders).map { NodeID(UInt64($0)) }
+        let keyspaces = createdKeyspaces.map { group in
             GroupSeed(
-                id: $0,
+                id: group,
                 source: .keyspace(Keyspace()),
-                configuration: GroupConfiguration(voters: founders)
+                configuration: GroupConfiguration(
+                    voters: (keyspaceFounders[group] ?? founders).sorted().map {
+                        ReplicaID($0.number)
+                    }
+                )
             )
         }
         return keyspaces

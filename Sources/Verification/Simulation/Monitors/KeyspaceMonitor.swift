@@ -41,7 +41,8 @@ final class KeyspaceMonitor: SimulationComponent, TurnObserver {
             guard let name = observed.name, let record = host.shard.metadata?.keyspace(named: name)
             else { continue }
             observed.group = record.group
-            catalog.addClientKeyspace(record.group)
+            catalog.addClientKeyspace(record)
+            raft.began(record.group, with: record.founders)
         }
     }
 

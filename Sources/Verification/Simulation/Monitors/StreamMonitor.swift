@@ -40,7 +40,6 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
         diskReadCount += effects.recordReads.count
         guard options.streams.isOn, host.observed.hasNewMetadata, let image = host.shard.metadata
         else { return }
-        if options.movesReplicas { observeMoves(image) }
         if coordinators.isEmpty, !image.coordinators.isEmpty {
             let all = image.coordinators.map(\.group)
             let active = Set(
@@ -51,6 +50,7 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
             coordinators = active.map { ObservedCoordinator(group: $0) }
         }
         for topic in image.topics { observePartitions(of: topic) }
+        observeMoves(image)
     }
 
     private func observePartitions(of topic: TopicRecord) {
@@ -85,8 +85,10 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
     }
 
     private func observeMoves(_ image: MetadataImage) {
-        for placed in image.placedGroups where placed.moves.changes > 0 {
-            guard catalog.updatePlacement(placed), !placed.moves.areUnderWay else { continue }
+        for placed in image.placedGroups {
+            guard catalog.updatePlacement(placed), placed.moves.changes > 0,
+                !placed.moves.areUnderWay
+            else { continue }
             mark(.partitionMoved)
             if formerHolders[placed.group]?.isDisjoint(with: placed.replicas) == false {
                 mark(.replicaCameBack)
@@ -98,7 +100,8 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
     func observeDeletions(in effects: ShardEffects, on host: ShardHost) throws(Violation) {
         for case .drop(let dropped) in effects.journalJobs {
             let groups = dropped.map(\.group).filter {
-                catalog.isStream($0) && catalog.isFollowed($0)
+                (catalog.isStream($0) || catalog.keyspaceGroups.contains($0))
+                    && catalog.isFollowed($0)
             }
             for group in groups {
                 mark(.replicaLeft)
@@ -152,7 +155,7 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
     /// A move that has not finished, or a file that one has left behind.
     var unfinishedMove: Violation? {
         let healed = cluster.nodes.filter { !$0.isLeftBroken }
-        for group in catalog.streamGroups where group.moves.changes > 0 {
+        for group in catalog.placedGroups where group.moves.changes > 0 {
             // A move to a node that stays broken cannot finish.
             if group.moves.areUnderWay, group.replicas.allSatisfy(healed.map(\.id).contains) {
                 return Violation(.convergence, "the move of group \(group.group) does not finish")

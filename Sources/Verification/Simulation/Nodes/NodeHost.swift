@@ -71,6 +71,14 @@ final class NodeHost: SimulationComponent {
         start(node, after: delay)
     }
 
+    /// Switches the machine off for good.
+    func decommission(_ node: SimulatedNode) {
+        crash(node, losesPower: true)
+        node.isDecommissioned = true
+        node.isLeftBroken = true
+        mark(.nodeDecommissioned)
+    }
+
     func kill(_ node: SimulatedNode) { crashAndRestart(node, losesPower: false, as: .killed) }
 
     func crash(_ node: SimulatedNode, at armed: ArmedFaultPoint) {

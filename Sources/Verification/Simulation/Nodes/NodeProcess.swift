@@ -75,11 +75,12 @@ final class NodeProcess {
             name: node.hostName,
             peerAddress: "boot-\(node.boots)",
             clientURLs: [],
+            rack: cluster.options.rack(ofNode: node.index),
             level: node.level
         )
         if cluster.options.streams.isOn { record.kafkaAddress = "\(node.hostName):9092" }
         let isFounder = cluster.founders.contains(node)
-        return RuntimeSettings(
+        var settings = RuntimeSettings(
             cluster: ClusterID(1),
             record: record,
             initialMembers: (cluster.founders + (isFounder ? [] : [node])).map {
@@ -87,5 +88,7 @@ final class NodeProcess {
             },
             foundsCluster: isFounder
         )
+        settings.region = cluster.options.region(ofNode: node.index)
+        return settings
     }
 }

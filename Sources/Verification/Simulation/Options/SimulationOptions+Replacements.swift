@@ -46,7 +46,4 @@ extension SimulationOptions {
         // The front accepts a membership change only while the cluster is healthy.
         faultPause = random.pick([600_000_000, 2_000_000_000])
     }
-
-    /// Whether replicas of partitions move between nodes in this run.
-    var movesReplicas: Bool { streams.movePause > 0 || replacesNodes }
 }

@@ -43,6 +43,10 @@ public struct SimulationOptions: Sendable {
     var replacesNodes = false
     /// Whether half of those changes bypass the etcd front and its health checks.
     var proposesMemberChanges = true
+    /// The time between two operations of `PlacementWorkload`, in nanoseconds; zero: there are none.
+    var placementPause: UInt64 = 0
+    /// The number of racks that the nodes are spread over; zero: they name none.
+    var racks = 0
     /// The largest number of shards on a node.
     public var shardsMax = 4
 
@@ -286,7 +290,7 @@ public struct SimulationOptions: Sendable {
 
     var clockRates: ClosedRange<UInt64> { 1_000_000 - clockDrift...1_000_000 + clockDrift }
 
-    var changesMembers: Bool { memberPause > 0 }
+    var changesMembers: Bool { memberPause > 0 || placementPause > 0 }
 
     /// The number of shards on a node, which differs between nodes.
     func shardCount(ofNode index: Int) -> Int {

@@ -25,7 +25,7 @@ final class MembershipWorkload: SimulationComponent, Workload {
     private var cluster: Cluster { host.cluster }
 
     func start() {
-        if options.changesMembers { schedule(after: 1_000_000_000) { self.requestNextChange() } }
+        if options.memberPause > 0 { schedule(after: 1_000_000_000) { self.requestNextChange() } }
     }
 
     private func requestNextChange() {
@@ -147,10 +147,7 @@ final class MembershipWorkload: SimulationComponent, Workload {
                     && !members.voters.contains(node.id)
             }
             guard hasLeft else { continue }
-            host.crash(node, losesPower: true)
-            node.isDecommissioned = true
-            node.isLeftBroken = true
-            mark(.nodeDecommissioned)
+            host.decommission(node)
             if cluster.founders.allSatisfy(\.isDecommissioned) { mark(.allFoundersReplaced) }
         }
     }
@@ -177,13 +174,17 @@ final class MembershipWorkload: SimulationComponent, Workload {
             guard let members = cluster.leader(of: group)?.members(group) else {
                 return Violation(.availability, "group \(group) has no leader")
             }
-            guard members.isSettled, members.voters == image.votingMembers,
-                members.learners == image.learningMembers
+            // A member that was lost before it could vote stays a learner.
+            guard image.controlVoters.allSatisfy({ cluster.node($0)?.isDecommissioned != true })
+            else { continue }
+            let learners = image.members.map(\.id).filter { !image.controlVoters.contains($0) }
+            guard members.isSettled, members.voters == image.controlVoters,
+                members.learners == learners
             else {
                 return Violation(
                     .convergence,
-                    "group \(group) is \(members), expected voters \(image.votingMembers) and "
-                        + "learners \(image.learningMembers)"
+                    "group \(group) is \(members), expected voters \(image.controlVoters) and "
+                        + "learners \(learners)"
                 )
             }
         }
