@@ -7,12 +7,12 @@ public enum KeyspaceName {
     public static let ofDefault = "default"
 
     public static func isSound(_ name: String) -> Bool {
-        let utf8 = name.utf8
-        guard (1...Limits.keyspaceNameBytesMax).contains(utf8.count),
-            utf8.first != UInt8(ascii: "-"),
-            utf8.last != UInt8(ascii: "-")
+        let bytes = name.utf8
+        guard (1...Limits.keyspaceNameBytesMax).contains(bytes.count),
+            bytes.first != UInt8(ascii: "-"),
+            bytes.last != UInt8(ascii: "-")
         else { return false }
-        return utf8.allSatisfy {
+        return bytes.allSatisfy {
             (UInt8(ascii: "a")...UInt8(ascii: "z")).contains($0)
                 || (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) || $0 == UInt8(ascii: "-")
         }

@@ -124,7 +124,7 @@ public final class ControlPlane {
     public var observations: ClusterObservations {
         var observations = monitor.observations
         let live = cluster.image.stayingVoters.filter { !observations.down.contains($0) }
-        observations.bytes = loads.sizes(reportedBy: live)
+        observations.groupSizes = loads.sizes(reportedBy: live)
         return observations
     }
 

@@ -134,7 +134,7 @@ extension Shard {
     /// On the home shard, what `PlacementPlanner` needs besides the metadata.
     public var observations: ClusterObservations {
         var observations = livenessObservations
-        observations.bytes = controlPlane.observations.bytes
+        observations.groupSizes = controlPlane.observations.groupSizes
         return observations
     }
 

@@ -1,4 +1,4 @@
-"""A rolling upgrade from $RELEASED_MARTLET under load.
+"""A rolling upgrade from $RELEASED_MARTLET under load, with a held feature level and rollbacks.
 
 `make upgrade` runs this file. It has no `test_` prefix because it needs a second build.
 """
@@ -8,9 +8,18 @@ from contextlib import ExitStack
 
 import pytest
 
-from harness import MARTLET
+from harness import MARTLET, wait_until
 from harness.workloads import JavaPipeline, Keys, package_index, wait_for_progress
 from released import state
+
+
+def restart(node, binary, loads):
+    assert node.stop() == 0
+    wait_for_progress(loads, f"with {node} stopped")
+    node.binary = binary
+    node.flags = ["--hold-feature-level"] if binary == MARTLET else []
+    node.start()
+    wait_for_progress(loads, f"with {node} running {binary}")
 
 
 @pytest.mark.timeout(1800)
@@ -29,18 +38,20 @@ def test_a_rolling_upgrade_loses_nothing(make_cluster, java):
         ]
         wait_for_progress(loads, "before the upgrade")
         for node in cluster.nodes:
-            assert node.stop() == 0
-            wait_for_progress(loads, f"with {node} stopped")
-            node.binary = MARTLET
-            node.start()
-            wait_for_progress(loads, f"with {node} upgraded")
+            restart(node, MARTLET, loads)
             # The old nodes must be able to apply every kind of command that a new node proposes.
             cluster.cli("cluster", "transfer-leader", node.name)
             state.write(cluster, node.name)
             written[node.name] = state.read(cluster, node.name)
             assert cluster.running == cluster.nodes
+            # The last rollback follows writes by a cluster of only new nodes.
+            restart(node, cluster.binary, loads)
+            assert state.read(cluster, node.name) == written[node.name]
+            restart(node, MARTLET, loads)
 
         cluster.binary = MARTLET
+        assert "feature level 5;" in cluster.cli("cluster", "upgrade", "status").stdout
+        wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
         cluster.replace(cluster.nodes[0])
         wait_for_progress(loads, "after a replacement")
         for load in loads:

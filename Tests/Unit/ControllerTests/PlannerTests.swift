@@ -178,11 +178,13 @@ import Testing
         var cluster = PlacedCluster("----")
         cluster.createTopic(32, replicas: 1)
         for group in cluster.partitions {
-            cluster.observations.bytes[group.group] =
+            cluster.observations.groupSizes[group.group] =
                 group.replicas == [NodeID(1)] ? 1 << 30 : 1 << 20
         }
         cluster.settle()
-        let large = cluster.partitions.filter { cluster.observations.bytes[$0.group] == 1 << 30 }
+        let large = cluster.partitions.filter {
+            cluster.observations.groupSizes[$0.group] == 1 << 30
+        }
         #expect(cluster.replicaCounts(large) == [2, 2, 2, 2])
         #expect(cluster.replicaCounts() == [8, 8, 8, 8])
         #expect(cluster.copies == 12)
@@ -249,7 +251,7 @@ import Testing
             case 6: cluster.apply(.memberDrained(member, !cluster.image.isDrained(member)))
             default:
                 for group in cluster.partitions {
-                    cluster.observations.bytes[group.group] = draw(4) << 30
+                    cluster.observations.groupSizes[group.group] = draw(4) << 30
                 }
             }
             cluster.settle()

@@ -12,18 +12,18 @@ public struct ClusterObservations: Sendable, Equatable {
     public var full: [NodeID]
 
     /// The sizes of all groups that are not negligible; empty while a node's report is missing.
-    public var bytes: [GroupID: Int]
+    public var groupSizes: [GroupID: Int]
 
     public init(
         down: [NodeID] = [],
         dead: [NodeID] = [],
         full: [NodeID] = [],
-        bytes: [GroupID: Int] = [:]
+        groupSizes: [GroupID: Int] = [:]
     ) {
         self.down = down
         self.dead = dead
         self.full = full
-        self.bytes = bytes
+        self.groupSizes = groupSizes
     }
 }
 

@@ -79,11 +79,15 @@ public struct PlacementPlanner {
         if isStable { ReplicaBalancer.run(on: assignment) }
         var swaps: [(large: Int, small: Int)] = []
         // Sizes are unreliable while replicas are being copied.
-        if isStable, !observations.bytes.isEmpty,
+        if isStable, !observations.groupSizes.isEmpty,
             assignment.groups.allSatisfy({ $0.reason == nil && $0.status != .moving })
         {
             let minBytes = BalancerSettings(image).minBytes
-            var balancer = ByteBalancer(assignment, bytes: observations.bytes, minBytes: minBytes)
+            var balancer = ByteBalancer(
+                assignment,
+                bytes: observations.groupSizes,
+                minBytes: minBytes
+            )
             swaps = balancer.run()
         }
         var leaders = LeaderBalancer(assignment)
