@@ -74,11 +74,11 @@ def main() -> None:
             producer.produce("bulk", b"x" * 100, os.urandom(4))
             producer.flush()
 
-        requests: dict[str, Callable[[], object]] = {"put": lambda: etcd.put(b"k", b"x" * 100), "produce": send}
+        requests = {"put": lambda: etcd.put(b"k", b"x" * 100), "produce": send}
         for phase in ("warm-up", "before"):
             report(phase, requests, timer(10))
         cluster.cli("cluster", "rebalance", "--resume")
-        with Process(cluster.cli_command("cluster", "rebalance"), cluster.folder / "rebalance.log") as command:
+        with Process(cluster.cli_command("cluster", "rebalance"), cluster.folder / "log") as command:
             report("rebalance", requests, lambda: command.poll() is not None)
             command.finish()
 
