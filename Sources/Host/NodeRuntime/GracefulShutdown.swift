@@ -41,6 +41,7 @@ struct GracefulShutdown {
             stage = .draining(ticksLeft: Self.drainTicks)
         case .draining(let ticksLeft):
             stage = .draining(ticksLeft: ticksLeft - 1)
+            shard.engine.journal.recordCommits()
             if ticksLeft == Self.finalTicks {
                 for front in fronts { front.finishShutdown() }
             }

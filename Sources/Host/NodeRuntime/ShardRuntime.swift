@@ -146,6 +146,8 @@ public final class ShardRuntime {
             shard.receive(frame, from: peer, isSound: isVerified)
         case .shard(let message, let source): shard.receive(message, from: source)
         case .peerEvent(let event):
+            // This may be the start of an outage that takes this node down too.
+            if case .disconnected = event { shard.engine.journal.recordCommits() }
             metrics.note(event)
             environment.observer?.report(.peer(event))
         case .storage(let completion): shard.completed(completion)

@@ -39,6 +39,10 @@ public final class Replica {
     var transfer: PendingTransfer?
     var repair = RepairState()
 
+    /// The commit index that the journal was last given, and whether `UnrecordedCommits` lists the replica.
+    var recordedCommit: LogIndex
+    var hasUnrecordedCommit = false
+
     /// The leadership and the configuration that were last reported.
     var reportedLeadership: Leadership
     var reportedConfiguration: (committed: GroupConfiguration?, index: LogIndex?) = (nil, nil)
@@ -53,6 +57,7 @@ public final class Replica {
         proposals = ProposalTracker(firstSequence: boots << 40)
         reads = ReadQueue(firstNumber: boots << 40)
         reportedLeadership = Leadership(raft)
+        recordedCommit = raft.commitIndex
     }
 
     public var isLeader: Bool { raft.isLeader }

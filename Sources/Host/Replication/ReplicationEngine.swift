@@ -287,6 +287,7 @@ extension ReplicationEngine {
         if replica.raft.commitIndex > replica.raft.durableIndex { journal.noteOvertaken() }
         reportLeadership(replica)
         repair.finishIfComplete(replica)
+        journal.noteCommit(of: replica)
         transfers.update(replica)
         reportConfiguration(replica)
         reads.serve(replica)

@@ -16,7 +16,8 @@ import Testing
         let leader = try #require(cluster[live].shard.leader(of: group)).node
         let shard = cluster.owner(of: group, on: Int(leader.number)).shard
         shard.propose(.append, body: builder.batch, to: group, for: .ofStreams(1, request: 1))
-        cluster.tick(3)
+        // Until the commit index is in the journals, and heartbeats have reported those batches.
+        cluster.tick(12)
     }
 
     private func rejections(of node: Int) -> [String] {

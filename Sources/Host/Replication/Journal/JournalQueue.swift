@@ -37,6 +37,10 @@ struct JournalQueue {
     /// Bytes of payloads that wait for the append under way.
     private(set) var gatheredBytes = 0
 
+    /// Whether states that nothing waits for get an append of their own.
+    private var areCommitsDue = false
+    private var hasAppendedSinceTick = false
+
     private var underWay = JournalBatch()
     private var underWayReceipts: [Receipt] = []
 
@@ -62,6 +66,7 @@ struct JournalQueue {
         case .idle:
             !gatheredReceipts.isEmpty || !batch.marks.isEmpty || !batch.cuts.isEmpty
                 || !batch.standings.isEmpty || !batch.entries.isEmpty
+                || areCommitsDue && !batch.states.isEmpty
         case .retryDue: true
         case .appending, .waitingForSpace, .retrying: false
         }
@@ -140,6 +145,15 @@ struct JournalQueue {
         gatheredBytes = batch.entries.reduce(0) { $0 + $1.payload.count }
     }
 
+    /// Adds states that only advance commit indexes.
+    ///
+    /// They go with the next append. Unless urgent, they start one only after a whole tick without any, so
+    /// that a stream of writes never waits for their sync.
+    mutating func gather(commits: [JournalGroupState], isUrgent: Bool) {
+        batch.states += commits
+        if isUrgent, !batch.states.isEmpty { areCommitsDue = true }
+    }
+
     /// What gathers of a group that is no more; what is under way is told of as before.
     mutating func forget(_ group: GroupID, at slot: Int) {
         batch.entries.removeAll { $0.group == group }
@@ -169,6 +183,8 @@ struct JournalQueue {
         batch = JournalBatch()
         gatheredReceipts = []
         gatheredBytes = 0
+        areCommitsDue = false
+        hasAppendedSinceTick = true
         state = .appending(since: now)
         return underWay
     }
@@ -184,6 +200,8 @@ struct JournalQueue {
     mutating func retryLater(at tick: Tick) { state = .waitingForSpace(retryAt: tick) }
 
     mutating func passTick(_ now: Tick) {
+        if !hasAppendedSinceTick, !batch.states.isEmpty { areCommitsDue = true }
+        hasAppendedSinceTick = false
         if case .waitingForSpace(let retryAt) = state, retryAt <= now { state = .retryDue }
     }
 }

@@ -11,6 +11,7 @@ public final class JournalWriter {
     private let context: ReplicationContext
     private var queue = JournalQueue()
     private var lag = DiskLag()
+    private var commits = UnrecordedCommits()
 
     /// The latest snapshot index of each replica that the next batch marks, and that the current one does.
     private var queuedMarks: [(replica: Replica, index: LogIndex)] = []
@@ -53,7 +54,13 @@ public final class JournalWriter {
         queue.retryLater(at: context.tick + context.settings.storageRetryTicks)
     }
 
+    /// Writes the commit indexes that have advanced, without waiting for the journal to be idle.
+    public func recordCommits() { queue.gather(commits: commits.take(), isUrgent: true) }
+
+    func noteCommit(of replica: Replica) { commits.note(replica) }
+
     func add(_ persist: Persist, of replica: Replica) {
+        if let state = persist.hardState { replica.recordedCommit = state.commitIndex }
         queue.gather(persist, of: replica.id, at: replica.slot, context.settings.knownChecksum)
     }
 
@@ -90,7 +97,10 @@ public final class JournalWriter {
     /// Notes that other nodes have committed something that this disk has not synced.
     func noteOvertaken() { lag.noteOvertaken(at: context.now) }
 
-    func tick() { queue.passTick(context.tick) }
+    func tick() {
+        queue.gather(commits: commits.take(), isUrgent: false)
+        queue.passTick(context.tick)
+    }
 
     /// Starts the next append, if there is one and none is in flight.
     func flush() {
