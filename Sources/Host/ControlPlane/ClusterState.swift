@@ -28,6 +28,7 @@ struct NodeKnowledge: Sendable, Equatable {
     var knowsAllNodes = false
     var startIndex = LogIndex.zero
     var isReplaying = true
+    var hasAppliedKnownCommits = false
 }
 
 /// One shard's access to the cluster's metadata.
@@ -91,8 +92,13 @@ public final class ClusterState {
     /// Whether the control group has yet to apply up to `startIndex`.
     ///
     /// Until it has, the disk may be newer than the metadata. A founder that has given its replica away would
-    /// create the group again, with a vote and an empty log, so placed groups are not opened.
+    /// create the group again, with a vote and an empty log, so placed groups are not created.
     public var isReplaying: Bool { view.local.isReplaying }
+
+    /// Whether the control group has applied what its journal recorded as committed.
+    ///
+    /// The rest of the replay needs a quorum. Meanwhile, placed groups that are intact on disk may be opened.
+    public var hasAppliedKnownCommits: Bool { view.local.hasAppliedKnownCommits }
 
     var membersVersion: UInt64 { control?.machine.membersVersion ?? view.membersVersion }
 

@@ -164,6 +164,12 @@ public final class ControlPlane {
             cluster.local.isReplaying = false
             compareImageOnAllShards(from: .zero)
         }
+        if cluster.isReplaying, !cluster.hasAppliedKnownCommits,
+            let raft = cluster.controlReplica?.raft, !raft.isDamaged, !raft.hasBacklog
+        {
+            cluster.local.hasAppliedKnownCommits = true
+            compareImageOnAllShards(from: .zero)
+        }
         defer { groupChanges = GroupChanges() }
         return groupChanges
     }

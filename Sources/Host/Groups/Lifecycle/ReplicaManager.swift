@@ -141,7 +141,7 @@ final class ReplicaManager {
         let all = WantedGroup.all(image)
         for group in all
         where cluster.owner(of: group.id) == cluster.shard
-            && (group.placement.replicas == nil || !cluster.isReplaying)
+            && (group.placement.replicas == nil || !cluster.isReplaying || canOpenInReplay(group))
         {
             reconcile(group, mayBeLost: mayBeLost(at: start))
         }
@@ -172,6 +172,14 @@ final class ReplicaManager {
             return
         }
         create(wanted, mayBeLost: mayBeLost)
+    }
+
+    /// Whether a placed group can be opened although the metadata may be older than the disk.
+    ///
+    /// A replica that still has its log and its vote breaks no promise, wherever the group has moved since.
+    private func canOpenInReplay(_ wanted: WantedGroup) -> Bool {
+        plane.cluster.hasAppliedKnownCommits && wanted.isHeld(by: engine.context.node)
+            && held.isIntact(wanted.id)
     }
 
     private func setLeaving(_ isLeaving: Bool, _ replica: Replica?) {

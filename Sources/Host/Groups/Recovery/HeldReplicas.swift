@@ -76,6 +76,14 @@ public struct HeldReplicas: Sendable {
         return !logged.entries.isEmpty || held.snapshot != nil
     }
 
+    /// Whether the group also has its term and vote, and the journal knows of no damage to it.
+    func isIntact(_ group: GroupID) -> Bool {
+        guard hasData(of: group), let logged = replicas[group]?.logged else { return false }
+        return logged.state != nil && !logged.isDamaged
+    }
+
+    subscript(group: GroupID) -> HeldReplica? { replicas[group] }
+
     var groups: [GroupID] { folders.union(replicas.keys).sorted() }
 
     mutating func take(_ group: GroupID) -> HeldReplica? {
