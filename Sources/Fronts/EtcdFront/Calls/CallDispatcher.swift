@@ -127,6 +127,11 @@ final class CallDispatcher {
         guard call.method.right == .rootOfCluster else {
             return handler(of: call).receive(call, message)
         }
+        // As on the Kafka port, a node without a quorum answers lists from its own metadata.
+        if call.method == .listKeyspaces || call.method == .listUsers, context.lacksQuorum {
+            guard calls.requireRoot(call, in: .defaultKeyspace) else { return }
+            return handler(of: call).complete(call, .readable)
+        }
         managementRequests.insert(message, for: call.id)
         calls.requestRead(call, of: .defaultKeyspace)
     }

@@ -70,7 +70,7 @@ final class AuthHandler: CallHandler {
             read(call, .role(request.role))
         case .authenticate:
             guard let request: AuthenticateRequest = calls.decode(call, message) else { return }
-            read(call, .authenticate(request))
+            logIn(call, request)
         default: preconditionFailure("\(call.method) is not an Auth method")
         }
     }
@@ -186,13 +186,32 @@ final class AuthHandler: CallHandler {
                 return calls.fail(call, KeyspaceError.access(.roleNotFound))
             }
             responses.reply(call, AuthRoleGetResponse(header: header, perm: permissions))
-        case .authenticate(let request): authenticate(call, request, access)
+        case .authenticate(let request):
+            guard access.isEnabled else { return calls.fail(call, ErrorMapping.authenticationOff) }
+            authenticate(call, request, access) { [calls] in
+                calls.fail(call, ErrorMapping.authenticationFailed)
+            }
         }
     }
 
+    /// Without a leader, a password that matches this replica is accepted, so that its data can be read.
+    ///
+    /// If the password has changed since, the token is invalid on every replica that knows of the change.
+    /// A mismatch proves nothing, and waits for a leader.
+    private func logIn(_ call: Call, _ request: AuthenticateRequest) {
+        guard !context.hasLeader(call.group), let access = calls.machine(call)?.keyspace.access,
+            access.isEnabled
+        else { return read(call, .authenticate(request)) }
+        authenticate(call, request, access) { [unowned self] in read(call, .authenticate(request)) }
+    }
+
     /// An unknown user's password is checked against a decoy, so timing does not reveal who exists.
-    private func authenticate(_ call: Call, _ request: AuthenticateRequest, _ access: AccessTable) {
-        guard access.isEnabled else { return calls.fail(call, ErrorMapping.authenticationOff) }
+    private func authenticate(
+        _ call: Call,
+        _ request: AuthenticateRequest,
+        _ access: AccessTable,
+        onMismatch: @escaping () -> Void
+    ) {
         let user = access.user(named: request.name)
         let stored = user?.credential.flatMap(SCRAMCredential.init)
         let credential =
@@ -204,10 +223,9 @@ final class AuthHandler: CallHandler {
         let password = ByteSlice(request.password)
         let login = Login(user?.login ?? 0)
         calls.offload(call) {
-            credential.accepts(password: password)
-                ? .success(login) : .failure(ErrorMapping.authenticationFailed)
-        } then: { [unowned self] in
-            admit(call, as: $0)
+            .success(credential.accepts(password: password))
+        } then: { [unowned self] (isAccepted: Bool) in
+            if isAccepted { admit(call, as: login) } else { onMismatch() }
         }
     }
 

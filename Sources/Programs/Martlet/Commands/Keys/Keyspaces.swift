@@ -54,7 +54,12 @@ struct Keyspaces: AsyncParsableCommand {
                     .listKeyspaces,
                     ListKeyspacesRequest()
                 )
-                let members = try await client.memberList().members
+                // A linearizable member list would fail on a node without a quorum.
+                let list: MemberListResponse = try await client.call(
+                    .memberList,
+                    MemberListRequest(linearizable: false)
+                )
+                let members = list.members
                 let names = MemberNames(members)
                 let rows = response.keyspaces.map { Row($0, members, names) }
                 output.show(.list(rows.map(\.value)), table: [Row.header] + rows.map(\.cells))
