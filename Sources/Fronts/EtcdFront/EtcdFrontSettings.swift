@@ -31,6 +31,9 @@ public struct EtcdFrontSettings: Sendable {
     /// What each gRPC connection allows its client.
     public var http2 = HTTP2Settings()
 
+    /// Whether other nodes can connect to this one; if not, members cannot be added.
+    public var hasPeerListener = true
+
     /// Chooses the ID of an added member from its peer URLs; by default the ID is random.
     public var chooseMemberID: (@Sendable ([String]) -> NodeID)?
 

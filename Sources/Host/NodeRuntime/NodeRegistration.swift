@@ -1,6 +1,7 @@
 internal import Controller
 internal import Groups
 internal import Model
+internal import Sessions
 
 /// Proposes this node's record to the control group until the cluster's metadata contains it.
 ///
@@ -10,6 +11,7 @@ struct NodeRegistration {
     private static let ticksBetweenProposals = 20
 
     private let founders: [MemberRecord]
+    private let peerURLs: [String]
     private var record: NodeRecord
     private var ticksUntilDue = 0
     private var leader: NodeID?
@@ -17,6 +19,7 @@ struct NodeRegistration {
 
     init(_ settings: RuntimeSettings) {
         founders = settings.founders
+        peerURLs = settings.initialMembers.first { $0.id == settings.record.id }?.peerURLs ?? []
         record = settings.record
     }
 
@@ -46,6 +49,12 @@ struct NodeRegistration {
             if image.node(record.id)?.describesAs(record) != true {
                 shard.propose(.nodeRegistered(record))
             }
+        }
+        // A node that founded its cluster without a peer address has been restarted with one.
+        if leader != nil, !peerURLs.isEmpty, image.member(record.id)?.peerURLs.isEmpty == true,
+            !shard.controlPlane.cluster.isReplaying
+        {
+            shard.propose(.memberUpdated(record.id, peerURLs: peerURLs))
         }
         if leader == record.id, image.keyspace(named: KeyspaceName.ofDefault) == nil {
             shard.propose(.keyspaceCreated(KeyspaceName.ofDefault))

@@ -1,7 +1,9 @@
 internal import Controller
 internal import Groups
+internal import HTTP2Wire
 internal import KeyspaceModel
 internal import Model
+internal import Sessions
 
 /// Checks on the home shard that a membership change cannot cost the cluster its quorum.
 ///
@@ -29,11 +31,22 @@ struct ReconfigurationCheck {
         image.members.flatMap(\.peerURLs).contains { $0 != url && PeerURL($0) == PeerURL(url) }
     }
 
+    private var noPeerListener: GRPCStatus {
+        let name = context.members.first { $0.id == node }?.name ?? "NAME"
+        return GRPCStatus(
+            .failedPrecondition,
+            "martlet: this node has no peer address, so a new member could not reach it; restart it "
+                + "on the same --data-dir with --name \(name) --cluster \(name)=HOST:PORT instead of "
+                + "--dev, then add the member again; see docs/operations/bootstrap.md"
+        )
+    }
+
     /// Adding needs a quorum of started members in the new configuration, and all voters reachable.
     ///
     /// A learner that replaces a failed member is exempt. Under etcd's rule the failed member would have
     /// to be removed first, which shrinks the cluster until the replacement has caught up.
     func error(adding request: MemberAddRequest) -> GRPCStatus? {
+        guard context.settings.hasPeerListener else { return noPeerListener }
         if let url = request.peerURLs.first(where: isTakenUnderOtherScheme) {
             return ErrorMapping.status(of: MetadataRefusal.peerURLTaken(url))
         }

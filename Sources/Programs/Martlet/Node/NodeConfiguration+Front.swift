@@ -13,6 +13,7 @@ extension NodeConfiguration {
             requestBytes: requestBytesMax,
             txn: TxnLimits(perList: txnOperationsMax)
         )
+        settings.hasPeerListener = peer != nil
         settings.allow(electionMilliseconds: raftTiming.electionMilliseconds)
         return settings
     }

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 from .cluster import PASSWORD, USER
 from .etcd import etcd_program
-from .system import ROOT, Process, run
+from .system import ROOT, Process, run, wait_until
 
 DATA_DIRECTORY = "/var/lib/martlet"
 ROLES = {"2379": "etcd", "2380": "peer", "9092": "kafka", "8080": "http"}
@@ -80,11 +80,12 @@ class Runbook:
     def __exit__(self, error, *_):
         assert error or not self.steps, f"not run: {[step.command for step in self.steps]}"
 
-    def run(self, expected, on=None, wait=True, **options):
+    def run(self, expected, on=None, wait=True, retry=False, **options):
         """Run the next command, which must contain `expected`. Options are those of `harness.run`.
 
         `on` is the node whose machine the reader is on; by default the first one that the command names.
         `martlet start` becomes that node's process and returns the node; `wait` waits until it is ready.
+        `retry` repeats any other command until it succeeds.
         """
         step = self.steps.pop(0)
         assert expected in step.command, f"expected {expected!r}, but the page continues with {step.command}"
@@ -97,11 +98,12 @@ class Runbook:
             return self._start(node, words, wait)
         options = {"cwd": node.folder, "env": {"MARTLET_PASSWORD": PASSWORD}} | options
         if program == "martlet":
-            done = run(node.binary, *words, *self._martlet_flags(words), **options)
+            argv = [node.binary, *words, *self._martlet_flags(words)]
         elif program == "etcdctl":
-            done = run(etcd_program("etcdctl"), *words, *self._etcdctl_flags(), **options)
+            argv = [etcd_program("etcdctl"), *words, *self._etcdctl_flags()]
         else:
-            done = run("bash", "-o", "pipefail", "-c", command, **options)
+            argv = ["bash", "-o", "pipefail", "-c", command]
+        done = wait_until(lambda: run(*argv, **options), command, ignore=AssertionError if retry else ())
         assert not step.output or step.matches(done.stdout), f"{command}:\n{done.stdout}"
         return done
 
