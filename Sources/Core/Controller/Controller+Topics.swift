@@ -222,10 +222,11 @@ extension MetadataImage {
         for place in coordinators.indices {
             planner.replace(node, in: &coordinators[place].replicas)
         }
-        // Only a late record of an earlier level finds placed keyspaces; the reconciler refills them.
-        for group in keyspaceTable.placedGroups
-        where group.replicas.contains(node) && group.replicas.count > 1 {
-            update(group.group) { $0.move(to: group.replicas.filter { $0 != node }) }
+        // Only a forced recovery or a late record finds placed keyspaces; the reconciler refills them.
+        for group in keyspaceTable.placedGroups where group.replicas.contains(node) {
+            let rest = group.replicas.filter { $0 != node }
+            let target = rest.isEmpty ? planner.replicas(of: group, without: node) : rest
+            update(group.group) { $0.move(to: target) }
         }
     }
 }

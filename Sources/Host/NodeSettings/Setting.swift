@@ -38,7 +38,7 @@ public struct Setting: Sendable, Hashable {
     /// Martlet's own settings, in the order of the help text.
     public static let all: [Setting] = [
         dev, config, name, dataDirectory, cluster, join, peer, peerAdvertised, rack, region,
-        holdFeatureLevel, forceNewCluster,
+        holdFeatureLevel, forceNewCluster, recreateLostPartitions,
         etcd, etcdAdvertised, kafka, kafkaAdvertised, http, listener,
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, kafkaAuth, kafkaSessionLifetime,
@@ -109,6 +109,13 @@ public struct Setting: Sendable, Hashable {
         arity: .boolean,
         default: "false",
         "After the quorum is lost for good, make this node's data a new cluster of one node."
+    )
+    static let recreateLostPartitions = Setting(
+        "recreate-lost-partitions",
+        "",
+        arity: .boolean,
+        default: "false",
+        "With or after --force-new-cluster, replace the partitions that this node has no copy of with empty ones."
     )
 
     static let etcd = Setting(

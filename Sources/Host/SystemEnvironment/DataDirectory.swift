@@ -41,6 +41,7 @@ public final class DataDirectory: Sendable {
     /// Makes the directory if need be, locks it, and checks that it belongs to this node.
     ///
     /// Which cluster's it must be depends on what the directory was restored from, if it was.
+    /// `forcesNewCluster` admits a directory that its cluster has refused, unless the setting is a leftover.
     public static func open(
         _ path: String,
         cluster: (_ origin: String?) -> ClusterID,
@@ -48,7 +49,8 @@ public final class DataDirectory: Sendable {
         name: String,
         peers: String? = nil,
         members: String? = nil,
-        shards request: ShardRequest = .automatic(1)
+        shards request: ShardRequest = .automatic(1),
+        forcesNewCluster: Bool = false
     ) throws(DataDirectoryError) -> DataDirectory {
         // A directory that a node has already used holds acknowledged data, whatever else is in it.
         if let found = ForeignData.find(in: path), try !isUsed(path), try shards(in: path).isEmpty {
@@ -66,7 +68,8 @@ public final class DataDirectory: Sendable {
                 name: name,
                 peers: peers,
                 members: members,
-                request: request
+                request: request,
+                forcesNewCluster: forcesNewCluster
             )
             return DataDirectory(identity, path: path, lock: lock)
         } catch {
@@ -100,6 +103,34 @@ public final class DataDirectory: Sendable {
         try change { $0.refusal = String(reason.prefix(Limits.refusalLengthMax)) }
     }
 
+    /// Nil unless `--force-new-cluster` was interrupted, or is still set after it has finished.
+    public var forcedStage: ForcedStage? { identity.withLock { $0.forcedStage } }
+
+    /// Where `leaveCluster` puts its report.
+    public var forcedReportPath: String { "\(path)/force-new-cluster.txt" }
+
+    /// Saves the report, then makes the node the only member of a cluster with a new ID; waits for the disk.
+    ///
+    /// Call it before the journals are rewritten, so that a rewritten log never meets the old members.
+    public func leaveCluster(for cluster: ClusterID, report: String) throws(DataDirectoryError) {
+        try Self.write(report, to: forcedReportPath, in: path)
+        unlink("\(forcedReportPath).next")
+        try change {
+            $0.formerClusters = ($0.formerClusters + [$0.cluster]).suffix(Limits.formerClustersMax)
+            $0.cluster = cluster
+            // As for a node that joined, the IDs no longer follow from the settings.
+            $0.peers = ""
+            $0.others = nil
+            $0.refusal = nil
+            $0.forcedStage = .started
+        }
+    }
+
+    /// Records that the journals are rewritten, and waits for the disk.
+    public func finishLeavingCluster() throws(DataDirectoryError) {
+        try change { $0.forcedStage = .finished }
+    }
+
     private func change(
         _ body: (inout NodeIdentity) -> Void
     ) throws(DataDirectoryError) {
@@ -121,7 +152,8 @@ public final class DataDirectory: Sendable {
             members: identity.members,
             peers: identity.peers,
             others: identity.others,
-            origin: identity.origin
+            origin: identity.origin,
+            formerClusters: identity.formerClusters
         )
     }
 
@@ -217,7 +249,8 @@ public final class DataDirectory: Sendable {
         name: String,
         peers: String?,
         members: String?,
-        request: ShardRequest
+        request: ShardRequest,
+        forcesNewCluster: Bool
     ) throws(DataDirectoryError) -> NodeIdentity {
         let file = "\(path)/node.json"
         var identity = NodeIdentity(cluster: cluster(nil), node: node, name: name, boots: 1)
@@ -233,11 +266,14 @@ public final class DataDirectory: Sendable {
             }
             guard found.cluster == cluster(found.origin) else { throw .otherCluster(path) }
             guard found.node == node else { throw .otherNode(path, name: found.name) }
-            if let reason = found.refusal { throw .refused(path, reason: reason) }
+            if let reason = found.refusal, !forcesNewCluster || found.forcedStage == .finished {
+                throw .refused(path, reason: reason)
+            }
             try check(found.shards, against: request, in: path)
             identity = found
             identity.name = name
             identity.boots = found.boots + 1
+            if !forcesNewCluster, found.forcedStage == .finished { identity.forcedStage = nil }
         } else if try !shards(in: path).isEmpty {
             // Without it nobody knows whose they are, nor how often the node was started.
             throw .identityMissing(file)

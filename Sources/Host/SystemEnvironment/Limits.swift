@@ -30,6 +30,9 @@ enum Limits {
     /// Characters of the sentence there that says why the node was refused.
     static let refusalLengthMax = 600
 
+    /// Former cluster IDs in `node.json`; nodes of an older one are rejected without being told to stop.
+    static let formerClustersMax = 8
+
     /// Starts of a node: their count is the upper part of the numbers that its commands get.
     static let bootsMax: UInt64 = 1 << 24
 

@@ -38,6 +38,10 @@ struct NodeIdentity: Equatable {
 
     var shards = ShardLayout(shardCount: 1)
 
+    /// The clusters that the node has left by `--force-new-cluster`, oldest first.
+    var formerClusters: [ClusterID] = []
+    var forcedStage: ForcedStage?
+
     /// The format of the whole data directory; 2 has several shards, which older versions would not open.
     static let formatNewest: UInt64 = 2
 
@@ -71,7 +75,9 @@ struct NodeIdentity: Equatable {
             members: members,
             peers: peers,
             others: others,
-            refused: refusal
+            refused: refusal,
+            fenced: formerClusters.isEmpty ? nil : formerClusters.map(\.hex).joined(separator: ","),
+            forced: forcedStage
         )
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
@@ -100,6 +106,11 @@ struct NodeIdentity: Equatable {
         peers = file.peers
         others = file.others
         refusal = file.refused
+        forcedStage = file.forced
+        for text in file.fenced?.split(separator: ",") ?? [] {
+            guard let number = UInt64(text, radix: 16) else { return nil }
+            formerClusters.append(ClusterID(number))
+        }
         if format == 2 {
             guard let layout = file.shards.flatMap(ShardLayout.init) else { return nil }
             shards = layout
@@ -143,4 +154,6 @@ private struct IdentityFile: Codable {
     var peers: String?
     var others: String?
     var refused: String?
+    var fenced: String?
+    var forced: ForcedStage?
 }

@@ -19,13 +19,17 @@ public struct RecordedMembership: Sendable, Equatable {
     /// The snapshot that the cluster was restored from.
     public var origin: String?
 
+    /// The clusters that the node has left by `--force-new-cluster`.
+    public var formerClusters: [ClusterID]
+
     public init(
         cluster: ClusterID,
         node: NodeID,
         members: String? = nil,
         peers: String? = nil,
         others: String? = nil,
-        origin: String? = nil
+        origin: String? = nil,
+        formerClusters: [ClusterID] = []
     ) {
         self.cluster = cluster
         self.node = node
@@ -33,5 +37,6 @@ public struct RecordedMembership: Sendable, Equatable {
         self.peers = peers
         self.others = others
         self.origin = origin
+        self.formerClusters = formerClusters
     }
 }

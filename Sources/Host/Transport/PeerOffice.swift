@@ -7,6 +7,7 @@ internal import Synchronization
 /// What all accepted connections of a transport share.
 final class PeerOffice: Sendable {
     let cluster: ClusterID
+    let formerClusters: [ClusterID]
     let own: NodeID
     let timings: PeerTimings
     let deliver: @Sendable (NodeID, ByteSlice) -> Void
@@ -23,6 +24,7 @@ final class PeerOffice: Sendable {
         tell: @escaping @Sendable (PeerFact) -> Void
     ) {
         cluster = settings.cluster
+        formerClusters = settings.formerClusters
         own = settings.own
         timings = settings.timings
         roster = settings.roster

@@ -68,6 +68,11 @@ final class PeerReceiver: ChannelInboundHandler {
             if hello.isMemberQuery, let roster = office.roster {
                 return answerQuery(hello, with: roster, context)
             }
+            if office.formerClusters.contains(hello.cluster), hello.target == office.own {
+                // The node believes a verdict only if it comes from its own cluster.
+                answer(hello, .removed, as: hello.cluster, context)
+                throw .removedNode(hello.source, by: office.own)
+            }
             if let host = office.host(of: hello.source), !hasCertificate(for: [host], context) {
                 return close(
                     context,
@@ -129,10 +134,11 @@ final class PeerReceiver: ChannelInboundHandler {
     private func answer(
         _ hello: PeerHello,
         _ verdict: PeerHello.Verdict,
+        as cluster: ClusterID? = nil,
         _ context: ChannelHandlerContext
     ) {
         let answer = PeerHello(
-            cluster: office.cluster,
+            cluster: cluster ?? office.cluster,
             source: office.own,
             target: hello.source,
             verdict: verdict

@@ -17,6 +17,9 @@ public struct PeerTransportSettings: Sendable {
     /// Nil if nodes connect in plain text and trust the network.
     public var tls: PeerTLS?
 
+    /// The clusters that this node left by force; their nodes are told that they were removed.
+    public var formerClusters: [ClusterID] = []
+
     /// The number of accepted connections that may be open at once.
     public var connectionsMax = Limits.acceptedConnectionsMax
 

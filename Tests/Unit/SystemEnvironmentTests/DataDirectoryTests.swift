@@ -13,13 +13,15 @@ import Testing
 
     private func open(
         cluster: UInt64 = 1,
-        node: UInt64 = 2
+        node: UInt64 = 2,
+        forces: Bool = false
     ) throws(DataDirectoryError) -> DataDirectory {
         try DataDirectory.open(
             path,
             cluster: { ClusterID($0 == nil ? cluster : cluster + 100) },
             node: NodeID(node),
-            name: "n \"1\""
+            name: "n \"1\"",
+            forcesNewCluster: forces
         )
     }
 
@@ -27,6 +29,24 @@ import Testing
         let file = path + "/node.json"
         let text = try String(contentsOfFile: file, encoding: .utf8)
         try change(text).write(toFile: file, atomically: true, encoding: .utf8)
+    }
+
+    @Test func aForcedRecoveryIsRememberedUntilAStartWithoutTheSetting() throws {
+        try open().refuse("rolled back")
+        try open(forces: true).leaveCluster(for: ClusterID(9), report: "report")
+        #expect(try DataDirectory.membership(in: path)?.formerClusters == [ClusterID(1)])
+        #expect(try open(cluster: 9).forcedStage == .started)
+        try open(cluster: 9).finishLeavingCluster()
+        #expect(try open(cluster: 9, forces: true).forcedStage == .finished)
+        #expect(try open(cluster: 9).forcedStage == nil)
+    }
+
+    @Test func aLeftoverForceSettingDoesNotOverrideARefusal() throws {
+        try open().finishLeavingCluster()
+        try open(forces: true).refuse("rolled back")
+        #expect(throws: DataDirectoryError.refused(path, reason: "rolled back")) {
+            try open(forces: true)
+        }
     }
 
     @Test func eachStartIsCounted() throws {

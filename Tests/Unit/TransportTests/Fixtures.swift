@@ -54,6 +54,7 @@ struct Station {
     init(
         _ own: NodeID,
         cluster: UInt64 = 7,
+        formerClusters: [ClusterID] = [],
         port: Int = 0,
         peer: NodeID,
         at peerPort: Int? = nil,
@@ -71,6 +72,7 @@ struct Station {
             tls: try tls.map { try PeerTLS($0.configuration()) }
         )
         settings.timings = timings
+        settings.formerClusters = formerClusters
         if let roster {
             settings.roster = {
                 MultiThreadedEventLoopGroup.singleton.next().makeSucceededFuture(roster)

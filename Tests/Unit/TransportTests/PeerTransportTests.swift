@@ -169,6 +169,14 @@ import Testing
         try await receiver.stop()
     }
 
+    @Test func aNodeOfAFormerClusterIsToldThatItWasRemoved() async throws {
+        let receiver = try await Station(second, formerClusters: [ClusterID(8)], peer: first)
+        let sender = try await Station(first, cluster: 8, peer: second, at: receiver.port)
+        #expect(await sender.inbox.fact(.removed(by: second)))
+        try await sender.stop()
+        try await receiver.stop()
+    }
+
     @Test func anAddressOfAnotherNodeIsRefusedOnBothSides() async throws {
         let receiver = try await Station(NodeID(3), peer: first)
         let sender = try await Station(first, peer: second, at: receiver.port)

@@ -26,6 +26,12 @@ public struct NodeConfiguration: Sendable {
     /// Whether the node is to become the only member of its cluster.
     public var forcesNewCluster = false
 
+    /// Whether the partitions that a forced cluster has no copy of are to start empty.
+    public var recreatesLostPartitions = false
+
+    /// The clusters that this node has left by force, from `node.json`.
+    public var formerClusters: [ClusterID] = []
+
     /// The address to listen on for other nodes; nil for a node without peers.
     public var peer: Address?
 
@@ -150,8 +156,10 @@ public struct NodeConfiguration: Sendable {
         return known.filter { $0.node != id }
     }
 
-    /// Whether the settings name no other node, although some may have joined since.
-    public var foundsAlone: Bool { admission == nil && members.count == 1 }
+    /// Whether the cluster began with this node alone, although others may have joined since.
+    public var foundsAlone: Bool {
+        !formerClusters.isEmpty || admission == nil && members.count == 1
+    }
 
     /// Peers reject a node with another cluster ID.
     public var cluster: ClusterID { cluster(from: origin) }
@@ -181,7 +189,8 @@ public struct NodeConfiguration: Sendable {
         var configuration = self
         let own = Member(name: name, peer: peerAdvertised ?? peer)
         if let recorded = text.flatMap(Member.list) {
-            configuration.members = recorded
+            // A node that began without a peer address may have been given one.
+            configuration.members = recorded == [Member(name: name, peer: nil)] ? [own] : recorded
             configuration.recordedCluster = cluster
             let first = admission == nil ? recorded.first { $0.name == name } : recorded.first
             guard !configuration.firstPeers.isEmpty else { return configuration }

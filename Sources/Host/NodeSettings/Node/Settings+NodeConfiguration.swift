@@ -30,6 +30,7 @@ extension Settings {
         node.region = try region()
         node.holdsFeatureLevel = try self[.holdFeatureLevel]?.boolean() ?? false
         node.forcesNewCluster = try self[.forceNewCluster]?.boolean() ?? false
+        node.recreatesLostPartitions = try self[.recreateLostPartitions]?.boolean() ?? false
         node.tlsRestrictions = try TLSRestrictions(self)
         node.historyRetention = try historyRetention()
         node.progressNanoseconds = try progressNanoseconds()

@@ -10,7 +10,7 @@ struct Banner: CustomStringConvertible {
     }
 
     private var membership: String {
-        if node.admission != nil { return "joined a cluster" }
+        if !node.foundsAlone, node.admission != nil { return "joined a cluster" }
         let count = node.firstPeers.count + 1
         return count == 1 ? "single node" : Count.of(count, "node")
     }

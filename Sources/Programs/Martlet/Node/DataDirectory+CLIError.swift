@@ -15,7 +15,8 @@ extension DataDirectory {
                 name: configuration.name,
                 peers: configuration.admission?.peersText,
                 members: configuration.membersText,
-                shards: shards
+                shards: shards,
+                forcesNewCluster: configuration.forcesNewCluster
             )
             let log = configuration.log.open(node: configuration.name)
             for warning in directory.warnings { log.tell(warning) }

@@ -49,7 +49,12 @@ final class Node: Sendable {
             for: given,
             shards: given.shardRequest(nodeCount: nodeCount)
         )
-        let configuration = given.completed(origin: directory.origin, joiners: directory.others)
+        let configuration = try await ForcedStart(
+            configuration: given.completed(origin: directory.origin, joiners: directory.others),
+            directory: directory,
+            tls: certificates.peer,
+            log: log
+        ).run()
         let recovered = try await NodeStorage.recover(for: configuration, in: directory, log: log)
         do {
             let node = try await Node(configuration, certificates, directory, recovered, log, onEnd)

@@ -13,6 +13,13 @@ extension NodeConfiguration {
             throw error.complaint
         }
         if let recorded { return try resuming(recorded) }
+        guard !forcesNewCluster else {
+            throw CLIError(
+                failure: "--force-new-cluster needs the data directory of a former member",
+                cause: "\(dataDirectory) holds no data",
+                fix: "correct --data-dir, or remove --force-new-cluster to start a new node"
+            )
+        }
         guard !join.isEmpty || etcdBootstrap?.joinsExisting == true else { return self }
         var configuration = self
         configuration.admission = try await ClusterJoin(node: self, tls: tls).admission()
@@ -22,6 +29,7 @@ extension NodeConfiguration {
     /// Applies what a used data directory records; `DataDirectory.open` rejects any mismatch that remains.
     func resuming(_ recorded: RecordedMembership) throws(CLIError) -> NodeConfiguration {
         var configuration = completed(origin: recorded.origin, joiners: recorded.others)
+        configuration.formerClusters = recorded.formerClusters
         if let peers = recorded.peers {
             configuration.admission = JoinedMembership(
                 cluster: recorded.cluster,

@@ -26,6 +26,7 @@ extension PeerTransport {
             peers: peers,
             tls: tls
         )
+        settings.formerClusters = configuration.formerClusters
         settings.connectionsMax = Descriptors.budget.peerConnections
         settings.roster = { home.loop.submit { home.runtime.roster } }
         return PeerTransport(

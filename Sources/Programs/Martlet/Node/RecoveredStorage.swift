@@ -198,7 +198,7 @@ struct RecoveredStorage: Sendable {
 
 extension IOThread {
     /// Runs `body` on the thread, and hands over what it returns or throws.
-    fileprivate func open<Value: Sendable>(
+    func open<Value: Sendable>(
         _ body: @escaping @Sendable (inout State) throws -> Value
     ) async throws -> Value {
         try await withCheckedThrowingContinuation { continuation in

@@ -17,7 +17,13 @@ struct RecoveryPlan: Sendable {
     let layout: DiskLayout
     let watermarks: JournalWatermarks?
 
-    var hasPeers: Bool { !configuration.firstPeers.isEmpty }
+    /// Whether damaged data is tolerated.
+    ///
+    /// A forced recovery salvages what it can, and the damage stays in the journal for a while afterwards.
+    var hasPeers: Bool {
+        !configuration.firstPeers.isEmpty || configuration.forcesNewCluster
+            || !configuration.formerClusters.isEmpty
+    }
 
     /// Checks that a journal that was just scanned fits the other shards' journals.
     func checkJournal(

@@ -110,6 +110,12 @@ struct StorageThreads: Sendable {
         }
     }
 
+    /// Carries out a shard's part of a forced recovery; durable on return.
+    func apply(_ rewrite: ShardRewrite) async throws {
+        try await snapshots.open { try $0?.apply(rewrite) }
+        try await journal.open { try $0?.apply(rewrite) }
+    }
+
     /// Waits for what was submitted.
     func stop() {
         // Whether it could be sealed or not, there is nobody left to tell.

@@ -1,0 +1,8 @@
+/// How far `--force-new-cluster` has come on a data directory; the raw values are in `node.json`.
+public enum ForcedStage: String, Sendable, Codable {
+    /// The journals may be partly rewritten. The next start finishes that, with or without the setting.
+    case started
+
+    /// The setting is ignored, until the node has started once without it.
+    case finished
+}
