@@ -29,6 +29,7 @@ final class PlacementReconciler {
 
     private let workers: any Workers
     private let mailbox: ShardMailbox
+    private let observer: (any ShardObserver)?
     private var scheduler = MoveScheduler()
 
     /// What the current or pending plan was made from.
@@ -43,7 +44,8 @@ final class PlacementReconciler {
     /// The log index that must be applied before the next round, so that it sees the last batch.
     private var awaitedIndex: LogIndex? = .zero
 
-    init(workers: any Workers, mailbox: ShardMailbox) {
+    init(workers: any Workers, mailbox: ShardMailbox, observer: (any ShardObserver)?) {
+        self.observer = observer
         self.workers = workers
         self.mailbox = mailbox
     }
@@ -83,7 +85,10 @@ final class PlacementReconciler {
             if let voters = plan.controlVoters { propose(.controlVotersChosen(voters), to: shard) }
         }
         let batch = scheduler.nextBatch(in: image)
-        guard batch.isEmpty else { return propose(.movesStarted(batch), to: shard) }
+        if let first = batch.first {
+            observer?.report(.movesStarted(count: batch.count, reason: first.reason.text))
+            return propose(.movesStarted(batch.map(\.move)), to: shard)
+        }
         let pause = (image.partitionCount + image.keyspaces.count) / Self.groupsPerRound
         let isOutdated =
             scheduler.isEmpty && shard.metadataVersion != basis?.version && planAgeRounds > pause
@@ -91,6 +96,9 @@ final class PlacementReconciler {
     }
 
     private func plan(_ shard: Shard, _ image: MetadataImage, _ premises: Premises) {
+        for node in premises.dead where basis?.premises.dead.contains(node) != true {
+            observer?.report(.nodeDead(image.node(node)?.name ?? node.hex))
+        }
         (result, scheduler, planAgeRounds) = (nil, MoveScheduler(), 0)
         let (observations, mailbox) = (shard.observations, mailbox)
         let ticket = workers.submit(.continuation) {

@@ -105,4 +105,10 @@ public enum RuntimeEvent: Sendable, Equatable {
 
     /// The cluster has topics, but this node has no Kafka listener; reported once.
     case kafkaListenerMissing
+
+    /// On the control leader: the named node has been down for the dead node timeout.
+    case nodeDead(String)
+
+    /// On the control leader: the reconciler has proposed moves, of which the most urgent has this reason.
+    case movesStarted(count: Int, reason: String)
 }

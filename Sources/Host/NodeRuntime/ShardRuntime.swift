@@ -67,7 +67,11 @@ public final class ShardRuntime {
         guard id == .home else { return }
         diskSpace = DiskSpaceMonitor()
         shard.controlPlane.upgrade.isHolding = node.settings.holdsFeatureLevel
-        reconciler = PlacementReconciler(workers: environment.workers, mailbox: mailbox)
+        reconciler = PlacementReconciler(
+            workers: environment.workers,
+            mailbox: mailbox,
+            observer: environment.observer
+        )
         if node.settings.registersNode {
             registration = NodeRegistration(node.settings)
             region = RegionRegistration(region: node.settings.region)

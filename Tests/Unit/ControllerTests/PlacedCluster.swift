@@ -90,7 +90,7 @@ struct PlacedCluster {
             guard !plan.isEmpty else { return }
             if let voters = plan.controlVoters { apply(.controlVotersChosen(voters)) }
             var scheduler = MoveScheduler(plan)
-            let batch = scheduler.nextBatch(in: image)
+            let batch = scheduler.nextBatch(in: image).map(\.move)
             for move in batch {
                 let (before, after) = (liveCount(move.from), liveCount(move.to))
                 let keepsTolerance =

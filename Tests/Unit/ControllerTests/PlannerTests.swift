@@ -212,7 +212,7 @@ import Testing
         cluster.set(BalancerSettings.movesPerNodeSetting, "4")
         cluster.add("-")
         var scheduler = MoveScheduler(cluster.plan)
-        let first = scheduler.nextBatch(in: cluster.image)
+        let first = scheduler.nextBatch(in: cluster.image).map(\.move)
         #expect(first.flatMap(\.arriving) == Array(repeating: NodeID(4), count: 4))
 
         let overtaken = try #require(cluster.image.partition(of: first[0].group))
@@ -221,7 +221,7 @@ import Testing
         )
         #expect(cluster.apply(.movesStarted(first)) == .groupsMoved(first.dropFirst().map(\.group)))
         #expect(cluster.apply(.movesStarted(first)) == .unchanged)
-        let second = scheduler.nextBatch(in: cluster.image)
+        let second = scheduler.nextBatch(in: cluster.image).map(\.move)
         #expect(second.count == 1)
 
         cluster.set(BalancerSettings.enableSetting, "false")

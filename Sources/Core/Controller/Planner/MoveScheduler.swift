@@ -16,7 +16,7 @@ public struct MoveScheduler: Sendable {
     public var isEmpty: Bool { queue.isEmpty }
 
     /// Returns the moves to start now; `image` must include the previous batch.
-    public mutating func nextBatch(in image: MetadataImage) -> [ReplicaMove] {
+    public mutating func nextBatch(in image: MetadataImage) -> [PlannedMove] {
         var arrivals: [NodeID: Int] = [:]
         active.removeAll { id in
             guard let group = image.replicatedGroup(id), group.moves.areUnderWay else {
@@ -27,7 +27,7 @@ public struct MoveScheduler: Sendable {
         }
         let movesPerNode = BalancerSettings(image).movesPerNode
         let window = queue.prefix(Limits.movesExaminedMax)
-        var (batch, waiting): ([ReplicaMove], [PlannedMove]) = ([], [])
+        var (batch, waiting): ([PlannedMove], [PlannedMove]) = ([], [])
         var index = 0
         while index < window.count, batch.count < Limits.movesPerBatchMax - 1 {
             let step = queue[index...].prefix(queue[index].isPairedWithNext ? 2 : 1)
@@ -45,10 +45,10 @@ public struct MoveScheduler: Sendable {
             }
             guard step.allSatisfy({ image.isCurrent($0.move) }) else { continue }
             for node in targets { arrivals[node, default: 0] += 1 }
-            batch += step.map(\.move)
+            batch += step
         }
         queue.replaceSubrange(..<index, with: waiting)
-        active += batch.map(\.group).filter { !active.contains($0) }
+        active += batch.map(\.move.group).filter { !active.contains($0) }
         return batch
     }
 }

@@ -73,6 +73,14 @@ final class ServerObserver: ShardObserver {
         case .outdated:
             log.tell(LogRecord(.error, "stopping because the cluster requires a newer version"))
             onEnd(.outdated)
+        case .nodeDead(let name):
+            let message = "node is dead, rebuilding its replicas where possible"
+            log.tell(LogRecord(.warn, message, [.text("peer", name)]))
+        case .movesStarted(let count, let reason):
+            let fields: [LogRecord.Field] = [
+                .number("moves", UInt64(count)), .text("reason", reason),
+            ]
+            log.tell(LogRecord(.info, "starting replica moves", fields))
         case .kafkaListenerMissing:
             let message = "the cluster has topics, but this node has no Kafka listener: add --kafka"
             log.tell(LogRecord(.error, message))

@@ -77,7 +77,7 @@ public enum Mark: Int, CaseIterable, Sendable {
     case recordsPromised, promisedRecordsLost, followerLackedMemory, entriesCarriedForward
     case partitionMoved, replicaLeft, replicaCameBack
     case removalsOverlapped, nodeDecommissioned, allFoundersReplaced
-    case rackInterrupted, rackLost, grewBeyondFiveNodes
+    case rackInterrupted, rackLost, grewBeyondFiveNodes, nodeDeclaredDead, movePlanned
 
     public var isFault: Bool { rawValue < Mark.transferAsked.rawValue }
 }

@@ -75,6 +75,8 @@ final class TurnInterceptor: SimulationComponent, ShardObserver, Network {
             host.run(after: 0) { [nodeHost, node = host.node] in nodeHost.upgrade(node) }
         case .outdated, .kafkaListenerMissing:
             context.verify { throw Violation(.orderlyStop, "\(host) reports \(event)") }
+        case .nodeDead: mark(.nodeDeclaredDead)
+        case .movesStarted(let count, _): mark(.movePlanned, count)
         case .shard, .peer, .diskPressureChanged: return
         }
     }
