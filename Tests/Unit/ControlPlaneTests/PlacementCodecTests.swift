@@ -5,6 +5,11 @@ import Model
 import Testing
 
 @Suite struct PlacementCodecTests {
+    /// The snapshot of the test below, as feature level 7 wrote it.
+    private static let level7Snapshot = """
+        00
+        """
+
     @Test func aSnapshotKeepsAllPlacementState() throws {
         var controller = Controller()
         let ids = (1...4).map { NodeID($0) }
@@ -43,6 +48,17 @@ import Testing
         _ = controller.apply(.movesStarted(plan.moves.map(\.move)))
         #expect(controller.image.keyspace(named: "placed")?.placed?.moves.leaving == [ids[0]])
         #expect(try MetadataImage(decoding: controller.image.encoded) == controller.image)
+        let digits = Array(Self.level7Snapshot.filter(\.isHexDigit))
+        let stored = stride(from: 0, to: digits.count - 1, by: 2).compactMap {
+            UInt8(String(digits[$0...$0 + 1]), radix: 16)
+        }
+        print(
+            "HEX",
+            controller.image.encoded.withUnsafeBytes {
+                $0.map { String(Int($0) + 256, radix: 16).dropFirst() }.joined()
+            }
+        )
+        #expect((try? MetadataImage(decoding: ByteSlice(stored))) == controller.image)
     }
 
     @Test func aLoadReportSurvivesTheWire() throws {

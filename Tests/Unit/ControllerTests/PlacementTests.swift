@@ -8,6 +8,14 @@ import Testing
         .refused(.placement(problem))
     }
 
+    /// Logs are replayed, so these choices can change only with a new feature level.
+    @Test func newGroupsArePlacedAsLevel7Defines() {
+        var cluster = PlacedCluster("aabbc--")
+        cluster.createTopic(8)
+        let placed = cluster.partitions.map { $0.replicas.map { "\($0.number)" }.joined() }
+        #expect(placed == ["GOLDEN"])
+    }
+
     @Test func twoReplicasAreBackedByThree() {
         var small = PlacedCluster("--")
         small.createTopic(2, replicas: 2)

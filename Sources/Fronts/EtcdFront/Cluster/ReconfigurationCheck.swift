@@ -51,7 +51,11 @@ struct ReconfigurationCheck {
             return ErrorMapping.status(of: MetadataRefusal.peerURLTaken(url))
         }
         guard !request.isLearner || !request.isReplacement else { return nil }
-        let voting = image.votingMembers
+        let voting = image.controlVoters
+        // A member beyond the control voters changes no quorum, and may be the spare that a repair needs.
+        guard !image.isPlacementEnabled || voting.count < Controller.controlVotersMax else {
+            return nil
+        }
         if !request.isLearner {
             let started = startedCount(of: voting)
             // A single member may grow to two, which is how a restored cluster begins.
@@ -68,7 +72,8 @@ struct ReconfigurationCheck {
     /// The second condition does not apply when the member itself is unreachable.
     func error(removing id: NodeID) -> GRPCStatus? {
         guard let member = image.member(id), !member.isLearner else { return nil }
-        let voting = image.votingMembers
+        let voting = image.controlVoters
+        guard voting.contains(id) else { return nil }
         let staying = voting.filter { $0 != id }
         guard startedCount(of: staying) >= staying.count / 2 + 1 else {
             return ErrorMapping.notEnoughStarted
