@@ -118,6 +118,19 @@ import Testing
         #expect(cluster.image.keyspace(named: "k0")?.placed?.holders.count == 3)
     }
 
+    @Test func aKeyspaceIsNeverPlacedOnALeavingMember() {
+        var cluster = PlacedCluster("-----")
+        cluster.createTopic(5)
+        cluster.apply(.keyspaceCreated("k"))
+        cluster.apply(.keyspacePolicySet("k", PlacementPolicy(replicas: 5)))
+        let stale = cluster.plan.moves.map(\.move)
+        cluster.apply(.memberRemoval(NodeID(2), .begin))
+        #expect(cluster.apply(.movesStarted(stale)) == .unchanged)
+        cluster.settle()
+        #expect(cluster.image.placedGroups(on: NodeID(2)).isEmpty)
+        #expect(cluster.image.keyspace(named: "k")?.placed?.replicas.count == 4)
+    }
+
     @Test func enablingPlacementKeepsWhatAnOlderClusterAskedFor() {
         var controller = Controller()
         let ids = (1...3).map { NodeID($0) }

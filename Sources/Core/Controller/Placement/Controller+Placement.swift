@@ -57,11 +57,17 @@ extension Controller {
         var started: [GroupID] = []
         for move in moves where image.isCurrent(move) {
             let regions = image.policy(of: move.group).regions
-            let isValid = move.to.filter { !move.from.contains($0) }.allSatisfy {
-                staying.contains($0)
-                    && (regions.isEmpty || regions.contains(image.region(of: $0) ?? ""))
-            }
-            guard isValid, !move.to.isEmpty, Set(move.to).count == move.to.count else { continue }
+            let keepsPin =
+                regions.isEmpty
+                || move.arriving.allSatisfy { regions.contains(image.region(of: $0) ?? "") }
+            // A removal moves only the groups that were placed when it began.
+            let staysEverywhere =
+                image.keyspace(of: move.group).map { $0.placed == nil && !image.needsPlacement($0) }
+                ?? false
+            guard keepsPin, staysEverywhere || move.to.allSatisfy(staying.contains),
+                !move.to.isEmpty,
+                Set(move.to).count == move.to.count
+            else { continue }
             image.start(move)
             started.append(move.group)
         }

@@ -121,6 +121,7 @@ public struct PlacementPlanner {
             rules.rule(.keyspace, PlacementPolicy(replicas: Limits.controlVotersMax))
         )
         RepairPass(assignment).run()
-        return assignment.move(of: 0)?.move.to.sorted()
+        let voters = assignment.move(of: 0)?.move.to.sorted()
+        return voters?.count == Limits.controlVotersMax ? voters : nil
     }
 }

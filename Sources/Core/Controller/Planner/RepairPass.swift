@@ -80,10 +80,11 @@ struct RepairPass {
         return topology.nodes[node].isDrained || !topology.nodes[node].isStaying ? .drain : nil
     }
 
+    /// A member that is being removed loses its replica even without a substitute.
     private func exchange(_ node: Int, in group: Int, _ reason: MoveReason) {
-        guard let new = substitute(for: node, in: group, keepingRacks: reason == .drain) else {
-            return
-        }
+        let isStaying = topology.nodes[node].isStaying
+        let new = substitute(for: node, in: group, keepingRacks: reason == .drain && isStaying)
+        guard new != nil || !isStaying && assignment.groups[group].nodes.count > 1 else { return }
         assignment.replace(node, with: new, in: group, because: reason)
     }
 

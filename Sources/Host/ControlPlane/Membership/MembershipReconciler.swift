@@ -118,13 +118,13 @@ public final class MembershipReconciler {
     ///
     /// A read first proves that this node still leads: after a pause, a later leader may have moved the group
     /// elsewhere. The move also waits for a voter that has never had a replica, which afterwards could not tell
-    /// that from a lost one. A removal or repair does not wait for a voter that is down.
+    /// that from a lost one. No move waits for a dead voter, nor a removal or repair for one that is down.
     private func conclude(_ move: UInt64, of replica: Replica, _ progress: Progress) {
         let (leaving, staying) = (replica.placement.leaving, cluster.image.stayingVoters)
-        let isRemoval =
+        let isUrgent =
             leaving.isEmpty || leaving.contains { !staying.contains($0) || monitor.isDown($0) }
         let voters = replica.raft.configuration.voters.filter {
-            !isRemoval || !monitor.isDown(NodeID($0.number))
+            isUrgent ? !monitor.isDown(NodeID($0.number)) : !monitor.isDead(NodeID($0.number))
         }
         guard voters.allSatisfy({ replica.raft.heldIndex(of: $0) ?? .zero > .zero }),
             hasTimedOut(progress.concludedAt)

@@ -40,6 +40,14 @@ public final class PeerMonitor {
             && liveness.isSilent(node, at: engine.context.tick, for: ticks)
     }
 
+    /// Whether a peer has been down for the cluster's dead node timeout.
+    func isDead(_ node: NodeID) -> Bool {
+        guard isDown(node) else { return false }
+        let tickMilliseconds = max(1, Int(engine.context.settings.tickNanoseconds / 1_000_000))
+        let timeout = BalancerSettings(cluster.image).deadNodeTimeoutMilliseconds
+        return liveness.silentTicks(of: node, at: engine.context.tick) >= timeout / tickMilliseconds
+    }
+
     /// The members that are down, sorted by ID.
     public var downMembers: [NodeID] { cluster.image.members.map(\.id).filter(isDown) }
 
@@ -77,15 +85,11 @@ public final class PeerMonitor {
     public var observations: ClusterObservations {
         let (context, image) = (engine.context, cluster.image)
         let others = image.members.map(\.id).filter { $0 != context.node }
-        let tickMilliseconds = max(1, Int(context.settings.tickNanoseconds / 1_000_000))
-        let deadTicks = BalancerSettings(image).deadNodeTimeoutMilliseconds / tickMilliseconds
         return ClusterObservations(
             down: others.filter {
                 !liveness.isSteady($0, at: context.tick, for: Limits.ticksUntilUp)
             },
-            dead: others.filter {
-                isDown($0) && liveness.silentTicks(of: $0, at: context.tick) >= deadTicks
-            },
+            dead: others.filter(isDead),
             full: others.filter { diskPressure[$0] != .normal }
         )
     }

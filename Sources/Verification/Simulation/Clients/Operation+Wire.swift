@@ -61,7 +61,9 @@ extension OperationOutcome {
                 self = .rejected(rejection, at: now)
             } else if Self.refusals.contains(where: message.hasPrefix) {
                 self = .notApplied(at: now)
-            } else if message == "etcdserver: request timed out" {
+            } else if message == "etcdserver: request timed out"
+                || message.hasSuffix("(a write may have been applied)")
+            {
                 self = .unknown
             } else {
                 self = .rejected(.other(message), at: now)
@@ -82,5 +84,6 @@ extension OperationOutcome {
     private static let refusals = [
         "etcdserver: no leader", "etcdserver: too many requests",
         "etcdserver: the keyspace is halted", "etcdserver: rpc not supported for learner",
+        "martlet: no node with a replica of the keyspace is available",
     ]
 }
