@@ -131,7 +131,8 @@ extension FuzzTarget {
             ] + topicRecords
         var controller = Controller()
         for record in [
-            .membersFounded([member]), .nodeRegistered(node), .nodeLocated(member.id, region: "eu"),
+            .membersFounded([MemberRecord(id: node.id, peerURLs: [])]), .nodeRegistered(node),
+            .nodeLocated(node.id, region: "eu"),
             .topicCreated(topic), .keyspaceCreated("k"),
         ] as [ClusterRecord] {
             _ = controller.apply(record)

@@ -13,7 +13,7 @@ import Testing
         var cluster = PlacedCluster("aabbc--")
         cluster.createTopic(8)
         let placed = cluster.partitions.map { $0.replicas.map { "\($0.number)" }.joined() }
-        #expect(placed == ["GOLDEN"])
+        #expect(placed == ["153", "274", "615", "362", "471", "532", "764", "156"])
     }
 
     @Test func twoReplicasAreBackedByThree() {

@@ -11,7 +11,7 @@ import Testing
 
     @Test func replacingNodesLosesNothing() {
         // Not every schedule gets as far as switching a node off.
-        let hasReplaced = (1...4 as ClosedRange<UInt64>).contains { seed in
+        let hasReplaced = (1...12 as ClosedRange<UInt64>).contains { seed in
             let report = ClusterSimulation.run(SimulationOptions(replacementSeed: seed))
             #expect(report.violation == nil)
             return report.marks.contains { $0.0 == .nodeDecommissioned && $0.1 > 0 }
