@@ -18,7 +18,7 @@ extension Controller {
             return .refused(refusal)
         }
         let voters = image.stayingVoters.count
-        guard (1...voters).contains(creation.replicationFactor) else {
+        guard creation.replicationFactor >= 1, creation.replicationFactor <= voters else {
             return .refused(.tooFewMembers(voters, wanted: creation.replicationFactor))
         }
         let replicas = creation.replicationFactor

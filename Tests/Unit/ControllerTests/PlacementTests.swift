@@ -69,6 +69,22 @@ import Testing
         #expect(cluster.image == image)
     }
 
+    @Test func aNodeCountsTowardsItsRackBeforeItReportsItsRegion() {
+        var cluster = PlacedCluster("abc", regions: "eee")
+        var node = NodeRecord(
+            id: NodeID(4),
+            name: "n4",
+            peerAddress: "",
+            clientURLs: [],
+            kafkaAddress: "k:1"
+        )
+        node.rack = "a"
+        cluster.apply(.memberAdded(MemberRecord(id: node.id, peerURLs: [])))
+        cluster.apply(.nodeRegistered(node))
+        cluster.createTopic(8)
+        #expect(cluster.replicaCounts() == [4, 8, 8, 4])
+    }
+
     @Test func aRemovalKeepsRacksAndRegions() {
         var cluster = PlacedCluster("aabcd", regions: "eeeeu")
         cluster.createTopic(8, ["placement.regions": "e"])

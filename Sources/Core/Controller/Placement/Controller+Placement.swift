@@ -57,9 +57,13 @@ extension Controller {
         var started: [GroupID] = []
         for move in moves where image.isCurrent(move) {
             let regions = image.policy(of: move.group).regions
+            // A move that cannot finish may return to a node that still has its copy.
+            let holders = image.replicatedGroup(move.group)?.holders ?? []
             let keepsPin =
                 regions.isEmpty
-                || move.arriving.allSatisfy { regions.contains(image.region(of: $0) ?? "") }
+                || move.arriving.allSatisfy {
+                    holders.contains($0) || regions.contains(image.region(of: $0) ?? "")
+                }
             // A removal moves only the groups that were placed when it began.
             let staysEverywhere =
                 image.keyspace(of: move.group).map { $0.placed == nil && !image.needsPlacement($0) }

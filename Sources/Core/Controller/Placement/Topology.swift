@@ -46,8 +46,15 @@ struct Topology {
         for (index, member) in image.members.enumerated() {
             let record = image.node(member.id)
             let rack = record?.rack ?? ""
-            let zone = zones[[regions[index], rack]] ?? index
-            zones[[regions[index], rack]] = zone
+            // A node that has yet to report its region is assumed to be with the others of its rack name.
+            let region =
+                image.region(of: member.id)
+                ?? image.nodes.lazy.filter { !rack.isEmpty && $0.rack == rack }.compactMap {
+                    image.region(of: $0.id)
+                }.first
+            let key = [region ?? "", rack]
+            let zone = zones[key] ?? index
+            zones[key] = zone
             let isDown = record == nil || down.contains(member.id)
             nodes.append(
                 Node(

@@ -179,9 +179,12 @@ public final class MemberCensus {
     private func votesHeld(by member: NodeID) -> Int {
         let id = ReplicaID(member.number)
         return engine.replicas.count { replica in
-            guard replica.placement.move == nil, !engine.repair.isHalted(replica) else {
-                return false
-            }
+            // A keyspace's first move does not list the members that were removed before it.
+            let isTracked =
+                replica.placement.move != nil
+                && (replica.placement.leaving.contains(member)
+                    || cluster.image.keyspace(of: replica.id) == nil)
+            guard !isTracked, !engine.repair.isHalted(replica) else { return false }
             // A follower is never told that its own removal was committed. It has done its part once the
             // entry that starts the change is on its disk.
             if member == engine.context.node, !replica.isLeader,

@@ -154,7 +154,7 @@ final class ReplicaManager {
 
     private func reconcile(_ wanted: WantedGroup, mayBeLost: Bool) {
         let replica = engine.replicas[wanted.id]
-        guard wanted.isHeld(by: engine.context.node) else {
+        guard wanted.isHeld(by: engine.context.node) || mayStillVote(in: wanted) else {
             guard replica != nil || held.has(wanted.id) else { return }
             leaving.insert(wanted.id, in: wanted.changes)
             return setLeaving(true, replica)
@@ -172,6 +172,15 @@ final class ReplicaManager {
             return
         }
         create(wanted, mayBeLost: mayBeLost)
+    }
+
+    /// Whether this former member has a keyspace that may count on it, although the metadata does not say so.
+    ///
+    /// A keyspace's first move lists only the current members, and may begin before it has dropped this one.
+    private func mayStillVote(in wanted: WantedGroup) -> Bool {
+        wanted.kind == .keyspace && wanted.placement.move != nil
+            && (engine.replicas[wanted.id] != nil || held.hasData(of: wanted.id))
+            && plane.cluster.image.isRemoved(engine.context.node)
     }
 
     /// Whether a placed group can be opened although the metadata may be older than the disk.

@@ -1,4 +1,5 @@
 internal import Checkers
+internal import Controller
 internal import Groups
 internal import Model
 
@@ -87,7 +88,8 @@ final class LeadershipWorkload: SimulationComponent, Workload, NodeObserver, Tur
             case .leadershipTransferred: mark(.leadershipTransferred)
             case .refused(.notLeader), .refused(.notTransferred), .refused(.tooManyRequests):
                 mark(.leadershipNotTransferred)
-            case .refused(.notVoter) where options.changesMembers: continue
+            case .refused(.notVoter)
+            where options.changesMembers || options.nodes > Controller.controlVotersMax: continue
             default:
                 throw Violation(.orderlyStop, "a valid transfer ends with \(completion.result)")
             }
