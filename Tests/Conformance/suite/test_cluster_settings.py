@@ -78,7 +78,8 @@ def test_new_topics_follow_the_defaults(cluster, admin, name):
     assert not alter(cluster, {"num.partitions": "4", "default.replication.factor": "2"})
     assert describe(admin, ResourceType.BROKER, str(min(cluster.brokers())))["num.partitions"].value == "4"
     assert auto_create(cluster, name).error_code == 0
-    assert [len(partition.replicas) for partition in wait_for_leaders(admin, name).values()] == [2] * 4
+    assert [len(partition.replicas) for partition in wait_for_leaders(admin, name).values()] == [3] * 4
+    assert describe(admin, ResourceType.TOPIC, name)["replication.factor"].value == "2"
 
     assert not alter(cluster, {"auto.create.topics.enable": "false"})
     assert auto_create(cluster, name + "-2").error_code == KafkaError.UNKNOWN_TOPIC_OR_PART

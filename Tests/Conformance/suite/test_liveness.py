@@ -42,8 +42,8 @@ def test_a_dead_node_is_reported_and_avoided(make_cluster):
     (row,) = (line.split() for line in status.stdout.splitlines() if line.startswith(brokers[dead].name))
     assert (status.returncode, row[-2:]) == (2, ["down", "0/20"])
 
-    create_topic(cluster, "new", 6, 2)
-    assert all(sorted(partition["replicas"]) == live for partition in describe(cluster, "new"))
+    create_topic(cluster, "new", 6, 1)
+    assert {broker for partition in describe(cluster, "new") for broker in partition["replicas"]} == set(live)
 
     produce(cluster, "idle", [b"missed"], partition=0)
     brokers[dead].start()

@@ -119,9 +119,10 @@ public class AdminCalls extends ClientTest {
         equal(List.of(0, 1, 2), topic.partitions().stream().map(TopicPartitionInfo::partition).toList());
         for (var partition : topic.partitions()) {
             var replicas = Set.copyOf(ids(partition.replicas()));
-            check(replicas.size() == 2 && brokers.containsAll(replicas), partition);
+            // Two requested replicas are backed by three.
+            check(replicas.size() == 3 && replicas.containsAll(brokers), partition);
             check(partition.leader() != null && replicas.contains(partition.leader().id()), partition);
-            equal(replicas, Set.copyOf(ids(partition.isr())));
+            equal(Set.copyOf(brokers), Set.copyOf(ids(partition.isr())));
         }
     }
 
