@@ -166,7 +166,8 @@ def test_removing_and_then_adding_a_node_restores_three_replicas(make_cluster):
         book.steps[1].command = book.steps[1].command.replace("10.0.0.3", "10.0.0.4")
         book.run("cluster remove n3")
         book.run("cluster add --learner")
-        new.start()
+        # A learner does not report itself as ready.
+        new.start(wait=False)
         steps = list(book.steps)
 
         def promote():
@@ -175,6 +176,8 @@ def test_removing_and_then_adding_a_node_restores_three_replicas(make_cluster):
 
         wait_until(promote, "the learner to catch up", ignore=AssertionError)
         book.run("cluster rebalance")
+    new.wait_ready()
+    cluster.wait_for_brokers()
     assert counts(placement(cluster, "mirrored"))[0] == {"n1": 6, "n2": 6, "n4": 6}
     cluster.nodes[1].kill()
     produce(cluster, "mirrored", [(b"%d" % key, b"another down") for key in range(30)])

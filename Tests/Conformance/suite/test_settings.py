@@ -86,7 +86,7 @@ def test_help_lists_every_setting():
     text = run(MARTLET, "start", "--help").stdout
     names = [row["name"] for row in json.loads(show("-o", "json").stdout)]
     assert len(names) > 30
-    assert [name for name in names if f"  --{name} " not in text] == []
+    assert [name for name in names if f"  --{name} " not in text.replace("\n", " ")] == []
 
 
 def test_topics_need_a_kafka_listener_on_every_node(make_cluster, monkeypatch, name):

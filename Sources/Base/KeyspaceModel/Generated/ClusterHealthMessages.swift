@@ -4,7 +4,7 @@ public struct UnhealthyGroupSummary: Sendable, Equatable {
     /// Such as "control group", "keyspace orders", "events/3" or "coordinator 5".
     public var name: String
     public var group: UInt64
-    /// It has no leader or no live majority. Otherwise it is under-replicated.
+    /// It has no leader or no live majority; otherwise it is under-replicated.
     public var isLeaderless: Bool
     public var inSync: Int64
     public var desired: Int64
@@ -42,7 +42,7 @@ public struct ViolationSummary: Sendable, Equatable {
 public struct StopSafetySummary: Sendable, Equatable {
     public var id: UInt64
     public var isDown: Bool
-    /// The groups that would have no in-sync majority without this member. It is safe to stop if 0.
+    /// The groups that would have no in-sync majority without this member, which is safe to stop if 0.
     public var groupsAtRisk: Int64
     /// The names of the first few.
     public var examples: [String]
@@ -65,7 +65,7 @@ public struct DescribeHealthRequest: Sendable, Equatable {
 }
 
 public struct DescribeHealthResponse: Sendable, Equatable {
-    /// The answering member. It needs no quorum, and reports its own view.
+    /// The answering member, which needs no quorum and reports its own view.
     public var source: UInt64
     public var groups: Int64
     public var leaderless: Int64

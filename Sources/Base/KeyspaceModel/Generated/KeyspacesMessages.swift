@@ -7,9 +7,9 @@ public struct KeyspaceSummary: Sendable, Equatable {
     public var name: String
     /// Never given again, unlike the name.
     public var group: UInt64
-    /// The member that leads it, as the node that was asked knows; 0 if it knows of none.
+    /// The member that leads it, as a node with a replica knows; 0 if that knows of none.
     public var leader: UInt64
-    /// As the node that was asked has applied it.
+    /// As that node has applied it; 0 if no node with a replica answered.
     public var revision: Int64
     /// Of its keys and values with their history, in that node's memory.
     public var bytes: Int64
@@ -108,7 +108,7 @@ public struct CreatePlacedKeyspaceRequest: Sendable, Equatable {
 
 public struct SetKeyspacePolicyRequest: Sendable, Equatable {
     public var name: String
-    /// Only the fields that are selected below change. An empty value clears a field.
+    /// Only the fields that are selected below change; an empty value clears a field.
     public var policy: KeyspacePolicy?
     public var setReplicas: Bool
     public var setRegions: Bool

@@ -58,7 +58,7 @@ public struct ListMovesResponse: Sendable, Equatable {
     public var planned: [MoveSummary]
     /// A member has only just started, so the planner has not taken it into account yet.
     public var isSettling: Bool
-    /// The members that are down. Balancing waits until they are back or count as dead.
+    /// The members that are down; balancing waits until they are back or count as dead.
     public var awaited: [UInt64]
 
     public init(

@@ -44,7 +44,7 @@ public struct FinalizeUpgradeRequest: Sendable, Equatable {
 }
 
 public struct FinalizeUpgradeResponse: Sendable, Equatable {
-    /// The level that the cluster is rising to. DescribeUpgrade shows when it is in effect.
+    /// The level that the cluster is rising to; DescribeUpgrade shows when it is in effect.
     public var level: Int64
 
     public init(level: Int64 = 0) {
