@@ -61,10 +61,13 @@ def timer(seconds: float) -> Callable[[], bool]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--mebibytes", type=int, default=2048, help="the size of the topic")
+    parser.add_argument("settings", nargs="*", help="cluster settings, as NAME=VALUE")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, Cluster(folder, 3) as cluster:
         cluster.start()
         fill(cluster, options.mebibytes)
+        if options.settings:
+            cluster.cli("cluster", "config", "set", *options.settings)
         cluster.cli("cluster", "rebalance", "--pause")
         cluster.join()
         etcd = cluster.etcd()
