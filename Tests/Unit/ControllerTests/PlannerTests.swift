@@ -174,6 +174,24 @@ import Testing
         #expect(pinned == [12, 12, 12, 0, 0, 0, 0], "a repair does not leave the region")
     }
 
+    @Test func aPinnedTopicKeepsItsReplicasWhenItsRegionLosesANode() {
+        var cluster = PlacedCluster("-----", regions: "eeeuu")
+        cluster.createTopic(3, ["placement.regions": "e", "replication.factor": "auto"])
+        cluster.apply(.nodeLocated(NodeID(3), region: "u"))
+        cluster.settle()
+        #expect(cluster.replicaCounts() == [3, 3, 3, 0, 0])
+        #expect(cluster.image.auditPlacement().allSatisfy { $0.violations == [.disallowedNode] })
+    }
+
+    @Test func aDrainKeepsAReplicaInTheLeaderRegion() {
+        var cluster = PlacedCluster("----", regions: "eeeu")
+        cluster.createTopic(3, ["placement.leader.region": "u"])
+        cluster.apply(.memberDrained(NodeID(4), true))
+        cluster.settle()
+        #expect(cluster.replicaCounts().last == 3)
+        #expect(cluster.leaderCounts().last == 0)
+    }
+
     @Test func largeReplicasAreSwappedForSmallOnes() {
         var cluster = PlacedCluster("----")
         cluster.createTopic(32, replicas: 1)

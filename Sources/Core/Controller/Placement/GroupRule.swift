@@ -41,7 +41,15 @@ final class GroupRule {
         mayLead = topology.regions.map { region in policy.leaderRegion.map { $0 == region } ?? true
         }
         eligibleCount = eligible.count
-        replicas = assignedCount ?? Self.replicas(kind, policy.replicas, nodeCount: eligible.count)
+        let clusterSize = nodes.count { $0.isStaying && (kind == .keyspace || $0.servesKafka) }
+        replicas =
+            assignedCount
+            ?? Self.replicas(
+                kind,
+                policy.replicas,
+                nodeCount: eligible.count,
+                clusterSize: clusterSize
+            )
         var rackSizes = [Int](repeating: 0, count: nodes.count)
         for node in eligible where nodes[node].liveness != .dead {
             rackSizes[nodes[node].rack] += 1
@@ -49,14 +57,20 @@ final class GroupRule {
         rackLimit = Self.rackLimit(replicas: replicas, rackSizes: rackSizes)
     }
 
-    private static func replicas(_ kind: GroupKind, _ requested: Int?, nodeCount: Int) -> Int {
+    /// The default follows `clusterSize`, so that a pinned group whose regions lose nodes is under-replicated.
+    private static func replicas(
+        _ kind: GroupKind,
+        _ requested: Int?,
+        nodeCount: Int,
+        clusterSize: Int
+    ) -> Int {
         switch requested {
         // A Raft group of two survives no failure, whereas a Kafka partition with two replicas survives one.
         case 2?: nodeCount >= 3 ? 3 : 2
         case let count?: count
         case nil where kind == .keyspace && nodeCount >= Limits.keyspaceReplicas:
             Limits.keyspaceReplicas
-        case nil: max(1, min(Limits.defaultReplicas, nodeCount))
+        case nil: max(1, min(Limits.defaultReplicas, clusterSize))
         }
     }
 

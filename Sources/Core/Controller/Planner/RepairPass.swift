@@ -40,7 +40,7 @@ struct RepairPass {
             let isArriving = !group.origin.contains(node)
             guard let reason = eviction(of: node, group.rule), isArriving || reason == .deadNode
             else { continue }
-            if let substitute = substitute(for: node, in: index, keepingRacks: reason == .drain) {
+            if let substitute = substitute(for: node, in: index, keepsRules: reason == .drain) {
                 assignment.replace(node, with: substitute, in: index, because: reason)
             } else if isArriving, reason != .drain, assignment.groups[index].nodes.count > 1 {
                 let former = group.origin.first {
@@ -62,7 +62,7 @@ struct RepairPass {
             exchange(node, in: index, reason)
         }
         while assignment.groups[index].nodes.count < group.rule.replicas,
-            let node = substitute(for: nil, in: index, keepingRacks: false)
+            let node = substitute(for: nil, in: index, keepsRules: false)
         {
             assignment.replace(nil, with: node, in: index, because: .missingReplica)
         }
@@ -83,7 +83,7 @@ struct RepairPass {
     /// A member that is being removed loses its replica even without a substitute.
     private func exchange(_ node: Int, in group: Int, _ reason: MoveReason) {
         let isStaying = topology.nodes[node].isStaying
-        let new = substitute(for: node, in: group, keepingRacks: reason == .drain && isStaying)
+        let new = substitute(for: node, in: group, keepsRules: reason == .drain && isStaying)
         guard new != nil || !isStaying && assignment.groups[group].nodes.count > 1 else { return }
         assignment.replace(node, with: new, in: group, because: reason)
     }
@@ -116,7 +116,7 @@ struct RepairPass {
             let nodes = assignment.groups[index].nodes
             let peers = topology.rackPeers(of: node, among: nodes)
             guard peers >= rule.rackLimit,
-                let new = substitute(for: node, in: index, keepingRacks: true),
+                let new = substitute(for: node, in: index, keepsRules: true),
                 topology.rackPeers(of: new, among: nodes, excluding: node) < peers
             else { continue }
             assignment.replace(node, with: new, in: index, because: .rack)
@@ -127,22 +127,24 @@ struct RepairPass {
         let (rule, nodes) = (assignment.groups[index].rule, assignment.groups[index].nodes)
         guard !nodes.contains(where: { rule.mayLead[$0] }),
             let old = nodes.max(by: { assignment.holds[$0] < assignment.holds[$1] }),
-            let new = substitute(for: old, in: index, keepingRacks: true), rule.mayLead[new]
+            let new = substitute(for: old, in: index, keepsRules: true), rule.mayLead[new]
         else { return }
         assignment.replace(old, with: new, in: index, because: .leaderRegion)
     }
 
     /// The best node to take the place of `old`, or to join the group.
     ///
-    /// With `keepingRacks`, it must not break the rack limit by more than `old` does.
-    private func substitute(for old: Int?, in index: Int, keepingRacks: Bool) -> Int? {
+    /// With `keepsRules`, it must not break the rack limit by more than `old` does, nor take the
+    /// group's last replica out of the leader region.
+    private func substitute(for old: Int?, in index: Int, keepsRules: Bool) -> Int? {
         let group = assignment.groups[index]
         func excess(_ node: Int) -> Int {
             let peers = topology.rackPeers(of: node, among: group.nodes, excluding: old ?? -1)
             return max(0, peers + 1 - group.rule.rackLimit)
         }
-        let excessMax = keepingRacks ? old.map(excess) ?? 0 : .max
+        let excessMax = keepsRules ? old.map(excess) ?? 0 : .max
         let needsLeader = !group.nodes.contains { $0 != old && group.rule.mayLead[$0] }
+        let keepsLeader = keepsRules && needsLeader && old.map { group.rule.mayLead[$0] } == true
         var best: (node: Int, rank: (Int, Int, Int, Int))?
         for node in assignment.availableNodes
         where group.rule.isAllowed[node] && !group.nodes.contains(node) {
@@ -151,7 +153,9 @@ struct RepairPass {
                 excess(node), hasCopy ? 0 : 1, needsLeader && !group.rule.mayLead[node] ? 1 : 0,
                 assignment.holds[node]
             )
-            guard hasCopy || assignment.room[node] > 0, rank.0 <= excessMax else { continue }
+            guard hasCopy || assignment.room[node] > 0, rank.0 <= excessMax,
+                !keepsLeader || group.rule.mayLead[node]
+            else { continue }
             if best.map({ rank < $0.rank }) ?? true { best = (node, rank) }
         }
         return best?.node

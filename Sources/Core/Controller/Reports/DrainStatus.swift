@@ -6,6 +6,7 @@ public struct DrainStatus: Sendable {
     public enum Obstacle: Sendable, CaseIterable {
         case noSpareNode
         case noSpareNodeInRegions
+        case noSpareNodeInLeaderRegion
         case rack
         case spareNodesDown
         case noMajority
@@ -16,6 +17,7 @@ public struct DrainStatus: Sendable {
             switch self {
             case .noSpareNode: "every other node that could take one is drained or has a replica"
             case .noSpareNodeInRegions: "the allowed regions have no spare node"
+            case .noSpareNodeInLeaderRegion: "the leader region has no spare node"
             case .rack: "the spare nodes would give one rack too many replicas"
             case .spareNodesDown: "the spare nodes are down"
             case .noMajority: "the group has no live majority"
@@ -109,7 +111,10 @@ public struct DrainStatus: Sendable {
                     - rule.rackLimit
             )
         }
-        let fitting = spare.filter { excess($0) <= excess(source) }
+        let isLastLeader = replicas.filter { rule.mayLead[$0] } == [source]
+        let leading = spare.filter { !isLastLeader || rule.mayLead[$0] }
+        guard !leading.isEmpty else { return .noSpareNodeInLeaderRegion }
+        let fitting = leading.filter { excess($0) <= excess(source) }
         guard !fitting.isEmpty else { return .rack }
         return fitting.contains { topology.nodes[$0].liveness == .up } ? .noRoom : .spareNodesDown
     }
