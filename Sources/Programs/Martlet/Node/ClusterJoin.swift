@@ -17,11 +17,21 @@ struct ClusterJoin {
     let node: NodeConfiguration
     let tls: PeerTLS?
 
-    /// A peer may be restarting, or may not have applied the addition yet.
+    /// A peer may be restarting, or may not have applied the addition yet. Until it has, it omits this
+    /// node from its member list and may reject its certificate.
     private static let retryPeriod = Duration.seconds(3)
     private static let retryInterval = Duration.milliseconds(500)
 
     func admission() async throws(CLIError) -> JoinedMembership {
+        let deadline = ContinuousClock.now + Self.retryPeriod
+        while ContinuousClock.now < deadline {
+            if let admission = try? await attempt() { return admission }
+            try? await Task.sleep(for: Self.retryInterval)
+        }
+        return try await attempt()
+    }
+
+    private func attempt() async throws(CLIError) -> JoinedMembership {
         guard node.join.isEmpty else { return try await join() }
         let others = node.members.filter { $0.name != node.name }.compactMap(\.peer)
         guard !others.isEmpty else {
@@ -33,11 +43,6 @@ struct ClusterJoin {
                     + "--data-dir"
             )
         }
-        let deadline = ContinuousClock.now + Self.retryPeriod
-        while ContinuousClock.now < deadline {
-            if let admission = try? admission(from: await ask(others)) { return admission }
-            try? await Task.sleep(for: Self.retryInterval)
-        }
         return try admission(from: await ask(others))
     }
 
@@ -48,9 +53,7 @@ struct ClusterJoin {
         } catch {
             let replies = await ask(node.join)
             guard replies.contains(where: { (try? $0.result.get()) != nil }) else { throw error }
-            if let admission = try? admission(from: replies) { return admission }
-            try? await Task.sleep(for: Self.retryPeriod)
-            return try admission(from: await ask(node.join))
+            return try admission(from: replies)
         }
         return try admission(from: list)
     }
