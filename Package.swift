@@ -42,6 +42,9 @@ let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collect
 let hummingbird = Target.Dependency.product(name: "Hummingbird", package: "hummingbird")
 let hummingbirdCore = Target.Dependency.product(name: "HummingbirdCore", package: "hummingbird")
 let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-http-types")
+let x509 = Target.Dependency.product(name: "X509", package: "swift-certificates")
+let jwtKit = Target.Dependency.product(name: "JWTKit", package: "jwt-kit")
+let httpClient = Target.Dependency.product(name: "AsyncHTTPClient", package: "async-http-client")
 let argumentParser = Target.Dependency.product(
     name: "ArgumentParser",
     package: "swift-argument-parser"
@@ -292,7 +295,10 @@ let modules: [Module] = [
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "NodeRuntime", "Sessions", "SessionsNIO", "Transport", "YAML",
         ],
-        packages: [argumentParser, httpTypes, hummingbird, nioCore, nioPosix, nioSSL]
+        packages: [
+            argumentParser, httpClient, httpTypes, hummingbird, jwtKit, nioCore, nioPosix, nioSSL,
+            x509,
+        ]
     ),
     Module(
         name: "Simulator",
@@ -503,6 +509,23 @@ if needs(hummingbird, hummingbirdCore) {
 if needs(httpTypes) {
     dependencies.append(
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0", traits: [])
+    )
+}
+if needs(x509) {
+    dependencies.append(
+        .package(url: "https://github.com/apple/swift-certificates", from: "1.21.1")
+    )
+}
+if needs(jwtKit) {
+    dependencies.append(.package(url: "https://github.com/vapor/jwt-kit", from: "5.7.1"))
+}
+if needs(httpClient) {
+    dependencies.append(
+        .package(
+            url: "https://github.com/swift-server/async-http-client",
+            from: "1.37.0",
+            traits: []
+        )
     )
 }
 if needs(argumentParser) {
