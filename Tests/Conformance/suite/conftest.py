@@ -10,6 +10,7 @@ import pytest
 
 from harness import Cluster
 from harness.java import Java
+from harness.tenants import Tenants
 
 CRASH_SIGNALS = {signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGSEGV, signal.SIGTRAP}
 _live_clusters = []
@@ -71,6 +72,12 @@ def degraded(make_module_cluster):
         node.wait_ready()
     cluster.wait_for_brokers()
     return cluster
+
+
+@pytest.fixture(scope="module")
+def tenants(make_module_cluster):
+    """Like `degraded`, with authentication required and helpers for tenants and their users."""
+    return Tenants(make_module_cluster(3, secured=True, start=False)).degrade()
 
 
 @pytest.fixture(scope="session")
