@@ -181,7 +181,7 @@ let modules: [Module] = [
     Module(
         name: "Sessions",
         layer: .host,
-        uses: ["Bytes", "Environment", "Groups", "Model", "Telemetry"]
+        uses: ["Bytes", "Controller", "Environment", "Groups", "Model", "Telemetry"]
     ),
     Module(
         name: "CoordinatorService",

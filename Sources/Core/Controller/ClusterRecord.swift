@@ -89,6 +89,8 @@ public enum ClusterRecord: Sendable, Equatable {
 
     /// The reconciler exchanges control voters.
     case controlVotersChosen([NodeID])
+
+    case tenancyChanged(TenancyChange)
 }
 
 extension ClusterRecord {
@@ -96,7 +98,7 @@ extension ClusterRecord {
     public var dependsOnLiveness: Bool {
         switch self {
         case .topicCreated, .partitionsAdded, .coordinatorsFounded, .memberRemoval, .nodeLocated,
-            .placedKeyspaceCreated:
+            .placedKeyspaceCreated, .tenancyChanged(.tenantCreated):
             true
         case .keyspaceCreated(let name): name != KeyspaceName.ofDefault
         case .withCapacities(_, let record): record.dependsOnLiveness

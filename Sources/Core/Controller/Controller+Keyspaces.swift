@@ -8,7 +8,11 @@ extension Controller {
         _ policy: PlacementPolicy = PlacementPolicy(),
         hints: PlacementHints
     ) -> MetadataDelta {
-        guard KeyspaceName.isSound(name) else { return .refused(.nameMalformed(name)) }
+        guard image.isValid(storedName: name, KeyspaceName.isSound) else {
+            return .refused(.nameMalformed(name))
+        }
+        var policy = policy
+        if let error = image.confine(&policy, of: name) { return .refused(.tenancy(error)) }
         let isDefault = name == KeyspaceName.ofDefault
         if policy != PlacementPolicy(), let problem = image.problem(with: policy, ofKeyspace: name)
         {
@@ -20,6 +24,7 @@ extension Controller {
         guard image.keyspaces.count < Limits.keyspacesMax else {
             return .refused(.tooManyKeyspaces(limit: Limits.keyspacesMax))
         }
+        if let error = image.quotaError(addingKeyspace: name) { return .refused(.tenancy(error)) }
         guard isDefault || image.isFounded else { return .refused(.notFounded) }
         var keyspace = KeyspaceRecord(
             name: name,
@@ -45,6 +50,9 @@ extension Controller {
         guard name != KeyspaceName.ofDefault else { return .refused(.defaultKeyspaceStays) }
         guard let keyspace = image.keyspace(named: name) else {
             return .refused(.keyspaceNotFound(name))
+        }
+        guard TenantName.localName(of: name) != KeyspaceName.ofDefault else {
+            return .refused(.tenancy(.defaultKeyspaceStays))
         }
         image.drop(keyspace)
         return .keyspaceDropped(keyspace)

@@ -4,7 +4,7 @@ internal import Model
 // follow from the image alone.
 extension Controller {
     mutating func createTopic(_ creation: TopicCreation, hints: PlacementHints) -> MetadataDelta {
-        guard TopicName.isSound(creation.name) else {
+        guard image.isValid(storedName: creation.name, TopicName.isSound) else {
             return .refused(.topicNameMalformed(creation.name))
         }
         guard image.topic(named: creation.name) == nil, image.topic(creation.id) == nil else {
@@ -14,7 +14,11 @@ extension Controller {
         guard image.topics.count < Limits.topicsMax else {
             return .refused(.tooManyTopics(limit: Limits.topicsMax))
         }
-        if let refusal = objection(toPartitions: creation.partitionCount, besides: 0) {
+        if let refusal = objection(
+            toPartitions: creation.partitionCount,
+            of: creation.name,
+            besides: 0
+        ) {
             return .refused(refusal)
         }
         let voters = image.stayingVoters.count
@@ -31,6 +35,7 @@ extension Controller {
         var topic = TopicRecord(name: creation.name, id: creation.id, partitions: [])
         topic.replicationFactor = image.isPlacementEnabled ? replicas : nil
         store(creation.settings, in: &topic)
+        if let error = image.confine(&topic) { return .refused(.tenancy(error)) }
         if let problem = problem(with: topic, at: creation.placement) {
             return .refused(.placement(problem))
         }
@@ -66,7 +71,7 @@ extension Controller {
         }
         let first = topic.partitions.count
         guard count > first else { return .refused(.partitionsNotMore(first)) }
-        if let refusal = objection(toPartitions: count, besides: first) {
+        if let refusal = objection(toPartitions: count, of: name, besides: first) {
             return .refused(refusal)
         }
         let voters = image.stayingVoters.count
@@ -105,6 +110,7 @@ extension Controller {
         topic.settings.removeAll { removed.contains($0.name) }
         if removed.contains(PlacementPolicy.replicasSetting) { topic.replicationFactor = nil }
         store(settings, in: &topic)
+        if let error = image.confine(&topic) { return .refused(.tenancy(error)) }
         if topic.policy != former, let problem = image.problem(with: topic.policy, for: .partition)
         {
             return .refused(.placement(problem))
@@ -196,14 +202,18 @@ extension Controller {
                 && placement.allSatisfy { $0.count == replicas && image.canPlace(on: $0) }
     }
 
-    private func objection(toPartitions count: Int, besides present: Int) -> MetadataRefusal? {
+    private func objection(
+        toPartitions count: Int,
+        of topic: String,
+        besides present: Int
+    ) -> MetadataRefusal? {
         guard (1...Limits.partitionsOfTopicMax).contains(count) else {
             return .partitionCountOutOfRange(limit: Limits.partitionsOfTopicMax)
         }
         guard image.partitionCount + count - present <= Limits.partitionsMax else {
             return .tooManyPartitions(limit: Limits.partitionsMax)
         }
-        return nil
+        return image.quotaError(addingPartitions: count - present, to: topic).map { .tenancy($0) }
     }
 }
 

@@ -8,6 +8,12 @@ extension Controller {
         guard UserRecord.isSound(change.name) else {
             return .refused(.userNameMalformed(change.name))
         }
+        guard image.identity(ofLogin: change.name) != nil else {
+            guard let tenant = TenantName.split(change.name)?.tenant,
+                image.tenancy[name: tenant] == nil
+            else { return .refused(.userNameMalformed(change.name)) }
+            return .refused(.tenancy(.tenantNotFound(tenant)))
+        }
         switch change.condition {
         case .userIsNew where present != nil: return .refused(.userExists(change.name))
         case .userExists where present == nil: return .refused(.userNotFound(change.name))

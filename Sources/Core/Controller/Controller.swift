@@ -89,6 +89,7 @@ public struct Controller: Sendable, Equatable {
         case .keyspacePolicySet(let name, let policy): return setPolicy(policy, ofKeyspace: name)
         case .movesStarted(let moves): return startMoves(moves)
         case .controlVotersChosen(let voters): return chooseControlVoters(voters)
+        case .tenancyChanged(let change): return changeTenancy(change, hints: hints)
         }
     }
 }
@@ -123,6 +124,15 @@ public enum MetadataDelta: Sendable, Equatable {
     case leadersWanted([GroupID])
     case user(UserRecord)
     case userDropped(String)
+
+    /// A new tenant gives `keyspace` instead.
+    case tenancyChanged
+
+    /// The groups are those of the tenant's partitions and keyspaces.
+    case tenantDeleted(groups: [GroupID])
+
+    /// The ACLs that each filter matched.
+    case aclsDeleted([[ACLBinding]])
     case refused(MetadataRefusal)
 }
 
@@ -179,6 +189,7 @@ public enum MetadataRefusal: Sendable, Equatable {
     case notMoving
 
     case placement(PlacementProblem)
+    case tenancy(TenancyError)
 
     case userNameMalformed(String)
     case userExists(String)

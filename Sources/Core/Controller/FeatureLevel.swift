@@ -31,7 +31,10 @@ public struct FeatureLevel: Identifier {
     /// The reconciler: placement rules, regions, draining, placed keyspaces and at most five control voters.
     public static let balancing = FeatureLevel(7)
 
-    public static let newest = balancing
+    /// Tenants, required authentication, ACLs and quotas.
+    public static let tenancy = FeatureLevel(8)
+
+    public static let newest = tenancy
 }
 
 extension MetadataImage {

@@ -43,6 +43,8 @@ public struct MetadataImage: Sendable, Equatable {
     /// Who may log in to Kafka's port.
     public internal(set) var users: UserTable
 
+    public internal(set) var tenancy = Tenancy()
+
     /// Sorted by node.
     public internal(set) var throttles: [CopyThrottle] = []
 

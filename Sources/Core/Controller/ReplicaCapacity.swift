@@ -39,7 +39,9 @@ extension ClusterRecord {
     /// The default keyspace, coordinators and the moves of a member's removal are never rejected.
     public var isSubjectToCapacity: Bool {
         switch self {
-        case .topicCreated, .partitionsAdded, .partitionMoved, .placedKeyspaceCreated: true
+        case .topicCreated, .partitionsAdded, .partitionMoved, .placedKeyspaceCreated,
+            .tenancyChanged(.tenantCreated):
+            true
         case .keyspaceCreated(let name): name != KeyspaceName.ofDefault
         case _: false
         }

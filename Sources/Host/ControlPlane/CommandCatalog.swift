@@ -33,6 +33,7 @@ public struct CommandCatalog: Sendable {
             ],
             since: .balancing
         )
+        add([.changeTenancy], since: .tenancy)
     }
 
     public mutating func add(_ kinds: [CommandKind], since level: FeatureLevel) {
@@ -85,4 +86,5 @@ extension CommandKind {
     public static let throttleCopies = CommandKind(60)
     public static let configureGroup = CommandKind(61)
     public static let configureCluster = CommandKind(62)
+    public static let changeTenancy = CommandKind(63)
 }

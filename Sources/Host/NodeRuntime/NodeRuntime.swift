@@ -16,6 +16,10 @@ public final class NodeRuntime: Sendable {
     let mailboxes: [ShardMailbox]
     let fronts: [FrontFactory]
     let shutdown: ShutdownBarrier
+    let quotas = QuotaLedger()
+
+    /// The audit events of all shards.
+    public let audit = AuditQueue()
     private let connectedPeers = Mutex<[NodeID]>([])
 
     /// Creates the shared state of a node.

@@ -26,6 +26,9 @@ public struct RuntimeSettings: Sendable {
     /// See `UpgradeCoordinator`.
     public var holdsFeatureLevel = false
 
+    /// Checks OIDC tokens; nil if the node accepts none.
+    public var tokens: (any TokenVerifier)?
+
     public init(
         cluster: ClusterID,
         record: NodeRecord,

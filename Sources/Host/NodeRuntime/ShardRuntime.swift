@@ -24,6 +24,10 @@ public final class ShardRuntime {
     private let routes: RouterHub
     private let host: ShardFrontHost
     private let fronts: [any ProtocolFront]
+    private let quotas: QuotaEnforcer
+
+    /// When the next tick is due, counted from the end of the last one.
+    private var nextTick: Instant?
 
     /// Registration, placement and disk measurement run on the home shard only.
     private var registration: NodeRegistration?
@@ -51,6 +55,7 @@ public final class ShardRuntime {
         routes = RouterHub(shard: id, mailboxes: node.mailboxes) { turns.requestFlush() }
         host = ShardFrontHost(shard, of: node, turns: turns)
         metrics = ShardMetrics(of: .defaultKeyspace, peers: shard.peers)
+        quotas = QuotaEnforcer(shard: shard, ledger: node.quotas, clock: environment.clock)
         let context = FrontContext(
             shard: shard,
             cluster: node.settings.cluster,
@@ -60,7 +65,10 @@ public final class ShardRuntime {
             wallClock: environment.wallClock,
             random: environment.random,
             workers: environment.workers,
-            codecWorkers: environment.codecWorkers
+            codecWorkers: environment.codecWorkers,
+            quotas: quotas,
+            audit: node.audit,
+            tokens: node.settings.tokens
         )
         fronts = node.fronts.map { $0(context) }
         host.runtime = self
@@ -117,6 +125,7 @@ public final class ShardRuntime {
         turns.beginGathering()
         let now = environment.clock.now
         shard.advance(to: now)
+        quotas.tick(lateness: nextTick.map { now.number - min($0, now).number } ?? 0)
         if shard.isReady {
             for front in fronts { front.advance(to: now) }
         }
@@ -130,6 +139,7 @@ public final class ShardRuntime {
         shutdown.tick(shard, fronts: fronts, barrier: node.shutdown)
         turn()
         diskSpace?.tick(shard, storage: environment.storage)
+        nextTick = environment.clock.now + shard.tickNanoseconds
     }
 
     private func readMailbox() {

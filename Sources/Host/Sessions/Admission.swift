@@ -1,27 +1,9 @@
-public import Bytes
+public import Controller
 public import Model
-
-/// The owner of a set of keyspaces, topics and quotas.
-public struct TenantID: Identifier {
-    public let number: UInt32
-    public init(_ number: UInt32) { self.number = number }
-
-    /// The tenant of every request.
-    public static let `default` = TenantID(0)
-}
-
-/// The identity that a session has established for a request.
-public enum Principal: Sendable, Equatable {
-    case anonymous
-
-    /// A user that was authenticated by a password, token or certificate.
-    case user(ByteSlice)
-}
 
 /// The protocol-independent attributes of a request, which travel with it to the owning shard.
 public struct RequestContext: Sendable, Equatable {
-    public let tenant: TenantID
-    public let principal: Principal
+    public let identity: Identity
 
     /// When the client stops waiting, on the node's monotonic clock; nil if it set no timeout.
     public let deadline: Instant?
@@ -33,6 +15,9 @@ public struct RequestContext: Sendable, Equatable {
 public enum AdmissionError: Error, Equatable {
     case shuttingDown
     case authenticationRequired
+
+    /// The caller's tenant is suspended, or has been deleted.
+    case tenantUnavailable
 }
 
 /// Decides whether a request may start, and resolves its context, in the same way for every protocol.
@@ -46,20 +31,31 @@ public struct Admission: Sendable {
 
     /// Returns the context of a request that arrived at `now`.
     ///
-    /// The timeout comes from the client and may have any value.
+    /// - Parameters:
+    ///   - identity: The caller.
+    ///   - tenancy: The rules to apply; nil for a request that anyone may send, such as a login.
+    ///   - requiresAuthentication: Whether the listener requires it, whatever the cluster does.
+    ///   - timeoutNanoseconds: The client's timeout, which may have any value.
+    ///   - now: The time of arrival.
+    /// - Returns: The context to pass on with the request.
+    /// - Throws: The reason to reject the request.
     public func admit(
-        _ principal: Principal,
+        _ identity: Identity,
+        under tenancy: Tenancy? = nil,
         requiresAuthentication: Bool = false,
         timeoutNanoseconds: UInt64? = nil,
         at now: Instant
     ) throws(AdmissionError) -> RequestContext {
         guard !isShuttingDown else { throw .shuttingDown }
-        guard !requiresAuthentication || principal != .anonymous else {
+        if identity.isAnonymous, requiresAuthentication || tenancy?.requiresAuthentication == true {
             throw .authenticationRequired
         }
+        if identity.tenant != .default, let tenancy, tenancy[identity.tenant]?.isSuspended != false
+        {
+            throw .tenantUnavailable
+        }
         return RequestContext(
-            tenant: .default,
-            principal: principal,
+            identity: identity,
             deadline: timeoutNanoseconds.map { now + min($0, .max - now.number) }
         )
     }

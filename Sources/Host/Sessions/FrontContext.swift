@@ -21,6 +21,15 @@ public struct FrontContext {
     /// Normal-priority threads for work on the write path, such as validating compressed batches.
     public let codecWorkers: any Workers
 
+    /// This shard's enforcer, which all its fronts share.
+    public let quotas: QuotaEnforcer
+
+    /// The node's queue of audit events.
+    public let audit: AuditQueue
+
+    /// Nil unless the node is configured for OIDC.
+    public let tokens: (any TokenVerifier)?
+
     public init(
         shard: Shard,
         cluster: ClusterID,
@@ -30,7 +39,10 @@ public struct FrontContext {
         wallClock: any WallClock,
         random: any RandomSource,
         workers: any Workers,
-        codecWorkers: any Workers
+        codecWorkers: any Workers,
+        quotas: QuotaEnforcer,
+        audit: AuditQueue,
+        tokens: (any TokenVerifier)?
     ) {
         self.shard = shard
         self.cluster = cluster
@@ -41,6 +53,9 @@ public struct FrontContext {
         self.random = random
         self.workers = workers
         self.codecWorkers = codecWorkers
+        self.quotas = quotas
+        self.audit = audit
+        self.tokens = tokens
     }
 }
 

@@ -67,6 +67,12 @@ public final class Router<Front: ProtocolFront> {
         }
     }
 
+    /// Returns a function that any thread can call to run a message on this shard's front later.
+    public var poster: @Sendable (@escaping Message) -> Void {
+        let mailbox = hub.mailbox(of: shard)
+        return { mailbox.post(FrontWork(Front.self, [$0])) }
+    }
+
     private var attachedFront: Front {
         guard let front else { preconditionFailure("the router of \(Front.self) is not attached") }
         return front

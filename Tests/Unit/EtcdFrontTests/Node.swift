@@ -191,7 +191,10 @@ final class HostOverrides: Sendable {
             wallClock: context.wallClock,
             random: context.random,
             workers: context.workers,
-            codecWorkers: context.codecWorkers
+            codecWorkers: context.codecWorkers,
+            quotas: context.quotas,
+            audit: context.audit,
+            tokens: context.tokens
         )
     }
 }

@@ -1,4 +1,5 @@
 import Bytes
+import Controller
 import KafkaWire
 import Model
 import Sessions

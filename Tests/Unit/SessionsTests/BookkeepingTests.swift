@@ -1,4 +1,5 @@
 import Bytes
+import Controller
 import Model
 import Sessions
 import Testing
@@ -50,8 +51,12 @@ struct BookkeepingTests {
 
     @Test func admissionResolvesTheContext() throws {
         var admission = Admission()
-        let context = try admission.admit(.user("ann"), timeoutNanoseconds: 5, at: Instant(10))
-        #expect(context.tenant == .default && context.principal == .user("ann"))
+        let context = try admission.admit(
+            Identity(user: "ann"),
+            timeoutNanoseconds: 5,
+            at: Instant(10)
+        )
+        #expect(context.identity == Identity(user: "ann"))
         #expect(!context.isExpired(at: Instant(14)) && context.isExpired(at: Instant(15)))
         let patient = try admission.admit(.anonymous, timeoutNanoseconds: .max, at: Instant(10))
         #expect(patient.deadline == Instant(.max))

@@ -31,6 +31,8 @@ extension Controller {
         guard var keyspace = image.keyspace(named: name) else {
             return .refused(.keyspaceNotFound(name))
         }
+        var policy = policy
+        if let error = image.confine(&policy, of: name) { return .refused(.tenancy(error)) }
         if let problem = image.problem(with: policy, ofKeyspace: name) {
             return .refused(.placement(problem))
         }

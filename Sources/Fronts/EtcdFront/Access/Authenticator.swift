@@ -1,5 +1,6 @@
 internal import Access
 internal import Bytes
+internal import Controller
 internal import EtcdWire
 internal import Groups
 internal import Keyspace
@@ -11,7 +12,7 @@ internal import Sessions
 final class Authenticator {
     struct Caller {
         var login = Login.none
-        var principal = Principal.anonymous
+        var identity = Identity.anonymous
     }
 
     private let context: ShardContext
@@ -96,7 +97,7 @@ final class Authenticator {
             return lastUser.caller
         }
         guard let user = access.user(of: login) else { return Caller(login: login) }
-        let caller = Caller(login: login, principal: .user(ByteSlice(user.name)))
+        let caller = Caller(login: login, identity: Identity(user: user.name))
         lastUser = (group, caller)
         return caller
     }

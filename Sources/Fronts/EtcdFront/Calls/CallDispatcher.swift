@@ -1,5 +1,6 @@
 internal import Access
 internal import Bytes
+internal import Controller
 internal import EtcdWire
 internal import Groups
 internal import HTTP2Wire
@@ -74,7 +75,7 @@ final class CallDispatcher {
             if !context.hasLeader(head.group), metadata.requiresLeader {
                 throw ErrorMapping.noLeader
             }
-            let request = try admit(head, caller.principal)
+            let request = try admit(head, caller.identity)
             call = calls.insert(head, caller.login, request, as: role, from: origin)
         } catch {
             calls.end(origin, error)
@@ -212,18 +213,19 @@ final class CallDispatcher {
 
     private func admit(
         _ head: CallHead,
-        _ principal: Principal
+        _ identity: Identity
     ) throws(GRPCStatus) -> RequestContext {
         do throws(AdmissionError) {
             return try context.admission.admit(
-                principal,
+                identity,
                 timeoutNanoseconds: head.timeoutNanoseconds,
                 at: head.arrivedAt
             )
         } catch {
             switch error {
             case .shuttingDown: throw ErrorMapping.stopped
-            case .authenticationRequired: throw ErrorMapping.status(of: .access(.notLoggedIn))
+            case .authenticationRequired, .tenantUnavailable:
+                throw ErrorMapping.status(of: .access(.notLoggedIn))
             }
         }
     }

@@ -209,6 +209,11 @@ struct AdminError: Error {
             case .outsideRegions: self.init(.invalidReplicaAssignment, "\(problem)")
             default: self.init(.invalidConfig, "\(problem)")
             }
+        case .tenancy(let error):
+            switch error {
+            case .invalidACL, .quotaNotForUsers: self.init(.invalidRequest, "\(error)")
+            default: self.init(.policyViolation, "\(error)")
+            }
         case .notMoving:
             self.init(.noReassignmentInProgress, "the partition has no reassignment in progress")
         case .notFounded:

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import Groups
 internal import KafkaWire
 internal import Model
@@ -226,7 +227,7 @@ struct RequestDispatcher {
         let precedesLogin = api == .apiVersions || api == .saslHandshake || api == .saslAuthenticate
         guard
             let admitted = try? context.admission.admit(
-                session.login.principal(at: context.now),
+                session.login.identity(at: context.now),
                 requiresAuthentication: session.listener.requiresPassword && !precedesLogin,
                 timeoutNanoseconds: milliseconds.map { UInt64(max(0, $0)) * 1_000_000 },
                 at: context.now

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import KafkaWire
 internal import Model
 internal import Sessions
@@ -45,7 +46,7 @@ final class FetchSession {
     let usesTopicIDs: Bool
 
     /// The only principal that can see the session.
-    let owner: Principal
+    let owner: Identity
 
     /// The epoch that the next request must have.
     private(set) var nextEpoch: Int32 = 1
@@ -68,7 +69,7 @@ final class FetchSession {
     /// The dirty partitions in reading order; one that was served moves to the end.
     private(set) var dirty: [Key] = []
 
-    init(_ id: Int32, owner: Principal, usesTopicIDs: Bool, now: Instant) {
+    init(_ id: Int32, owner: Identity, usesTopicIDs: Bool, now: Instant) {
         self.id = id
         self.owner = owner
         self.usesTopicIDs = usesTopicIDs

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import Environment
 internal import Groups
 internal import KafkaWire
@@ -30,7 +31,7 @@ final class FetchSessionCache {
 
     var count: Int { sessionsByID.count }
 
-    subscript(id: Int32, owner: Principal) -> FetchSession? {
+    subscript(id: Int32, owner: Identity) -> FetchSession? {
         sessionsByID[id].flatMap { $0.owner == owner ? $0 : nil }
     }
 
@@ -41,13 +42,13 @@ final class FetchSessionCache {
         _ context: HandlerContext
     ) throws(PartitionError) -> FetchSession? {
         let usesTopicIDs = call.version >= 13
-        let existing = self[request.sessionID, call.context.principal]
+        let existing = self[request.sessionID, call.context.identity]
         guard request.sessionEpoch > 0 else {
             if let existing { close(existing) }
             guard request.sessionEpoch == 0 else { return nil }
             let session = FetchSession(
                 Int32(context.environment.random.next() >> 33),
-                owner: call.context.principal,
+                owner: call.context.identity,
                 usesTopicIDs: usesTopicIDs,
                 now: context.now
             )

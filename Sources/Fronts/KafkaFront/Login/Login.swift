@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import Credentials
 internal import Environment
 internal import Model
@@ -44,7 +45,7 @@ struct Login {
     }
 
     private(set) var session: Session?
-    private var authenticated = Principal.anonymous
+    private var authenticated = Identity.anonymous
     var step = Step.none
 
     /// Whether tokens arrive without request headers, as they do after SaslHandshake version 0.
@@ -57,7 +58,7 @@ struct Login {
     }
 
     /// The user, or `anonymous` without a valid login.
-    func principal(at now: Instant) -> Principal { isValid(at: now) ? authenticated : .anonymous }
+    func identity(at now: Instant) -> Identity { isValid(at: now) ? authenticated : .anonymous }
 
     /// Completes a login; returns false if a re-authentication changes the user or mechanism (KIP-368).
     mutating func begin(_ new: Session) -> Bool {
@@ -67,7 +68,7 @@ struct Login {
             return false
         }
         session = new
-        authenticated = .user(ByteSlice(new.user))
+        authenticated = Identity(user: new.user)
         return true
     }
 }

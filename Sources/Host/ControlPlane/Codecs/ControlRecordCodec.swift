@@ -39,6 +39,7 @@ enum ControlRecordCodec {
         case .keyspacePolicySet: .setKeyspacePolicy
         case .movesStarted: .startMoves
         case .controlVotersChosen: .chooseControlVoters
+        case .tenancyChanged: .changeTenancy
         }
     }
 
@@ -101,6 +102,7 @@ enum ControlRecordCodec {
             PlacementCodec.encode(policy, into: &writer)
         case .movesStarted(let moves): PlacementCodec.encode(moves, into: &writer)
         case .controlVotersChosen(let voters): encode(founders: voters, into: &writer)
+        case .tenancyChanged(let change): TenancyCodec.encode(change, into: &writer)
         }
         return writer.slice
     }
@@ -158,6 +160,7 @@ enum ControlRecordCodec {
         case .wantLeaders: return .leadersWanted(try groupIDs(from: &reader))
         case .changeUser: return .userChanged(try userChange(from: &reader))
         case .dropUser: return .userDropped(try reader.lengthPrefixed().text)
+        case .changeTenancy: return .tenancyChanged(try TenancyCodec.change(from: &reader))
         default: return try PlacementCodec.record(kind, from: &reader)
         }
     }
@@ -189,6 +192,7 @@ enum ControlRecordCodec {
         for node in image.nodes { KafkaEndpointCodec.encode(endpointsOf: node, into: &writer) }
         for node in image.nodes { encode(shardBatches: node.shardBatches, into: &writer) }
         PlacementCodec.encodePlacement(of: image, into: &writer)
+        TenancyCodec.encode(image.tenancy, into: &writer)
         return writer.slice
     }
 
@@ -253,7 +257,8 @@ enum ControlRecordCodec {
         }
         image = image.with(removed: removed, throttles: throttles)
         image = try decodeLevel6Fields(of: image, from: &reader)
-        return try PlacementCodec.decodePlacement(of: image, from: &reader)
+        image = try PlacementCodec.decodePlacement(of: image, from: &reader)
+        return image.with(tenancy: try TenancyCodec.tenancy(from: &reader))
     }
 
     /// Adds the fields that snapshots below feature level 6 do not have.

@@ -69,9 +69,15 @@ enum PlacementCodec {
         return moves
     }
 
-    /// Writes nothing until placement is enabled.
+    /// Replaces the count of locations if placement is not enabled but a later section follows.
+    private static let absent = Controller.nodesMax + 1
+
+    /// Writes nothing until placement is enabled or the tenancy has changed.
     static func encodePlacement(of image: MetadataImage, into writer: inout ByteWriter) {
-        guard let state = image.placement else { return }
+        guard let state = image.placement else {
+            if image.tenancy.version > 0 { writer.varint(UInt64(absent)) }
+            return
+        }
         writer.varint(UInt64(state.locations.count))
         for location in state.locations {
             writer.integer(location.node.number)
@@ -91,8 +97,10 @@ enum PlacementCodec {
         from reader: inout ByteReader
     ) throws(DecodeError) -> MetadataImage {
         guard !reader.isAtEnd else { return image }
+        let locationCount = try Codec.count(from: &reader, limit: absent)
+        guard locationCount != absent else { return image }
         var state = PlacementState()
-        for _ in 0..<(try Codec.count(from: &reader, limit: Controller.nodesMax)) {
+        for _ in 0..<locationCount {
             let node = NodeID(try reader.integer())
             state.locations.append(.init(node: node, region: try reader.lengthPrefixed().text))
         }

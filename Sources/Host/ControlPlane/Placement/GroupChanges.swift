@@ -154,6 +154,7 @@ public struct GroupChanges: Sendable {
                 .wanted(WantedGroup(topic, partition: $0, in: image), at: index)
             }
         case .topicDropped(let topic): topic.partitions.map { .dropped($0.group) }
+        case .tenantDeleted(let groups): groups.map { .dropped($0) }
         case .replicas(let topic, let partition):
             [.wanted(WantedGroup(topic, partition: partition, in: image), at: index)]
         case .coordinators(let groups):
@@ -161,7 +162,8 @@ public struct GroupChanges: Sendable {
         case .groupsMoved(let groups):
             groups.compactMap { WantedGroup($0, in: image) }.map { .wanted($0, at: index) }
         case .members, .unchanged, .node, .topicConfigured, .user, .userDropped, .copiesThrottled,
-            .groupConfigured, .clusterConfigured, .leadersWanted, .policyChanged, .refused:
+            .groupConfigured, .clusterConfigured, .leadersWanted, .policyChanged, .tenancyChanged,
+            .aclsDeleted, .refused:
             []
         }
     }

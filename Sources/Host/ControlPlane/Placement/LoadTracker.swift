@@ -4,6 +4,11 @@ internal import PeerWire
 internal import RaftCore
 internal import Replication
 
+/// A state machine that knows its size at any time, not only that of its last snapshot.
+public protocol SizedStateMachine: AnyObject {
+    var dataByteCount: Int { get }
+}
+
 /// Tells every node's home shard the sizes of all groups and the progress of their moves.
 ///
 /// Reports are advisory and expire unless they are repeated.
@@ -26,6 +31,9 @@ public final class LoadTracker {
 
     /// Nil for a small group that is not moving, and for one whose leader has not reported.
     public subscript(group: GroupID) -> GroupLoad? { loads[group]?.load }
+
+    /// The last reported size of each group that is not small.
+    public var reportedSizes: [GroupID: Int] { loads.mapValues(\.load.bytes) }
 
     /// The groups' sizes, or none unless all of `nodes` have been reporting for a whole interval.
     func sizes(reportedBy nodes: [NodeID]) -> [GroupID: Int] {
@@ -71,7 +79,8 @@ public final class LoadTracker {
 
     private static func bytes(of replica: Replica) -> Int {
         guard let machine = replica.machine as? any BulkStateMachine else {
-            return replica.snapshots.lastBytes + replica.snapshots.bytesSince
+            return (replica.machine as? any SizedStateMachine)?.dataByteCount
+                ?? replica.snapshots.lastBytes + replica.snapshots.bytesSince
         }
         return machine.storedByteCount + machine.unflushedByteCount
     }

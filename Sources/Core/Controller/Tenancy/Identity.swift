@@ -1,0 +1,50 @@
+public import Model
+
+/// The number of a tenant; it is never reused, unlike the tenant's name.
+public struct TenantID: Identifier {
+    public let number: UInt32
+    public init(_ number: UInt32) { self.number = number }
+
+    /// The tenant that always exists, and that owns everything created without one.
+    public static let `default` = TenantID(0)
+}
+
+/// The caller of a request, on any protocol.
+public struct Identity: Sendable, Hashable {
+    public var tenant: TenantID
+
+    /// The user's name within its tenant; nil for a caller that has not authenticated.
+    public var user: String?
+
+    public static let anonymous = Identity(tenant: .default, user: nil)
+
+    public init(tenant: TenantID = .default, user: String?) {
+        self.tenant = tenant
+        self.user = user
+    }
+
+    public var isAnonymous: Bool { user == nil }
+}
+
+extension MetadataImage {
+    /// Resolves a login name or a certificate's common name: `alice`, or `acme/alice` in a tenant.
+    ///
+    /// Once tenants have been used, a name with an unknown prefix gives nil, so that the certificates of a
+    /// deleted tenant do not become users of `default`. Stored users that predate tenants keep their names.
+    public func identity(ofLogin name: String) -> Identity? {
+        guard tenancy.hasHadTenants, let (prefix, user) = TenantName.split(name) else {
+            return Identity(user: name)
+        }
+        guard let tenant = tenancy[name: prefix], !tenant.isDefault else {
+            return users[name] == nil ? nil : Identity(user: name)
+        }
+        return user.isEmpty ? nil : Identity(tenant: tenant.id, user: user)
+    }
+
+    /// Resolves the claims of a token; no tenant means `default`, and an unknown one gives nil.
+    public func identity(tenant name: String?, user: String) -> Identity? {
+        guard UserRecord.isSound(user), let tenant = tenancy[name: name ?? TenantName.ofDefault]
+        else { return nil }
+        return Identity(tenant: tenant.id, user: user)
+    }
+}

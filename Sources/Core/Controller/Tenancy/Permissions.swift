@@ -1,0 +1,94 @@
+internal import Bytes
+internal import Model
+
+/// What one caller may do in its tenant; it is valid until `Tenancy.version` changes.
+///
+/// It holds only the rules that name the caller, so a check costs nothing for other users' rules.
+public struct Permissions: Sendable {
+    private enum Standing {
+        /// The tenant is suspended or deleted, or the caller is anonymous where that is not allowed.
+        case barred
+        case admin
+
+        /// Only rules grant access.
+        case restricted
+
+        /// Resources that none of these rules covers are open, like Kafka's
+        /// `allow.everyone.if.no.acl.found`.
+        case open(unless: [ACLBinding])
+    }
+
+    public let identity: Identity
+    private let standing: Standing
+    private let allowRules: [ACLBinding]
+    private let denyRules: [ACLBinding]
+
+    /// `host` is the client's IP address.
+    public init(of identity: Identity, from host: String, in tenancy: Tenancy) {
+        self.identity = identity
+        let tenant = tenancy[identity.tenant]
+        let principal = ACLBinding.principal(of: identity.user)
+        let rules = (tenant?.acls ?? []).filter {
+            ($0.principal == principal || $0.principal == ACLBinding.everyUser)
+                && ($0.host == ACLBinding.everyHost || $0.host == host)
+        }
+        allowRules = rules.filter(\.isAllowed)
+        denyRules = rules.filter { !$0.isAllowed }
+        if tenant?.isSuspended != false || tenancy.requiresAuthentication && identity.isAnonymous {
+            standing = .barred
+        } else if let user = identity.user, tenant?.admins.contains(user) == true {
+            standing = .admin
+        } else {
+            standing =
+                tenancy.requiresAuthentication ? .restricted : .open(unless: tenant?.acls ?? [])
+        }
+    }
+
+    /// Whether the caller may do everything in its tenant, so that checks can be skipped.
+    public var isUnrestricted: Bool {
+        switch standing {
+        case .admin: true
+        case .open(let rules): rules.isEmpty
+        case .barred, .restricted: false
+        }
+    }
+
+    /// Whether the caller may manage its tenant's users and ACLs.
+    public var isTenantAdmin: Bool { allows(.alter, .cluster) }
+
+    /// Whether the caller may manage nodes and tenants.
+    public var isClusterAdmin: Bool { identity.tenant == .default && isTenantAdmin }
+
+    public func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
+        switch standing {
+        case .barred: return false
+        case .admin: return true
+        case .open(let rules): if !rules.contains(where: { $0.covers(resource) }) { return true }
+        case .restricted: break
+        }
+        return !isDenied(operation, resource)
+            && allowRules.contains { $0.operation.implies(operation) && $0.covers(resource) }
+    }
+
+    /// Whether the operation is allowed on at least one resource of the type (KIP-679).
+    public func allows(_ operation: ACLOperation, onAny type: ACLResourceType) -> Bool {
+        switch standing {
+        case .barred: return false
+        case .admin: return true
+        case .open: return !isDenied(operation, ACLResource(type, ACLBinding.wildcard))
+        case .restricted: break
+        }
+        return allowRules.contains { rule in
+            guard rule.type == type, rule.operation.implies(operation) else { return false }
+            // A literal deny rule cannot exclude all the names that a prefix allows.
+            let name = rule.pattern == .literal ? rule.name : ByteSlice(rule.name.array + [0])
+            return !isDenied(operation, ACLResource(type, name))
+        }
+    }
+
+    private func isDenied(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
+        denyRules.contains {
+            ($0.operation == operation || $0.operation == .all) && $0.covers(resource)
+        }
+    }
+}

@@ -1,0 +1,256 @@
+internal import Bytes
+internal import Controller
+internal import Model
+
+/// Encodes the records of feature level 8, and its part at the end of control snapshots.
+enum TenancyCodec {
+    private typealias Codec = ControlRecordCodec
+
+    private enum Tag: UInt8 {
+        case authenticationSet = 1
+        case tenantCreated, tenantUpdated, tenantSuspended, tenantDeleted
+        case aclsCreated, aclsDeleted, quotasSet
+    }
+
+    static func encode(_ change: TenancyChange, into writer: inout ByteWriter) {
+        switch change {
+        case .authenticationSet(let isRequired, let admins):
+            writer.byte(Tag.authenticationSet.rawValue)
+            writer.flag(isRequired)
+            Codec.encode(admins, into: &writer)
+        case .tenantCreated(let name, let admins, let regions, let quotas):
+            writer.byte(Tag.tenantCreated.rawValue)
+            writer.text(name)
+            Codec.encode(admins, into: &writer)
+            Codec.encode(regions, into: &writer)
+            encode(quotas, into: &writer)
+        case .tenantUpdated(let name, let admins, let regions):
+            writer.byte(Tag.tenantUpdated.rawValue)
+            writer.text(name)
+            for list in [admins, regions] {
+                writer.flag(list != nil)
+                if let list { Codec.encode(list, into: &writer) }
+            }
+        case .tenantSuspended(let name, let isSuspended):
+            writer.byte(Tag.tenantSuspended.rawValue)
+            writer.text(name)
+            writer.flag(isSuspended)
+        case .tenantDeleted(let name):
+            writer.byte(Tag.tenantDeleted.rawValue)
+            writer.text(name)
+        case .aclsCreated(let id, let acls):
+            writer.byte(Tag.aclsCreated.rawValue)
+            writer.integer(id.number)
+            encode(acls, into: &writer)
+        case .aclsDeleted(let id, let filters):
+            writer.byte(Tag.aclsDeleted.rawValue)
+            writer.integer(id.number)
+            writer.varint(UInt64(filters.count))
+            for filter in filters { encode(filter, into: &writer) }
+        case .quotasSet(let id, let user, let quotas, let removed):
+            writer.byte(Tag.quotasSet.rawValue)
+            writer.integer(id.number)
+            writer.optional(user.map { ByteSlice($0) })
+            encode(quotas, into: &writer)
+            writer.varint(UInt64(removed.count))
+            for kind in removed { writer.byte(kind.rawValue) }
+        }
+    }
+
+    static func change(from reader: inout ByteReader) throws(DecodeError) -> TenancyChange {
+        let limit = ControllerLimits.aclsPerChangeMax
+        switch try reader.code() as Tag {
+        case .authenticationSet:
+            return .authenticationSet(isRequired: try reader.flag(), admins: try reader.texts())
+        case .tenantCreated:
+            return .tenantCreated(
+                try reader.text(),
+                admins: try reader.texts(),
+                regions: try reader.texts(),
+                quotas: try quotas(from: &reader)
+            )
+        case .tenantUpdated:
+            return .tenantUpdated(
+                try reader.text(),
+                admins: try reader.flag() ? reader.texts() : nil,
+                regions: try reader.flag() ? reader.texts() : nil
+            )
+        case .tenantSuspended: return .tenantSuspended(try reader.text(), try reader.flag())
+        case .tenantDeleted: return .tenantDeleted(try reader.text())
+        case .aclsCreated:
+            return .aclsCreated(TenantID(try reader.integer()), try reader.list(limit, acl))
+        case .aclsDeleted:
+            return .aclsDeleted(TenantID(try reader.integer()), try reader.list(limit, filter))
+        case .quotasSet:
+            return .quotasSet(
+                TenantID(try reader.integer()),
+                user: try reader.optional()?.text,
+                try quotas(from: &reader),
+                removed: try reader.list(limit) { (reader) throws(DecodeError) in try reader.code()
+                }
+            )
+        }
+    }
+
+    /// Writes nothing before the first change.
+    static func encode(_ tenancy: Tenancy, into writer: inout ByteWriter) {
+        guard tenancy.version > 0 else { return }
+        writer.varint(tenancy.version)
+        writer.flag(tenancy.requiresAuthentication)
+        writer.integer(tenancy.lastID.number)
+        writer.varint(UInt64(tenancy.tenants.count))
+        for tenant in tenancy.tenants {
+            writer.integer(tenant.id.number)
+            writer.text(tenant.name)
+            writer.flag(tenant.isSuspended)
+            Codec.encode(tenant.admins, into: &writer)
+            Codec.encode(tenant.regions, into: &writer)
+            encode(tenant.acls, into: &writer)
+            encode(tenant.quotas, into: &writer)
+            writer.varint(UInt64(tenant.userQuotas.count))
+            for entry in tenant.userQuotas {
+                writer.text(entry.user)
+                encode(entry.quotas, into: &writer)
+            }
+        }
+    }
+
+    static func tenancy(from reader: inout ByteReader) throws(DecodeError) -> Tenancy {
+        guard !reader.isAtEnd else { return Tenancy() }
+        let (version, isRequired) = (try reader.varint(), try reader.flag())
+        let lastID = TenantID(try reader.integer())
+        return Tenancy(
+            requiresAuthentication: isRequired,
+            tenants: try reader.list(ControllerLimits.tenantsMax + 1, tenant),
+            lastID: lastID,
+            version: version
+        )
+    }
+
+    private static func tenant(from reader: inout ByteReader) throws(DecodeError) -> TenantRecord {
+        var tenant = TenantRecord(id: TenantID(try reader.integer()), name: try reader.text())
+        tenant.isSuspended = try reader.flag()
+        tenant.admins = try reader.texts()
+        tenant.regions = try reader.texts()
+        tenant.acls = try reader.list(ControllerLimits.aclsOfTenantMax, acl)
+        tenant.quotas = try quotas(from: &reader)
+        tenant.userQuotas = try reader.list(ControllerLimits.userQuotasOfTenantMax) {
+            (reader) throws(DecodeError) in
+            UserQuotas(user: try reader.text(), quotas: try quotas(from: &reader))
+        }
+        return tenant
+    }
+
+    private static func encode(_ quotas: Quotas, into writer: inout ByteWriter) {
+        writer.varint(UInt64(quotas.kinds.count))
+        for kind in quotas.kinds {
+            writer.byte(kind.rawValue)
+            writer.varint(quotas[kind] ?? 0)
+        }
+    }
+
+    private static func quotas(from reader: inout ByteReader) throws(DecodeError) -> Quotas {
+        var quotas = Quotas()
+        for _ in 0..<(try Codec.count(from: &reader, limit: QuotaKind.allCases.count)) {
+            let kind: QuotaKind = try reader.code()
+            quotas[kind] = try reader.varint()
+        }
+        return quotas
+    }
+
+    private static func encode(_ acls: [ACLBinding], into writer: inout ByteWriter) {
+        writer.varint(UInt64(acls.count))
+        for acl in acls {
+            writer.byte(acl.type.rawValue)
+            writer.lengthPrefixed(acl.name)
+            writer.byte(acl.pattern.rawValue)
+            writer.text(acl.principal)
+            writer.text(acl.host)
+            writer.byte(acl.operation.rawValue)
+            writer.flag(acl.isAllowed)
+        }
+    }
+
+    private static func acl(from reader: inout ByteReader) throws(DecodeError) -> ACLBinding {
+        ACLBinding(
+            try reader.code(),
+            try reader.lengthPrefixed().compacted,
+            pattern: try reader.code(),
+            principal: try reader.text(),
+            host: try reader.text(),
+            operation: try reader.code(),
+            isAllowed: try reader.flag()
+        )
+    }
+
+    private static func encode(_ filter: ACLFilter, into writer: inout ByteWriter) {
+        writer.flag(filter.type != nil)
+        if let type = filter.type { writer.byte(type.rawValue) }
+        writer.byte(filter.pattern.rawValue)
+        writer.optional(filter.name)
+        writer.optional(filter.principal.map { ByteSlice($0) })
+        writer.optional(filter.host.map { ByteSlice($0) })
+        writer.flag(filter.operation != nil)
+        if let operation = filter.operation { writer.byte(operation.rawValue) }
+        writer.flag(filter.isAllowed != nil)
+        if let isAllowed = filter.isAllowed { writer.flag(isAllowed) }
+        writer.flag(filter.includesKeyspaces)
+    }
+
+    private static func filter(from reader: inout ByteReader) throws(DecodeError) -> ACLFilter {
+        var filter = ACLFilter()
+        if try reader.flag() { filter.type = try reader.code() as ACLResourceType }
+        filter.pattern = try reader.code()
+        filter.name = try reader.optional()
+        filter.principal = try reader.optional()?.text
+        filter.host = try reader.optional()?.text
+        if try reader.flag() { filter.operation = try reader.code() as ACLOperation }
+        if try reader.flag() { filter.isAllowed = try reader.flag() }
+        filter.includesKeyspaces = try reader.flag()
+        return filter
+    }
+}
+
+extension ByteWriter {
+    fileprivate mutating func flag(_ isSet: Bool) { byte(isSet ? 1 : 0) }
+
+    fileprivate mutating func text(_ text: String) { lengthPrefixed(ByteSlice(text)) }
+
+    fileprivate mutating func optional(_ bytes: ByteSlice?) {
+        flag(bytes != nil)
+        if let bytes { lengthPrefixed(bytes) }
+    }
+}
+
+extension ByteReader {
+    fileprivate mutating func flag() throws(DecodeError) -> Bool { try byte() != 0 }
+
+    fileprivate mutating func text() throws(DecodeError) -> String { try lengthPrefixed().text }
+
+    fileprivate mutating func optional() throws(DecodeError) -> ByteSlice? {
+        try flag() ? lengthPrefixed() : nil
+    }
+
+    /// The limit is above the controller's, which rejects a long list with a clearer error.
+    fileprivate mutating func texts() throws(DecodeError) -> [String] {
+        try list(ControllerLimits.usersMax) { (reader) throws(DecodeError) in try reader.text() }
+    }
+
+    fileprivate mutating func code<Code: RawRepresentable<UInt8>>() throws(DecodeError) -> Code {
+        guard let code = Code(rawValue: try byte()) else {
+            throw .malformed("unknown \(Code.self) in a tenancy record")
+        }
+        return code
+    }
+
+    fileprivate mutating func list<Element>(
+        _ limit: Int,
+        _ element: (inout ByteReader) throws(DecodeError) -> Element
+    ) throws(DecodeError) -> [Element] {
+        var elements: [Element] = []
+        for _ in 0..<(try ControlRecordCodec.count(from: &self, limit: limit)) {
+            elements.append(try element(&self))
+        }
+        return elements
+    }
+}

@@ -1,0 +1,315 @@
+public import Controller
+public import Environment
+public import Groups
+internal import Model
+internal import Synchronization
+
+/// The order in which an overloaded shard gives up work, last first.
+public enum RequestPriority: Sendable, Equatable {
+    /// Heartbeats, lease renewals and administration, which are never shed.
+    case control
+    case interactive
+
+    /// Large reads and writes.
+    case bulk
+}
+
+/// Which byte quota a request is subject to.
+public enum Transfer: Sendable, Equatable {
+    case none
+
+    /// Its size is charged afterwards, by ``QuotaEnforcer/charge(_:readBytes:)``.
+    case read
+    case write(byteCount: Int)
+}
+
+public enum QuotaVerdict: Sendable, Equatable {
+    case admitted
+
+    /// A rate quota is used up for this long.
+    case throttled(nanoseconds: UInt64)
+
+    /// The shard is overloaded and the tenant has had its share.
+    case overloaded
+    case storageExceeded
+}
+
+/// What a tenant has used on one shard.
+public struct TenantUsage: Sendable, Equatable {
+    public var requests: UInt64 = 0
+    public var writtenBytes: UInt64 = 0
+    public var readBytes: UInt64 = 0
+
+    /// Requests that were rejected or delayed by a quota or by overload.
+    public var throttledRequests: UInt64 = 0
+
+    public init() {}
+}
+
+/// Applies the quotas of tenants and users to the requests of one shard, and meters them.
+///
+/// A front either rejects requests with ``check(_:_:_:growsStorage:)``, or serves them, calls
+/// ``charge(_:_:_:)`` and pauses the connection for ``delay(_:_:_:)``, as Kafka does.
+public final class QuotaEnforcer {
+    /// The lowest limit on control requests, whatever the request quota.
+    static let controlRateMin: UInt64 = 200
+
+    /// Callers are resolved again after this long, which frees the accounts of idle ones.
+    private static let callerNanoseconds: UInt64 = 600_000_000_000
+    private static let callersMax = 50_000
+
+    private final class Meter {
+        var usage = TenantUsage()
+    }
+
+    /// An identity, resolved under the current tenancy.
+    private final class Caller {
+        let identity: Identity
+        let meter: Meter
+        let load: LoadShedder.Load
+
+        /// The tenant's account and the user's, whether limited or not; and those with a limit.
+        let accounts: [(account: QuotaAccount, quotas: Quotas)]
+        let limited: [(account: QuotaAccount, quotas: Quotas)]
+        var storage: (version: UInt64, isExceeded: Bool) = (0, false)
+
+        init(
+            _ identity: Identity,
+            _ meter: Meter,
+            _ load: LoadShedder.Load,
+            _ accounts: [(account: QuotaAccount, quotas: Quotas)]
+        ) {
+            self.identity = identity
+            self.meter = meter
+            self.load = load
+            self.accounts = accounts
+            limited = accounts.filter { !$0.quotas.isEmpty }
+        }
+    }
+
+    private let shard: Shard
+    private let ledger: QuotaLedger
+    private let clock: any Clock
+    private var shedder = LoadShedder()
+    private var storage = StorageSurvey()
+    private var meters: [TenantID: Meter] = [:]
+    private var callers: [Identity: Caller] = [:]
+    private var lastCaller: Caller?
+    private var callersExpireAt = Instant.zero
+    private var metadataVersion: UInt64?
+    private var currentTenancy = Tenancy()
+
+    public init(shard: Shard, ledger: QuotaLedger, clock: any Clock) {
+        self.shard = shard
+        self.ledger = ledger
+        self.clock = clock
+    }
+
+    /// The shard's current tenants; cheaper than reading them from its metadata for each request.
+    public var tenancy: Tenancy {
+        refresh()
+        return currentTenancy
+    }
+
+    /// Whether the shard is rejecting or postponing work because it is overloaded.
+    public var isShedding: Bool { shedder.isShedding }
+
+    /// Admits and charges a request, or says why it must be rejected.
+    public func check(
+        _ identity: Identity,
+        _ priority: RequestPriority,
+        _ transfer: Transfer = .none,
+        growsStorage: Bool = false
+    ) -> QuotaVerdict {
+        let caller = caller(identity)
+        let verdict: QuotaVerdict
+        if case let delay = rateDelay(caller, priority, transfer), delay > 0 {
+            verdict = .throttled(nanoseconds: delay)
+        } else if growsStorage, isStorageExceeded(caller) {
+            verdict = .storageExceeded
+        } else if shedder.isExhausted(caller.load, priority) {
+            shedder.reject(transfer.units, caller.load, priority)
+            verdict = .overloaded
+        } else {
+            charge(caller, priority, transfer)
+            return .admitted
+        }
+        caller.meter.usage.throttledRequests += 1
+        return verdict
+    }
+
+    /// Charges a request that is served regardless of the quotas.
+    public func charge(_ identity: Identity, _ priority: RequestPriority, _ transfer: Transfer) {
+        charge(caller(identity), priority, transfer)
+    }
+
+    /// Charges the data of a response or of a watch event.
+    public func charge(_ identity: Identity, readBytes byteCount: Int) {
+        let caller = caller(identity)
+        caller.meter.usage.readBytes += UInt64(byteCount)
+        caller.load.add(byteCount / LoadShedder.bytesPerUnit, .bulk)
+        for (account, quotas) in caller.limited {
+            guard let rate = quotas[.readBytesPerSecond] else { continue }
+            account.reads.charge(byteCount, perSecond: rate, at: clock.now)
+        }
+    }
+
+    /// How long the caller must wait before its next such request, in nanoseconds.
+    public func delay(
+        _ identity: Identity,
+        _ priority: RequestPriority,
+        _ transfer: Transfer
+    ) -> UInt64 {
+        let caller = caller(identity)
+        let delay = rateDelay(caller, priority, transfer)
+        guard delay == 0, shedder.isExhausted(caller.load, priority) else { return delay }
+        shedder.reject(transfer.units, caller.load, priority)
+        return shard.tickNanoseconds
+    }
+
+    /// Counts a request that the front has delayed or rejected by itself.
+    public func noteThrottled(_ identity: Identity) {
+        caller(identity).meter.usage.throttledRequests += 1
+    }
+
+    public func isStorageExceeded(for identity: Identity) -> Bool {
+        isStorageExceeded(caller(identity))
+    }
+
+    /// Returns nil if the tenant or the user already holds as many as its quota allows.
+    public func acquire(_ resource: QuotaResource, for identity: Identity) -> QuotaPermit? {
+        let caller = caller(identity)
+        var isExceeded = false
+        for (account, quotas) in caller.accounts
+        where account.add(1, to: resource) > quotas[resource.kind] ?? .max {
+            isExceeded = true
+        }
+        let permit = QuotaPermit(resource, caller.accounts.map(\.account))
+        if isExceeded { caller.meter.usage.throttledRequests += 1 }
+        return isExceeded ? nil : permit
+    }
+
+    /// Returns what each tenant has used on this shard since the last call, sorted by tenant.
+    public func takeUsage() -> [(tenant: TenantID, usage: TenantUsage)] {
+        defer { for meter in meters.values { meter.usage = TenantUsage() } }
+        return meters.filter { $0.value.usage != TenantUsage() }
+            .map { (tenant: $0.key, usage: $0.value.usage) }.sorted { $0.tenant < $1.tenant }
+    }
+
+    /// The size of one replica of all the tenant's data in the cluster, a few seconds ago.
+    public func storageBytes(of tenant: TenantID) -> Int { ledger.storageBytes(of: tenant) }
+
+    /// Called by the runtime at the start of each tick, which is `lateness` nanoseconds late.
+    public func tick(lateness: UInt64) {
+        // A cluster that has not been secured keeps queueing requests, as it always has.
+        shedder.tick(lateness: tenancy.requiresAuthentication ? lateness : 0)
+        if shard.id == .home, let byteCounts = storage.tick(shard) { ledger.setStorage(byteCounts) }
+        guard clock.now >= callersExpireAt else { return }
+        callersExpireAt = clock.now + Self.callerNanoseconds
+        if shard.id == .home { ledger.sweep() }
+        forgetCallers()
+    }
+
+    private func rateDelay(
+        _ caller: Caller,
+        _ priority: RequestPriority,
+        _ transfer: Transfer
+    ) -> UInt64 {
+        guard !caller.limited.isEmpty else { return 0 }
+        let now = clock.now
+        var delay: UInt64 = 0
+        for (account, _) in caller.limited {
+            guard priority != .control else {
+                delay = max(delay, account.controlRequests.delay(at: now))
+                continue
+            }
+            delay = max(delay, account.requests.delay(at: now))
+            switch transfer {
+            case .none: break
+            case .read: delay = max(delay, account.reads.delay(at: now))
+            case .write: delay = max(delay, account.writes.delay(at: now))
+            }
+        }
+        return delay
+    }
+
+    private func charge(_ caller: Caller, _ priority: RequestPriority, _ transfer: Transfer) {
+        caller.meter.usage.requests += 1
+        caller.meter.usage.writtenBytes += UInt64(transfer.writtenBytes)
+        if priority != .control { caller.load.add(transfer.units, priority) }
+        guard !caller.limited.isEmpty else { return }
+        let now = clock.now
+        for (account, quotas) in caller.limited {
+            if let rate = quotas[.requestsPerSecond] {
+                if priority == .control {
+                    account.controlRequests.charge(
+                        1,
+                        perSecond: max(rate, Self.controlRateMin),
+                        at: now
+                    )
+                } else {
+                    account.requests.charge(1, perSecond: rate, at: now)
+                }
+            }
+            if transfer.writtenBytes > 0, let rate = quotas[.writeBytesPerSecond] {
+                account.writes.charge(transfer.writtenBytes, perSecond: rate, at: now)
+            }
+        }
+    }
+
+    private func isStorageExceeded(_ caller: Caller) -> Bool {
+        guard let limit = caller.accounts[0].quotas[.storageBytes] else { return false }
+        let version = ledger.storageVersion.load(ordering: .sequentiallyConsistent)
+        if caller.storage.version != version {
+            caller.storage = (version, ledger.storageBytes(of: caller.identity.tenant) >= limit)
+        }
+        return caller.storage.isExceeded
+    }
+
+    private func caller(_ identity: Identity) -> Caller {
+        refresh()
+        if let lastCaller, lastCaller.identity == identity { return lastCaller }
+        let caller = callers[identity] ?? resolve(identity)
+        lastCaller = caller
+        return caller
+    }
+
+    private func resolve(_ identity: Identity) -> Caller {
+        if callers.count >= Self.callersMax { forgetCallers() }
+        let tenant = currentTenancy[identity.tenant]
+        var limits = [(Identity(tenant: identity.tenant, user: nil), tenant?.quotas ?? Quotas())]
+        if let user = identity.user {
+            limits.append((identity, tenant?.quotas(ofUser: user) ?? Quotas()))
+        }
+        let accounts = limits.map { (account: ledger.account(of: $0.0), quotas: $0.1) }
+        for (account, quotas) in accounts { account.apply(quotas) }
+        let meter = meters[identity.tenant] ?? Meter()
+        meters[identity.tenant] = meter
+        let caller = Caller(identity, meter, shedder.load(of: identity.tenant), accounts)
+        callers[identity] = caller
+        return caller
+    }
+
+    private func refresh() {
+        guard shard.metadataVersion != metadataVersion else { return }
+        metadataVersion = shard.metadataVersion
+        guard let tenancy = shard.metadata?.tenancy, tenancy.version != currentTenancy.version
+        else {
+            return
+        }
+        currentTenancy = tenancy
+        forgetCallers()
+    }
+
+    private func forgetCallers() {
+        (callers, lastCaller) = ([:], nil)
+        meters = meters.filter { $0.value.usage != TenantUsage() }
+        shedder.removeLoads()
+    }
+}
+
+extension Transfer {
+    fileprivate var writtenBytes: Int { if case .write(let count) = self { count } else { 0 } }
+
+    fileprivate var units: Int { 1 + writtenBytes / LoadShedder.bytesPerUnit }
+}

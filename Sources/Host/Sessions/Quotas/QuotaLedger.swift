@@ -1,0 +1,97 @@
+internal import Controller
+internal import Model
+internal import Synchronization
+
+/// What one tenant or user has consumed on this node, shared by all shards.
+final class QuotaAccount: Sendable {
+    let requests = RateLimiter()
+
+    /// Heartbeats and administration have a bucket of their own, so other requests cannot starve them.
+    let controlRequests = RateLimiter()
+    let writes = RateLimiter()
+    let reads = RateLimiter()
+    let connections = Atomic(0)
+    let watches = Atomic(0)
+
+    /// The limits under which the debts were incurred.
+    private let limits = Mutex(Quotas())
+
+    /// Forgives the debts if the limits have changed, so that a raised quota takes effect at once.
+    func apply(_ quotas: Quotas) {
+        limits.withLock {
+            guard $0 != quotas else { return }
+            $0 = quotas
+            requests.reset()
+            controlRequests.reset()
+            writes.reset()
+            reads.reset()
+        }
+    }
+
+    func add(_ count: Int, to resource: QuotaResource) -> Int {
+        switch resource {
+        case .connection: connections.add(count, ordering: .relaxed).newValue
+        case .watch: watches.add(count, ordering: .relaxed).newValue
+        }
+    }
+}
+
+/// Something that a caller holds for a time.
+public enum QuotaResource: Sendable {
+    case connection, watch
+
+    var kind: QuotaKind { self == .connection ? .connections : .watches }
+}
+
+/// A connection or watch that counts against its owner's quotas until this object is released.
+public final class QuotaPermit: Sendable {
+    private let resource: QuotaResource
+    private let accounts: [QuotaAccount]
+
+    /// The accounts must already include it.
+    init(_ resource: QuotaResource, _ accounts: [QuotaAccount]) {
+        self.resource = resource
+        self.accounts = accounts
+    }
+
+    deinit { for account in accounts { _ = account.add(-1, to: resource) } }
+}
+
+/// The quota accounts of a node, and the tenants' storage across the cluster.
+public final class QuotaLedger: Sendable {
+    /// A tenant's own account has no user.
+    private let accounts = Mutex<[Identity: QuotaAccount]>([:])
+    private let storage = Mutex<[TenantID: Int]>([:])
+
+    /// Increases whenever the storage figures are replaced.
+    let storageVersion = Atomic<UInt64>(0)
+
+    public init() {}
+
+    func account(of identity: Identity) -> QuotaAccount {
+        accounts.withLock {
+            if let account = $0[identity] { return account }
+            let account = QuotaAccount()
+            $0[identity] = account
+            return account
+        }
+    }
+
+    /// Forgets the accounts that no shard and no permit refers to.
+    func sweep() {
+        accounts.withLock { accounts in
+            var unused: [Identity] = []
+            for index in accounts.indices where isKnownUniquelyReferenced(&accounts.values[index]) {
+                unused.append(accounts.keys[index])
+            }
+            for identity in unused { accounts[identity] = nil }
+        }
+    }
+
+    func storageBytes(of tenant: TenantID) -> Int { storage.withLock { $0[tenant] ?? 0 } }
+
+    func setStorage(_ byteCounts: [TenantID: Int]) {
+        storage.withLock { $0 = byteCounts }
+        storageVersion.add(1, ordering: .sequentiallyConsistent)
+    }
+}
