@@ -43,6 +43,10 @@ extension EtcdMethod {
             .createPlacedKeyspace, .setKeyspacePolicy,
             .createKeyspace, .listKeyspaces, .dropKeyspace, .setUser, .listUsers, .deleteUser:
             .rootOfCluster
+        case .describeSecurity, .setSecurity, .createTenant, .listTenants, .describeTenant,
+            .updateTenant, .suspendTenant, .deleteTenant, .addACLs, .listACLs, .removeACLs,
+            .setQuotas:
+            .rootOfCluster
         }
     }
 }

@@ -51,6 +51,7 @@ final class CallDispatcher {
             .maintenance: MaintenanceHandler(calls, responses),
             .keyspaces: KeyspacesHandler(calls, responses),
             .kafkaUsers: KafkaUsersHandler(calls, responses),
+            .tenants: TenantsHandler(calls, responses),
             .concurrency: ConcurrencyHandler(calls, recipes),
             .health: HealthHandler(calls),
             .reflection: ReflectionHandler(calls),

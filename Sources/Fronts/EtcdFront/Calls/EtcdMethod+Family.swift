@@ -3,7 +3,7 @@ internal import EtcdWire
 /// The groups of methods that share a handler.
 enum APIFamily {
     case kv, watch, lease, auth, cluster, maintenance, keyspaces, kafkaUsers, concurrency
-    case health, reflection
+    case health, reflection, tenants
 }
 
 extension EtcdMethod {
@@ -26,6 +26,10 @@ extension EtcdMethod {
             .setKeyspacePolicy:
             .keyspaces
         case .setUser, .listUsers, .deleteUser: .kafkaUsers
+        case .describeSecurity, .setSecurity, .createTenant, .listTenants, .describeTenant,
+            .updateTenant, .suspendTenant, .deleteTenant, .addACLs, .listACLs, .removeACLs,
+            .setQuotas:
+            .tenants
         case .lock, .unlock, .campaign, .proclaim, .leader, .observe, .resign: .concurrency
         case .healthCheck, .healthWatch: .health
         case .serverReflectionInfo, .serverReflectionInfoAlpha: .reflection

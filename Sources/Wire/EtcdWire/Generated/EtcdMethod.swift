@@ -73,6 +73,18 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
     case describeDrain
     case describeUpgrade
     case finalizeUpgrade
+    case describeSecurity
+    case setSecurity
+    case createTenant
+    case listTenants
+    case describeTenant
+    case updateTenant
+    case suspendTenant
+    case deleteTenant
+    case addACLs
+    case listACLs
+    case removeACLs
+    case setQuotas
 
     /// The services whose methods these are.
     public static let services = [
@@ -90,6 +102,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         "martlet.v1.Keyspaces",
         "martlet.v1.Users",
         "martlet.v1.Nodes",
+        "martlet.v1.Tenants",
     ]
 
     /// The `:path` of its requests.
@@ -167,6 +180,18 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         case .describeDrain: "/martlet.v1.Nodes/DescribeDrain"
         case .describeUpgrade: "/martlet.v1.Nodes/DescribeUpgrade"
         case .finalizeUpgrade: "/martlet.v1.Nodes/FinalizeUpgrade"
+        case .describeSecurity: "/martlet.v1.Tenants/DescribeSecurity"
+        case .setSecurity: "/martlet.v1.Tenants/SetSecurity"
+        case .createTenant: "/martlet.v1.Tenants/CreateTenant"
+        case .listTenants: "/martlet.v1.Tenants/ListTenants"
+        case .describeTenant: "/martlet.v1.Tenants/DescribeTenant"
+        case .updateTenant: "/martlet.v1.Tenants/UpdateTenant"
+        case .suspendTenant: "/martlet.v1.Tenants/SuspendTenant"
+        case .deleteTenant: "/martlet.v1.Tenants/DeleteTenant"
+        case .addACLs: "/martlet.v1.Tenants/AddACLs"
+        case .listACLs: "/martlet.v1.Tenants/ListACLs"
+        case .removeACLs: "/martlet.v1.Tenants/RemoveACLs"
+        case .setQuotas: "/martlet.v1.Tenants/SetQuotas"
         }
     }
 

@@ -766,5 +766,95 @@ extension ProtoFile {
                 Responseb\u{6}proto3
                 """
         ),
+        ProtoFile(
+            name: "tenants.proto",
+            package: "martlet.v1",
+            imports: [],
+            symbols: """
+                Tenants Tenants.DescribeSecurity Tenants.SetSecurity Tenants.CreateTenant \
+                Tenants.ListTenants Tenants.DescribeTenant Tenants.UpdateTenant \
+                Tenants.SuspendTenant Tenants.DeleteTenant Tenants.AddACLs Tenants.ListACLs \
+                Tenants.RemoveACLs Tenants.SetQuotas DescribeSecurityRequest \
+                DescribeSecurityResponse SetSecurityRequest QuotaLimit UserQuotaLimits \
+                TenantSummary TenantResponse CreateTenantRequest ListTenantsRequest \
+                ListTenantsResponse DescribeTenantRequest UpdateTenantRequest \
+                SuspendTenantRequest DeleteTenantRequest SetQuotasRequest TenantACL \
+                AddACLsRequest ListACLsRequest RemoveACLsRequest ACLsResponse
+                """,
+            content: """
+                \n\u{d}tenants.proto\u{12}\nmartlet.v1\"\u{19}\n\u{17}DescribeSecurityReques\
+                t\"~\n\u{18}DescribeSecurityResponse\u{12}\u{1f}\n\u{17}requires_authenticat\
+                ion\u{18}\u{1}\u{20}\u{1}(\u{8}\u{12}\u{e}\n\u{6}admins\u{18}\u{2}\u{20}\
+                \u{3}(\u{9}\u{12}\u{1a}\n\u{12}users_without_acls\u{18}\u{3}\u{20}\u{3}(\
+                \u{9}\u{12}\u{15}\n\u{d}has_root_role\u{18}\u{4}\u{20}\u{1}(\u{8}\"y\n\u{12}\
+                SetSecurityRequest\u{12}\u{1f}\n\u{17}requires_authentication\u{18}\u{1}\
+                \u{20}\u{1}(\u{8}\u{12}\u{e}\n\u{6}admins\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\
+                \u{12}\n\nis_dry_run\u{18}\u{3}\u{20}\u{1}(\u{8}\u{12}\u{c}\n\u{4}user\u{18}\
+                \u{4}\u{20}\u{1}(\u{9}\u{12}\u{10}\n\u{8}password\u{18}\u{5}\u{20}\u{1}(\
+                \u{9}\")\n\nQuotaLimit\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\
+                \u{12}\u{d}\n\u{5}value\u{18}\u{2}\u{20}\u{1}(\u{4}\"G\n\u{f}UserQuotaLimits\
+                \u{12}\u{c}\n\u{4}user\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}&\n\u{6}limits\u{18}\
+                \u{2}\u{20}\u{3}(\u{b}2\u{16}.martlet.v1.QuotaLimit\"\u{a7}\u{2}\n\u{d}Tenan\
+                tSummary\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\n\n\u{2}id\
+                \u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{14}\n\u{c}is_suspended\u{18}\u{3}\u{20}\
+                \u{1}(\u{8}\u{12}\u{e}\n\u{6}admins\u{18}\u{4}\u{20}\u{3}(\u{9}\u{12}\u{f}\n\
+                \u{7}regions\u{18}\u{5}\u{20}\u{3}(\u{9}\u{12}&\n\u{6}quotas\u{18}\u{6}\
+                \u{20}\u{3}(\u{b}2\u{16}.martlet.v1.QuotaLimit\u{12}0\n\u{b}user_quotas\
+                \u{18}\u{7}\u{20}\u{3}(\u{b}2\u{1b}.martlet.v1.UserQuotaLimits\u{12}\u{16}\n\
+                \u{e}keyspace_count\u{18}\u{8}\u{20}\u{1}(\u{3}\u{12}\u{13}\n\u{b}topic_coun\
+                t\u{18}\u{9}\u{20}\u{1}(\u{3}\u{12}\u{17}\n\u{f}partition_count\u{18}\n\
+                \u{20}\u{1}(\u{3}\u{12}\u{12}\n\nuser_count\u{18}\u{b}\u{20}\u{1}(\u{3}\
+                \u{12}\u{11}\n\u{9}acl_count\u{18}\u{c}\u{20}\u{1}(\u{3}\";\n\u{e}TenantResp\
+                onse\u{12})\n\u{6}tenant\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{19}.martlet.v1.Tenan\
+                tSummary\"l\n\u{13}CreateTenantRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\
+                \u{20}\u{1}(\u{9}\u{12}\u{e}\n\u{6}admins\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\
+                \u{f}\n\u{7}regions\u{18}\u{3}\u{20}\u{3}(\u{9}\u{12}&\n\u{6}quotas\u{18}\
+                \u{4}\u{20}\u{3}(\u{b}2\u{16}.martlet.v1.QuotaLimit\"\u{14}\n\u{12}ListTenan\
+                tsRequest\"A\n\u{13}ListTenantsResponse\u{12}*\n\u{7}tenants\u{18}\u{1}\
+                \u{20}\u{3}(\u{b}2\u{19}.martlet.v1.TenantSummary\"%\n\u{15}DescribeTenantRe\
+                quest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"m\n\u{13}UpdateTena\
+                ntRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{e}\n\
+                \u{6}admins\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\u{f}\n\u{7}regions\u{18}\u{3}\
+                \u{20}\u{3}(\u{9}\u{12}\u{12}\n\nset_admins\u{18}\u{4}\u{20}\u{1}(\u{8}\
+                \u{12}\u{13}\n\u{b}set_regions\u{18}\u{5}\u{20}\u{1}(\u{8}\":\n\u{14}Suspend\
+                TenantRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{14}\
+                \n\u{c}is_suspended\u{18}\u{2}\u{20}\u{1}(\u{8}\"#\n\u{13}DeleteTenantReques\
+                t\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"i\n\u{10}SetQuotasReque\
+                st\u{12}\u{e}\n\u{6}tenant\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{c}\n\u{4}user\
+                \u{18}\u{2}\u{20}\u{1}(\u{9}\u{12}&\n\u{6}limits\u{18}\u{3}\u{20}\u{3}(\u{b}\
+                2\u{16}.martlet.v1.QuotaLimit\u{12}\u{f}\n\u{7}removed\u{18}\u{4}\u{20}\u{3}\
+                (\u{9}\"\u{8c}\u{1}\n\u{9}TenantACL\u{12}\u{15}\n\u{d}resource_type\u{18}\
+                \u{1}\u{20}\u{1}(\u{9}\u{12}\u{15}\n\u{d}resource_name\u{18}\u{2}\u{20}\u{1}\
+                (\u{9}\u{12}\u{11}\n\u{9}is_prefix\u{18}\u{3}\u{20}\u{1}(\u{8}\u{12}\u{c}\n\
+                \u{4}user\u{18}\u{4}\u{20}\u{1}(\u{9}\u{12}\u{c}\n\u{4}host\u{18}\u{5}\u{20}\
+                \u{1}(\u{9}\u{12}\u{11}\n\u{9}operation\u{18}\u{6}\u{20}\u{1}(\u{9}\u{12}\
+                \u{f}\n\u{7}is_deny\u{18}\u{7}\u{20}\u{1}(\u{8}\"E\n\u{e}AddACLsRequest\
+                \u{12}\u{e}\n\u{6}tenant\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}#\n\u{4}acls\u{18}\
+                \u{2}\u{20}\u{3}(\u{b}2\u{15}.martlet.v1.TenantACL\"!\n\u{f}ListACLsRequest\
+                \u{12}\u{e}\n\u{6}tenant\u{18}\u{1}\u{20}\u{1}(\u{9}\"H\n\u{11}RemoveACLsReq\
+                uest\u{12}\u{e}\n\u{6}tenant\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}#\n\u{4}acls\
+                \u{18}\u{2}\u{20}\u{3}(\u{b}2\u{15}.martlet.v1.TenantACL\"C\n\u{c}ACLsRespon\
+                se\u{12}\u{e}\n\u{6}tenant\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}#\n\u{4}acls\
+                \u{18}\u{2}\u{20}\u{3}(\u{b}2\u{15}.martlet.v1.TenantACL2\u{a6}\u{7}\n\u{7}T\
+                enants\u{12}]\n\u{10}DescribeSecurity\u{12}#.martlet.v1.DescribeSecurityRequ\
+                est\u{1a}$.martlet.v1.DescribeSecurityResponse\u{12}S\n\u{b}SetSecurity\
+                \u{12}\u{1e}.martlet.v1.SetSecurityRequest\u{1a}$.martlet.v1.DescribeSecurit\
+                yResponse\u{12}K\n\u{c}CreateTenant\u{12}\u{1f}.martlet.v1.CreateTenantReque\
+                st\u{1a}\u{1a}.martlet.v1.TenantResponse\u{12}N\n\u{b}ListTenants\u{12}\
+                \u{1e}.martlet.v1.ListTenantsRequest\u{1a}\u{1f}.martlet.v1.ListTenantsRespo\
+                nse\u{12}O\n\u{e}DescribeTenant\u{12}!.martlet.v1.DescribeTenantRequest\
+                \u{1a}\u{1a}.martlet.v1.TenantResponse\u{12}K\n\u{c}UpdateTenant\u{12}\u{1f}\
+                .martlet.v1.UpdateTenantRequest\u{1a}\u{1a}.martlet.v1.TenantResponse\u{12}M\
+                \n\u{d}SuspendTenant\u{12}\u{20}.martlet.v1.SuspendTenantRequest\u{1a}\u{1a}\
+                .martlet.v1.TenantResponse\u{12}K\n\u{c}DeleteTenant\u{12}\u{1f}.martlet.v1.\
+                DeleteTenantRequest\u{1a}\u{1a}.martlet.v1.TenantResponse\u{12}?\n\u{7}AddAC\
+                Ls\u{12}\u{1a}.martlet.v1.AddACLsRequest\u{1a}\u{18}.martlet.v1.ACLsResponse\
+                \u{12}A\n\u{8}ListACLs\u{12}\u{1b}.martlet.v1.ListACLsRequest\u{1a}\u{18}.ma\
+                rtlet.v1.ACLsResponse\u{12}E\n\nRemoveACLs\u{12}\u{1d}.martlet.v1.RemoveACLs\
+                Request\u{1a}\u{18}.martlet.v1.ACLsResponse\u{12}E\n\u{9}SetQuotas\u{12}\
+                \u{1c}.martlet.v1.SetQuotasRequest\u{1a}\u{1a}.martlet.v1.TenantResponseb\
+                \u{6}proto3
+                """
+        ),
     ]
 }
