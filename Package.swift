@@ -193,6 +193,17 @@ let modules: [Module] = [
         packages: [deque]
     ),
     Module(
+        name: "Metering",
+        layer: .host,
+        uses: [
+            "Bytes", "Controller", "Digests", "Environment", "Groups", "Model", "Sessions",
+            "Streams",
+            "Telemetry",
+        ],
+        packages: [deque],
+        testUses: ["Journal", "NodeRuntime", "SystemEnvironment"]
+    ),
+    Module(
         name: "SessionsNIO",
         layer: .host,
         uses: ["Bytes", "Environment", "Sessions", "Transport"],
@@ -293,7 +304,7 @@ let modules: [Module] = [
             "EtcdFront", "EtcdHTTP", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
-            "NodeRuntime", "Sessions", "SessionsNIO", "Transport", "YAML",
+            "Metering", "NodeRuntime", "Sessions", "SessionsNIO", "Transport", "YAML",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, jwtKit, nioCore, nioPosix, nioSSL,
@@ -338,7 +349,7 @@ let wanted: [String] =
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
-    "Credentials", "Environment", "EtcdFront", "EtcdHTTP", "NodeRuntime", "Sessions",
+    "Credentials", "Environment", "EtcdFront", "EtcdHTTP", "Metering", "NodeRuntime", "Sessions",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
     "Transport",

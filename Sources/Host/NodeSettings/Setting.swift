@@ -43,7 +43,8 @@ public struct Setting: Sendable, Hashable {
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, kafkaAuth, kafkaSessionLifetime,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
-        heartbeat, electionTimeout, shards, memory, recordMemory, diskReserve, logLevel, logFormat,
+        heartbeat, electionTimeout, shards, memory, recordMemory, diskReserve, usageInterval,
+        logLevel, logFormat,
     ]
 
     static let dev = Setting(
@@ -281,6 +282,12 @@ public struct Setting: Sendable, Hashable {
         "disk-reserve-bytes",
         "size",
         "Free disk space that topics may not use. By default a fifth of the disk, up to 1 GiB."
+    )
+    static let usageInterval = Setting(
+        "usage-interval",
+        "duration",
+        default: "15s",
+        "How often the tenants' usage is written to the usage topic. A crash loses at most this much of it."
     )
     static let logLevel = Setting(
         "log-level",

@@ -8,6 +8,9 @@ public enum FrontNoteKind: UInt8, Sendable {
     /// Calls and queries that the etcd front forwards to a keyspace's replicas.
     case keyspaceForwarding = 0xe7
 
+    /// Audit and usage records on their way to their topic's leader, and its acknowledgements.
+    case metering = 0xe8
+
     public init?(of note: ByteSlice) {
         guard !note.isEmpty else { return nil }
         self.init(rawValue: note[0])

@@ -125,7 +125,7 @@ import Testing
         let shown = try page(node).split(separator: "\n").filter { $0.hasPrefix("# TYPE ") }
         let table = Metric.all.filter {
             !Metric.streams.contains($0) && !ofProgram.families.contains($0) && $0 != .quota
-                && !ofServer.contains($0)
+                && !ofServer.contains($0) && !Metric.metering.contains($0)
         }.map {
             "# TYPE \($0.name) \($0.kind)"
         }

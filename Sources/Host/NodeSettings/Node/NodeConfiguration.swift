@@ -99,6 +99,9 @@ public struct NodeConfiguration: Sendable {
     /// How long a Kafka login lasts; nil for as long as its connection.
     public var kafkaSessionNanoseconds: UInt64?
 
+    /// How often usage records are written; nil for the default.
+    public var usageIntervalNanoseconds: UInt64?
+
     public init(
         name: String,
         dataDirectory: String,

@@ -36,6 +36,8 @@ extension Settings {
         node.progressNanoseconds = try progressNanoseconds()
         node.kafkaSessionNanoseconds =
             try self[.kafkaSessionLifetime]?.nanoseconds(atLeast: "10s", example: "1h")
+        node.usageIntervalNanoseconds =
+            try self[.usageInterval]?.nanoseconds(atLeast: "250ms", example: "15s")
         try readLimits(into: &node)
         try readMemory(into: &node, available: available)
         try readTiming(into: &node)

@@ -30,6 +30,7 @@ public struct Metric: Sendable, Hashable {
 
     /// Every family that a node may show.
     public static var all: [Metric] {
-        server + probes + disk + keyspace + leases + network + calls + streams + ours + system
+        server + probes + disk + keyspace + leases + network + calls + streams + metering + ours
+            + system
     }
 }

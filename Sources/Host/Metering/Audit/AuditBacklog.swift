@@ -1,0 +1,88 @@
+internal import Controller
+internal import DequeModule
+internal import Model
+internal import Sessions
+
+/// The audit records of one node that have not been submitted yet.
+///
+/// Successful changes have room of their own and are submitted first, so no flood of other events can
+/// crowd them out. Denials and failures are also limited per minute, so that it cannot fill the disks.
+struct AuditBacklog {
+    private typealias Entry = (arrival: UInt64, record: AuditRecord)
+
+    /// Anonymous callers count separately from the users of the default tenant.
+    private struct Allowance: Hashable {
+        let tenant: TenantID?
+        let outcome: AuditEvent.Outcome
+    }
+
+    private let node: String
+    private var changes: Deque<Entry> = []
+    private var rejections: Deque<Entry> = []
+    private var lastArrival: UInt64 = 0
+    private var used: (minute: Int64, counts: [Allowance: Int]) = (0, [:])
+    private var unreported = (events: 0, changes: 0)
+    private var lastReport: Instant?
+
+    /// The events that were dropped since the node started.
+    private(set) var droppedCount: UInt64 = 0
+
+    init(node: String) { self.node = node }
+
+    /// The waiting records, including a report of dropped events.
+    var count: Int { changes.count + rejections.count + min(1, unreported.events) }
+
+    mutating func add(_ event: AuditEvent, tenant: String) {
+        let isChange = event.outcome == .succeeded
+        guard isChange ? changes.count < Limits.auditChangesMax : admitRejection(event) else {
+            return noteDropped(events: 1, changes: isChange ? 1 : 0)
+        }
+        lastArrival += 1
+        let entry = (lastArrival, AuditRecord(event, tenant: tenant, node: node))
+        if isChange { changes.append(entry) } else { rejections.append(entry) }
+    }
+
+    /// Counts dropped events; `changes` of them were successful changes.
+    mutating func noteDropped(events: Int, changes: Int) {
+        unreported.events += events
+        unreported.changes += changes
+        droppedCount += UInt64(events)
+    }
+
+    /// Removes up to `limit` records, in order of arrival; `isFinal` does not delay a report of drops.
+    mutating func take(limit: Int, at now: Instant, wallTime: Int64, isFinal: Bool) -> [AuditRecord]
+    {
+        var reports: [AuditRecord] = []
+        let isReportDue =
+            isFinal || lastReport.map { now >= $0 + Limits.dropReportNanoseconds } ?? true
+        if unreported.events > 0, isReportDue {
+            var report = AuditRecord(
+                time: wallTime,
+                node: node,
+                outcome: AuditRecord.droppedOutcome
+            )
+            (report.droppedEvents, report.droppedChanges) = (unreported.events, unreported.changes)
+            reports = [report]
+            (unreported, lastReport) = ((0, 0), now)
+        }
+        var entries: [Entry] = []
+        while entries.count + reports.count < limit,
+            let entry = changes.popFirst() ?? rejections.popFirst()
+        {
+            entries.append(entry)
+        }
+        return entries.sorted { $0.arrival < $1.arrival }.map(\.record) + reports
+    }
+
+    private mutating func admitRejection(_ event: AuditEvent) -> Bool {
+        let minute = UsageRecord.minute(of: event.time)
+        if minute != used.minute { used = (minute, [:]) }
+        let tenant = event.identity.isAnonymous ? nil : event.identity.tenant
+        let allowance = Allowance(tenant: tenant, outcome: event.outcome)
+        guard rejections.count < Limits.auditRejectionsMax,
+            used.counts[allowance, default: 0] < Limits.auditRejectionsPerMinute
+        else { return false }
+        used.counts[allowance, default: 0] += 1
+        return true
+    }
+}

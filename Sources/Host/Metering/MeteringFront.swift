@@ -1,0 +1,133 @@
+internal import Bytes
+internal import Controller
+internal import Environment
+public import Groups
+public import Model
+public import Sessions
+public import Telemetry
+
+/// Writes the audit and usage topics; it has no clients of its own.
+///
+///     every shard's counters ┐
+///     the node's AuditQueue ─┴ RecordWriter (home shard) → peer note → LogAppender (the leader's shard)
+///
+/// It takes time only from its `FrontContext`, so it is deterministic.
+public final class MeteringFront: ProtocolFront {
+    public static let defaultUsageIntervalNanoseconds: UInt64 = 15_000_000_000
+
+    /// Distinguishes this front's requests to the shard from those of the etcd front.
+    private static let waiterClient: UInt32 = 1 << 16
+
+    private let context: FrontContext
+    private let shared: MeteringNodeState
+    private let router: Router<MeteringFront>
+
+    /// Only the home shard has one.
+    private let writer: RecordWriter?
+    private var appenders: [SystemLog: LogAppender] = [:]
+    private var isShuttingDown = false
+
+    /// The minute to which the shard's usage counters belong, and when they are taken next.
+    private var minute: Int64
+    private var nextCollection = Instant.zero
+
+    /// Returns the factory for the fronts of one node.
+    public static func factory(
+        nodeName: String,
+        usageIntervalNanoseconds: UInt64? = nil
+    ) -> FrontFactory {
+        let shared = MeteringNodeState()
+        let interval = usageIntervalNanoseconds ?? defaultUsageIntervalNanoseconds
+        return { MeteringFront($0, shared: shared, node: nodeName, usageInterval: interval) }
+    }
+
+    init(_ context: FrontContext, shared: MeteringNodeState, node: String, usageInterval: UInt64) {
+        self.context = context
+        self.shared = shared
+        router = Router(context.routes)
+        minute = UsageRecord.minute(of: context.wallClock.milliseconds)
+        writer =
+            router.shard == .home
+            ? RecordWriter(
+                context: context,
+                shared: shared,
+                node: node,
+                usageInterval: usageInterval
+            )
+            : nil
+        for log in SystemLog.allCases {
+            let waiter = Waiter(client: Self.waiterClient, request: UInt64(log.rawValue))
+            appenders[log] = LogAppender(log, context: context, waiter: waiter) {
+                [router] id, node in
+                router.send(to: .home) { $0.send(.acknowledge(log, id), to: node) }
+            }
+        }
+        router.attach(self)
+    }
+
+    /// Makes a graceful shutdown wait for the node's unwritten records, as if they were a connection.
+    public var connectionCount: Int {
+        guard isShuttingDown, let image = context.shard.metadata, SystemLog.isEnabled(in: image)
+        else { return 0 }
+        return context.audit.count > 0 || shared.hasUnwrittenRecords ? 1 : 0
+    }
+
+    public func advance(to now: Instant) {
+        let current = UsageRecord.minute(of: context.wallClock.milliseconds)
+        if now >= nextCollection || current != minute || isShuttingDown {
+            shared.add(context.quotas.takeUsage().map { (minute, $0.tenant, $0.usage) })
+            (minute, nextCollection) = (current, now + Limits.usageCollectionNanoseconds)
+        }
+        write(at: now)
+    }
+
+    public func deliver(_ effects: ShardEffects) {
+        for completion in effects.completions where completion.waiter.client == Self.waiterClient {
+            let log = SystemLog(rawValue: UInt8(truncatingIfNeeded: completion.waiter.request))
+            log.flatMap { appenders[$0] }?.complete(completion.result)
+        }
+        for note in effects.notes where FrontNoteKind(of: note.bytes) == .metering {
+            // A note of another version is ignored; its sender tries again.
+            if let message = try? MeteringMessage(decoding: note.bytes) {
+                receive(message, from: note.node)
+            }
+        }
+    }
+
+    public func flush() {}
+
+    public func beginShutdown() {
+        isShuttingDown = true
+        writer?.isFlushing = true
+    }
+
+    public func writeMetrics(into page: inout Exposition) {
+        guard let writer else { return }
+        page.write(.auditEventsPending, UInt64(writer.pendingCount(of: .audit)))
+        page.write(.auditEventsDropped, writer.droppedEventCount)
+        page.write(.usageRecordsPending, UInt64(writer.pendingCount(of: .usage)))
+    }
+
+    private func write(at now: Instant) {
+        for (leader, message) in writer?.poll(at: now) ?? [] { send(message, to: leader) }
+    }
+
+    private func send(_ message: MeteringMessage, to node: NodeID) {
+        guard node != context.shard.node else { return receive(message, from: node) }
+        context.shard.send(message.bytes, to: node)
+        context.host.requestTurn()
+    }
+
+    private func receive(_ message: MeteringMessage, from node: NodeID) {
+        switch message {
+        case .submit(let log, let submission):
+            guard let group = context.shard.metadata.flatMap(log.group(in:)) else { return }
+            router.send(to: context.shard.owner(of: group)) {
+                $0.appenders[log]?.submit(submission, from: node)
+            }
+        case .acknowledge(let log, let id):
+            writer?.acknowledge(id, in: log)
+            write(at: context.clock.now)
+        }
+    }
+}

@@ -1,0 +1,139 @@
+internal import Bytes
+internal import Controller
+internal import Environment
+internal import Groups
+internal import Model
+internal import Sessions
+
+/// Turns a node's audit events and usage into records, and keeps them until their logs have them.
+///
+/// It runs on the home shard. Until the logs are enabled, it discards what it takes.
+final class RecordWriter {
+    typealias Delivery = (leader: NodeID, message: MeteringMessage)
+
+    private let context: FrontContext
+    private let shared: MeteringNodeState
+    private let node: String
+    private let usageInterval: UInt64
+    private var names = TenantNames()
+    private var audit: AuditBacklog
+    private var usage = UsageBuffer()
+    private var sampler = StorageSampler()
+    private var outboxes: [SystemLog: Outbox]
+    private var droppedChangeCount = 0
+    private var next = (creation: Instant.zero, sample: Instant.zero, usage: Instant.zero)
+
+    /// Set for a shutdown, during which nothing waits for its interval.
+    var isFlushing = false
+
+    init(context: FrontContext, shared: MeteringNodeState, node: String, usageInterval: UInt64) {
+        self.context = context
+        self.shared = shared
+        self.node = node
+        self.usageInterval = usageInterval
+        audit = AuditBacklog(node: node)
+        let outbox = Outbox(boot: context.shard.boots)
+        outboxes = [.audit: outbox, .usage: outbox]
+    }
+
+    var droppedEventCount: UInt64 { audit.droppedCount }
+
+    /// The records that the log does not have yet, as far as this node knows.
+    func pendingCount(of log: SystemLog) -> Int {
+        let waiting = log == .audit ? audit.count + context.audit.count : usage.count
+        return waiting + (outboxes[log]?.pending?.records.count ?? 0)
+    }
+
+    func acknowledge(_ id: SubmissionID, in log: SystemLog) { outboxes[log]?.acknowledge(id) }
+
+    /// Takes what the node has collected, and returns the submissions to send now.
+    func poll(at now: Instant) -> [Delivery] {
+        guard let image = context.shard.metadata else { return [] }
+        guard SystemLog.isEnabled(in: image) else {
+            _ = (context.audit.take(), shared.takeSamples())
+            droppedChangeCount = context.audit.droppedChangeCount
+            shared.setWriting(false)
+            return []
+        }
+        names.update(image.tenancy)
+        collectEvents()
+        collectUsage()
+        if context.shard.servingTerm(.control) != nil { maintain(image, at: now) }
+        defer { shared.setWriting(SystemLog.allCases.contains { pendingCount(of: $0) > 0 }) }
+        return SystemLog.allCases.compactMap { log in
+            guard let group = log.group(in: image),
+                let leader = context.shard.leader(of: group)?.node
+            else { return nil }
+            if outboxes[log]?.pending == nil {
+                let records = takeRecords(for: log, at: now)
+                outboxes[log]?.fill(with: records)
+            }
+            return outboxes[log]?.submissionDue(for: leader, at: now).map {
+                (leader, .submit(log, $0))
+            }
+        }
+    }
+
+    private func collectEvents() {
+        // Another shard that is shutting down must find the events either in the queue or here.
+        if context.audit.count > 0 { shared.setWriting(true) }
+        let droppedChanges = context.audit.droppedChangeCount - droppedChangeCount
+        droppedChangeCount += droppedChanges
+        let (events, droppedCount) = context.audit.take()
+        audit.noteDropped(events: droppedCount, changes: droppedChanges)
+        for event in events { audit.add(event, tenant: names[event.identity.tenant]) }
+    }
+
+    private func collectUsage() {
+        for (minute, tenant, used) in shared.takeSamples() {
+            let traffic = UsageRecord.Traffic(
+                requests: used.requests,
+                bytesIn: used.writtenBytes,
+                bytesOut: used.readBytes,
+                throttledRequests: used.throttledRequests
+            )
+            usage.add(
+                UsageRecord(
+                    minute: minute,
+                    tenant: names[tenant],
+                    tenantID: tenant.number,
+                    node: node,
+                    traffic: traffic
+                )
+            )
+        }
+    }
+
+    /// The duties of the control group's leader: creating the topics and sampling storage.
+    private func maintain(_ image: MetadataImage, at now: Instant) {
+        // Without placement rules, a topic would keep a single replica.
+        if now >= next.creation, image.isPlacementEnabled {
+            next.creation = now + Limits.creationRetryNanoseconds
+            for log in SystemLog.allCases where log.group(in: image) == nil {
+                context.shard.propose(.topicCreated(log.creation))
+            }
+        }
+        guard now >= next.sample, !isFlushing else { return }
+        next.sample = now + min(usageInterval, Limits.storageSampleNanosecondsMax)
+        let minute = UsageRecord.minute(of: context.wallClock.milliseconds)
+        for record in sampler.sample(image, context.quotas, in: minute, node: node) {
+            usage.add(record)
+        }
+    }
+
+    private func takeRecords(for log: SystemLog, at now: Instant) -> [ByteSlice] {
+        let limit = Limits.recordsPerSubmission
+        switch log {
+        case .audit:
+            guard audit.count > 0 else { return [] }
+            let wallTime = context.wallClock.milliseconds
+            return audit.take(limit: limit, at: now, wallTime: wallTime, isFinal: isFlushing)
+                .map { RecordJSON.encode($0) }
+        case .usage:
+            guard usage.count > 0, isFlushing || now >= next.usage else { return [] }
+            let records = usage.take(limit: limit)
+            if usage.count == 0 { next.usage = now + min(usageInterval, .max - now.number) }
+            return records.map { RecordJSON.encode($0) }
+        }
+    }
+}
