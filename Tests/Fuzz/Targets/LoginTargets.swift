@@ -26,14 +26,19 @@ extension FuzzTarget {
         return [
             PlainMessage(user: "ann", password: "secret").encoded, opening,
             ByteSlice("c=\(header),r=nonceours,p=\(Base64.encode(stranger.storedKey))"),
+            OAuthBearerMessage(token: "a.b.c", authorizationID: "a,b").encoded,
         ]
     }
 
-    /// The input is PLAIN's message, SCRAM's first, and its proof.
+    /// The input is the message of PLAIN or OAUTHBEARER, SCRAM's first, and its proof.
     private static func login(_ input: ByteSlice, _ run: FuzzRun) {
         if let plain = run.decoding({ try? PlainMessage(decoding: input) }) {
             let again = try? PlainMessage(decoding: plain.encoded)
             run.expect(again == plain, "\(plain.user) came back changed")
+        }
+        if let bearer = run.decoding({ try? OAuthBearerMessage(decoding: input) }) {
+            let again = try? OAuthBearerMessage(decoding: bearer.encoded)
+            run.expect(again == bearer, "an OAUTHBEARER message changed in a round trip")
         }
         let first = run.decoding { try? SCRAMOpening(decoding: input) }
         let challenge = (first ?? (try? SCRAMOpening(decoding: opening)))?

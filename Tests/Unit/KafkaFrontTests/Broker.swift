@@ -27,12 +27,14 @@ final class Broker {
         of nodes: [NodeID],
         settings: KafkaFrontSettings = KafkaFrontSettings(),
         recordMemoryBytes: Int = 256 << 20,
-        disk: BrokerDisk? = nil
+        disk: BrokerDisk? = nil,
+        tokens: (any TokenVerifier)? = nil
     ) {
         var shardSettings = ShardSettings()
         shardSettings.recordMemoryBytes = recordMemoryBytes
         var runtime = RuntimeSettings.inMemory(id, of: nodes)
         runtime.registersNode = false
+        runtime.tokens = tokens
         node = InMemoryNode(
             runtime,
             shardCount: ShardCounts.current,

@@ -113,6 +113,14 @@ final class ShardRouter {
         return ticket != nil
     }
 
+    /// Returns a function that any thread must call exactly once, to run `completion` on this shard.
+    func resumption<Value: Sendable>(
+        _ completion: @escaping (Value) -> Void
+    ) -> @Sendable (Value) -> Void {
+        let (id, post) = (register(completion), router.poster)
+        return { value in post { $0.context.router.complete(id, with: value) } }
+    }
+
     private func register<Value>(_ completion: @escaping (Value) -> Void) -> UInt64 {
         lastID += 1
         callbacks[lastID] = Callback(completion)

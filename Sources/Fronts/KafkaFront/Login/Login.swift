@@ -12,27 +12,47 @@ enum LoginMechanism: Sendable, Equatable {
     case plain
     case scram(SCRAMMechanism)
 
+    /// Sends an OIDC token in clear text.
+    case oauthBearer
+
     var name: String {
         switch self {
         case .plain: "PLAIN"
         case .scram(let mechanism): mechanism.name
+        case .oauthBearer: "OAUTHBEARER"
         }
     }
 
-    /// PLAIN is offered only on encrypted and loopback connections.
-    static func offered(onPrivateLine isPrivate: Bool) -> [LoginMechanism] {
+    /// Mechanisms that send a secret are offered only on encrypted and loopback connections.
+    static func offered(onPrivateLine isPrivate: Bool, acceptsTokens: Bool) -> [LoginMechanism] {
         (isPrivate ? [.plain] : []) + SCRAMMechanism.allCases.map { .scram($0) }
+            + (isPrivate && acceptsTokens ? [.oauthBearer] : [])
     }
 }
 
 /// A connection's authenticated user, and the progress of its current SASL exchange.
 struct Login {
+    /// A completed SASL login.
     struct Session: Equatable {
-        let user: String
+        let identity: Identity
+
+        /// The name of the stored user whose password was checked; nil for a token.
+        let storedUser: String?
         let mechanism: LoginMechanism
 
         /// When the login expires; nil if it never does.
         let end: Instant?
+    }
+
+    /// The connection's TLS client certificate.
+    enum Certificate {
+        case none
+
+        /// The function returns the common name once the TLS handshake has completed.
+        case unread(() -> String?)
+
+        /// The identity is nil if the name's tenant does not exist.
+        case named(String, Identity?)
     }
 
     enum Step {
@@ -40,35 +60,69 @@ struct Login {
         case chosen(LoginMechanism)
         case challenged(SCRAMMechanism, user: String, SCRAMChallenge)
 
-        /// A worker is checking the password, or a delayed rejection is pending.
+        /// The error challenge for a token has been sent, and the client must acknowledge it.
+        case tokenRejected(reason: String)
+
+        /// The password or token is being checked, or a delayed rejection is pending.
         case decided
     }
 
     private(set) var session: Session?
-    private var authenticated = Identity.anonymous
+    var certificate = Certificate.none
     var step = Step.none
 
     /// Whether tokens arrive without request headers, as they do after SaslHandshake version 0.
     var isRaw = false
 
-    /// Whether the client has logged in and that login has not expired.
-    func isValid(at now: Instant) -> Bool {
-        guard let session else { return false }
-        return session.end.map { now < $0 } ?? true
+    /// Whether the client has an identity that has not expired.
+    func isValid(at now: Instant) -> Bool { !identity(at: now).isAnonymous }
+
+    /// The user of the SASL login or, if none was made, of the certificate; otherwise `anonymous`.
+    ///
+    /// An expired login does not fall back to the certificate, which may belong to another tenant.
+    func identity(at now: Instant) -> Identity {
+        if let session {
+            return session.end.map { now < $0 } ?? true ? session.identity : .anonymous
+        }
+        if case .named(_, let identity?) = certificate { return identity }
+        return .anonymous
     }
 
-    /// The user, or `anonymous` without a valid login.
-    func identity(at now: Instant) -> Identity { isValid(at: now) ? authenticated : .anonymous }
+    /// Whether the connection must close, because its user or tenant is gone or its tenant is suspended.
+    ///
+    /// A name that now resolves differently counts too: the client reconnects and gets its new identity.
+    func isRevoked(in image: MetadataImage) -> Bool {
+        if let session {
+            guard image.isActive(session.identity) else { return true }
+            guard let name = session.storedUser else { return false }
+            return image.users[name] == nil || image.identity(ofLogin: name) != session.identity
+        }
+        guard case .named(let name, let identity) = certificate else { return false }
+        return image.identity(ofLogin: name) != identity || identity.map(image.isActive) == false
+    }
 
     /// Completes a login; returns false if a re-authentication changes the user or mechanism (KIP-368).
     mutating func begin(_ new: Session) -> Bool {
-        step = .none
-        isRaw = false
-        if let session, session.user != new.user || session.mechanism != new.mechanism {
+        if let session, session.identity != new.identity || session.mechanism != new.mechanism {
             return false
         }
+        step = .none
+        isRaw = false
         session = new
-        authenticated = Identity(user: new.user)
         return true
+    }
+}
+
+extension MetadataImage {
+    /// Whether the identity's tenant exists and is not suspended.
+    func isActive(_ identity: Identity) -> Bool { tenancy[identity.tenant]?.isSuspended == false }
+}
+
+extension KafkaSession {
+    /// Makes the common name of the client's verified certificate its login, unless it logs in with SASL.
+    ///
+    /// `commonName` is called once, when the first decrypted bytes arrive.
+    public func identifyByCertificate(_ commonName: @escaping () -> String?) {
+        login.certificate = .unread(commonName)
     }
 }

@@ -9,7 +9,7 @@ internal import Model
 internal import SASLWire
 internal import Sessions
 
-/// Serves SaslHandshake and SaslAuthenticate (KIP-43, 84, 152, 368) on the connection's shard.
+/// Serves SaslHandshake and SaslAuthenticate (KIP-43, 84, 152, 255, 368) on the connection's shard.
 ///
 /// Neither the response to a failed login nor its timing reveals whether the user, the password or the
 /// mechanism was wrong. A login that was not checked is disconnected without a response, because clients
@@ -20,15 +20,21 @@ final class LoginHandler: RequestHandler {
     /// Failed logins whose responses are delayed, earliest first.
     private var rejections: Deque<(due: Instant, call: Call, reason: String)> = []
 
-    /// The users when the sessions were last checked against them.
-    private var checkedUsers = UserTable()
+    /// The users and the version of the tenants when the sessions were last checked against them.
+    private var checked = (users: UserTable(), tenancy: UInt64(0))
 
     init(context: HandlerContext) { self.context = context }
 
     func handshake(_ request: SASLHandshakeRequest, _ call: Call) {
         guard let session = context.sessions[call.client] else { return }
-        if case .decided = session.login.step { return context.disconnect(call) }
-        let offered = LoginMechanism.offered(onPrivateLine: session.isPrivate)
+        switch session.login.step {
+        case .decided, .tokenRejected: return context.disconnect(call)
+        case .none, .chosen, .challenged: break
+        }
+        let offered = LoginMechanism.offered(
+            onPrivateLine: session.isPrivate,
+            acceptsTokens: context.environment.tokens != nil
+        )
         var response = SASLHandshakeResponse(mechanisms: offered.map(\.name))
         if let chosen = offered.first(where: { $0.name == request.mechanism }) {
             session.login.step = .chosen(chosen)
@@ -37,7 +43,7 @@ final class LoginHandler: RequestHandler {
             return context.catchUpWithHome { [self] in reply(response, to: call) }
         }
         response.errorCode = .unsupportedSASLMechanism
-        context.counters.failedLogins &+= 1
+        recordFailure(of: .anonymous, "login by an unsupported mechanism", from: call.client)
         reply(response, to: call)
         session.closeAfterResponses()
     }
@@ -46,11 +52,13 @@ final class LoginHandler: RequestHandler {
         guard let session = context.sessions[call.client] else { return }
         switch session.login.step {
         case .chosen(.plain): checkPassword(request.authBytes, call, session)
+        case .chosen(.oauthBearer): checkToken(request.authBytes, call, session)
+        case .tokenRejected(let reason): scheduleRejection(call, session, reason: reason)
         case .chosen(.scram(let mechanism)):
             do throws(SASLError) {
                 challenge(try SCRAMOpening(decoding: request.authBytes), mechanism, call, session)
             } catch {
-                reject(call, session, error)
+                reject(.scram(mechanism), call, session, error)
             }
         case .challenged(let mechanism, let user, let challenge):
             guard !isThrottled(user, call) else { return context.disconnect(call) }
@@ -58,7 +66,7 @@ final class LoginHandler: RequestHandler {
                 let signature = try challenge.answer(to: request.authBytes)
                 accept(user, by: .scram(mechanism), signature, call, session)
             } catch {
-                reject(call, session, error, user: user)
+                reject(.scram(mechanism), call, session, error, user: user)
             }
         case .none, .decided:
             let response = SASLAuthenticateResponse(
@@ -70,22 +78,36 @@ final class LoginHandler: RequestHandler {
         }
     }
 
-    /// Sends the rejections that are due, and closes the connections of deleted users.
+    /// Resolves the connection's client certificate, if it has one that has not been read yet.
+    func readCertificate(of session: KafkaSession) {
+        guard case .unread(let commonName) = session.login.certificate else { return }
+        session.login.certificate = .none
+        guard let name = commonName(), UserRecord.isSound(name) else { return }
+        let identity = image.identity(ofLogin: name)
+        session.login.certificate = .named(name, identity)
+        if identity.map(image.isActive) != true, let client = session.client {
+            recordFailure(of: identity ?? .anonymous, "login by certificate \(name)", from: client)
+        }
+    }
+
+    /// Sends the rejections that are due, and closes the connections whose identity has been revoked.
     func tick() {
         if context.isHome { context.shared.loginThrottle.advance(to: now) }
         while let first = rejections.first, first.due <= now {
             rejections.removeFirst()
             sendRejection(to: first.call, reason: first.reason)
         }
-        let users = users
-        guard users != checkedUsers else { return }
-        checkedUsers = users
-        for session in context.sessions.all {
-            if let user = session.login.session?.user, users[user] == nil { session.close() }
+        guard let image = shard.metadata, (image.users, image.tenancy.version) != checked else {
+            return
+        }
+        checked = (image.users, image.tenancy.version)
+        for session in context.sessions.all where session.login.isRevoked(in: image) {
+            session.close()
         }
     }
 
-    private var users: UserTable { shard.metadata?.users ?? UserTable() }
+    private var image: MetadataImage { shard.metadata ?? MetadataImage() }
+    private var users: UserTable { image.users }
 
     private func isThrottled(_ user: String, _ call: Call) -> Bool {
         context.shared.loginThrottle.isThrottled(user, from: call.client.host)
@@ -113,7 +135,7 @@ final class LoginHandler: RequestHandler {
         do throws(SASLError) {
             plain = try PlainMessage(decoding: message)
         } catch {
-            return reject(call, session, error)
+            return reject(.plain, call, session, error)
         }
         guard !isThrottled(plain.user, call) else { return context.disconnect(call) }
         let credential = users.credential(of: plain.user)
@@ -124,12 +146,15 @@ final class LoginHandler: RequestHandler {
             guard let session = context.sessions[call.client] else { return }
             // Other attempts may have failed in the meantime.
             guard !isThrottled(plain.user, call) else { return context.disconnect(call) }
-            guard isCorrect else { return reject(call, session, .refused, user: plain.user) }
+            guard isCorrect else {
+                return reject(.plain, call, session, .refused, user: plain.user)
+            }
             accept(plain.user, by: .plain, .empty, call, session)
         }
         if !isAccepted { context.disconnect(call) }
     }
 
+    /// Completes a login whose password was right.
     private func accept(
         _ user: String,
         by mechanism: LoginMechanism,
@@ -138,31 +163,79 @@ final class LoginHandler: RequestHandler {
         _ session: KafkaSession
     ) {
         // `tick` would never notice a user that was deleted during the login.
-        guard users[user] != nil else { return reject(call, session, .refused, user: user) }
-        let (isRaw, lifetime) = (session.login.isRaw, settings.sessionNanoseconds)
-        let login = Login.Session(user: user, mechanism: mechanism, end: lifetime.map { now + $0 })
+        guard users[user] != nil, let identity = image.identity(ofLogin: user) else {
+            return reject(mechanism, call, session, .refused, user: user)
+        }
+        guard image.isActive(identity) else {
+            recordFailure(of: identity, "login by \(mechanism.name)", from: call.client)
+            return scheduleRejection(call, session, reason: "the tenant is suspended")
+        }
+        let end = settings.sessionNanoseconds.map { now + $0 }
+        let login = Login.Session(
+            identity: identity,
+            storedUser: user,
+            mechanism: mechanism,
+            end: end
+        )
+        begin(login, message, call, session)
+    }
+
+    private func begin(
+        _ login: Login.Session,
+        _ message: ByteSlice,
+        _ call: Call,
+        _ session: KafkaSession
+    ) {
+        let isRaw = session.login.isRaw
         guard session.login.begin(login) else {
-            return reject(call, session, .otherIdentity, user: user)
+            recordFailure(of: login.identity, "login by \(login.mechanism.name)", from: call.client)
+            return scheduleRejection(call, session, reason: SASLError.otherIdentity.sentence)
         }
         context.counters.logins &+= 1
         let response = SASLAuthenticateResponse(
             errorMessage: nil,
             authBytes: message,
-            sessionLifetimeMs: Int64((lifetime ?? 0) / 1_000_000)
+            sessionLifetimeMs: login.end.map { Int64(($0.number - now.number) / 1_000_000) } ?? 0
         )
         respond(response, to: call, isRaw: isRaw)
     }
 
     private func reject(
+        _ mechanism: LoginMechanism,
         _ call: Call,
         _ session: KafkaSession,
         _ error: SASLError,
         user: String? = nil
     ) {
-        session.login.step = .decided
-        context.counters.failedLogins &+= 1
+        // The name of an unknown user is not recorded, because it may be a misplaced password.
+        let claimed = user.flatMap { users[$0] == nil ? nil : image.identity(ofLogin: $0) }
+        recordFailure(of: claimed ?? .anonymous, "login by \(mechanism.name)", from: call.client)
         if let user { context.shared.loginThrottle.recordFailure(user, from: call.client.host) }
-        rejections.append((now + Limits.failedLoginNanoseconds, call, error.sentence))
+        scheduleRejection(call, session, reason: error.sentence)
+    }
+
+    private func scheduleRejection(_ call: Call, _ session: KafkaSession, reason: String) {
+        session.login.step = .decided
+        rejections.append((now + Limits.failedLoginNanoseconds, call, reason))
+    }
+
+    private func recordFailure(
+        of identity: Identity,
+        _ attempt: String,
+        from client: ClientConnection
+    ) {
+        context.counters.failedLogins &+= 1
+        context.environment.audit.record(
+            AuditEvent(
+                time: context.wallTime,
+                identity: identity,
+                host: client.host.text,
+                api: .kafka,
+                action: "Authenticate",
+                resource: attempt,
+                outcome: .denied
+            )
+        )
     }
 
     private func sendRejection(to call: Call, reason: String) {
@@ -183,5 +256,81 @@ final class LoginHandler: RequestHandler {
         var length = ByteWriter()
         length.integer(UInt32(response.authBytes.count).byteSwapped)
         context.finish(call, with: Reply(pieces: [length.slice, response.authBytes]))
+    }
+}
+
+// OAUTHBEARER. Failures are not throttled: a token cannot be guessed, and a bad one names no user.
+extension LoginHandler {
+    private func checkToken(_ bytes: ByteSlice, _ call: Call, _ session: KafkaSession) {
+        let message: OAuthBearerMessage
+        do throws(SASLError) {
+            message = try OAuthBearerMessage(decoding: bytes)
+        } catch {
+            return reject(.oauthBearer, call, session, error)
+        }
+        guard let verifier = context.environment.tokens else { return context.disconnect(call) }
+        session.login.step = .decided
+        let actsAs = message.authorizationID
+        let resume = context.router.resumption {
+            [self] (result: Result<VerifiedToken, TokenError>) in
+            switch result {
+            case .success(let token): accept(token, as: actsAs, call, isMetadataCurrent: false)
+            case .failure(.invalid(let reason)): rejectToken(of: .anonymous, call, reason: reason)
+            case .failure(.unavailable): context.disconnect(call)
+            }
+        }
+        verifier.verify(message.token.text, completion: resume)
+    }
+
+    private func accept(
+        _ token: VerifiedToken,
+        as authorizationID: String?,
+        _ call: Call,
+        isMetadataCurrent: Bool
+    ) {
+        guard let session = context.sessions[call.client] else { return }
+        let known = image.identity(tenant: token.tenant, user: token.user)
+        guard let identity = known, image.isActive(identity) else {
+            let reason =
+                known == nil
+                ? "the token names an unknown tenant or an invalid user" : "the tenant is suspended"
+            if isMetadataCurrent {
+                return rejectToken(of: known ?? .anonymous, call, reason: reason)
+            }
+            // The tenant may have been created or resumed a moment ago, and a rejection is fatal to clients.
+            return context.syncMetadata { [self] isCurrent in
+                guard isCurrent else { return context.disconnect(call) }
+                accept(token, as: authorizationID, call, isMetadataCurrent: true)
+            }
+        }
+        if let name = authorizationID, name != token.user, image.identity(ofLogin: name) != identity
+        {
+            return rejectToken(of: identity, call, reason: SASLError.otherIdentity.sentence)
+        }
+        guard token.expiresAt > context.wallTime else {
+            return rejectToken(of: identity, call, reason: "the token has expired")
+        }
+        let milliseconds = min(token.expiresAt - context.wallTime, Self.tokenMillisecondsMax)
+        let end = now + min(UInt64(milliseconds) * 1_000_000, settings.sessionNanoseconds ?? .max)
+        let login = Login.Session(
+            identity: identity,
+            storedUser: nil,
+            mechanism: .oauthBearer,
+            end: end
+        )
+        begin(login, .empty, call, session)
+    }
+
+    /// A year; clients convert the lifetime to nanoseconds, which must not overflow.
+    private static let tokenMillisecondsMax: Int64 = 365 * 86_400_000
+
+    /// Sends the error challenge (RFC 7628, section 3.2.2); the reason follows the client's acknowledgement.
+    private func rejectToken(of identity: Identity, _ call: Call, reason: String) {
+        recordFailure(of: identity, "login by OAUTHBEARER: \(reason)", from: call.client)
+        guard let session = context.sessions[call.client] else { return }
+        session.login.step = .tokenRejected(reason: reason)
+        let challenge = OAuthBearerMessage.errorChallenge
+        let response = SASLAuthenticateResponse(errorMessage: nil, authBytes: challenge)
+        respond(response, to: call, isRaw: session.login.isRaw)
     }
 }

@@ -92,6 +92,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         guard client != nil, phase == .serving else { return }
         idleDeadline = context.now + Limits.idleNanosecondsMax
         context.counters.receivedBytes &+= UInt64(bytes.count)
+        front.login.readCertificate(of: self)
         // Dispatching a request can close the session, which resets `frames`.
         var frames = RequestFrames()
         swap(&frames, &self.frames)
