@@ -43,6 +43,7 @@ let hummingbird = Target.Dependency.product(name: "Hummingbird", package: "hummi
 let hummingbirdCore = Target.Dependency.product(name: "HummingbirdCore", package: "hummingbird")
 let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-http-types")
 let x509 = Target.Dependency.product(name: "X509", package: "swift-certificates")
+let asn1 = Target.Dependency.product(name: "SwiftASN1", package: "swift-asn1")
 let jwtKit = Target.Dependency.product(name: "JWTKit", package: "jwt-kit")
 let httpClient = Target.Dependency.product(name: "AsyncHTTPClient", package: "async-http-client")
 let argumentParser = Target.Dependency.product(
@@ -163,6 +164,7 @@ let modules: [Module] = [
         uses: ["Bytes", "CPosix", "Environment", "Model"],
         packages: [deque]
     ),
+    Module(name: "PKI", layer: .host, packages: [asn1, crypto, x509], hasTests: false),
     Module(name: "Sockets", layer: .host, packages: [nioCore, nioPosix], hasTests: false),
     Module(
         name: "Transport",
@@ -223,6 +225,13 @@ let modules: [Module] = [
         name: "NodeSettings",
         layer: .host,
         uses: ["Bytes", "Controller", "Groups", "Model", "Telemetry", "YAML"]
+    ),
+
+    Module(
+        name: "OIDC",
+        layer: .host,
+        uses: ["NodeSettings", "Sessions", "Telemetry", "Transport"],
+        packages: [httpClient, jwtKit, nioCore, nioHTTP1, nioSSL]
     ),
 
     Module(
@@ -304,7 +313,8 @@ let modules: [Module] = [
             "EtcdFront", "EtcdHTTP", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
-            "Metering", "NodeRuntime", "Sessions", "SessionsNIO", "Transport", "YAML",
+            "Metering", "NodeRuntime", "OIDC", "PKI", "Sessions", "SessionsNIO", "Transport",
+            "YAML",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, jwtKit, nioCore, nioPosix, nioSSL,
@@ -526,6 +536,9 @@ if needs(x509) {
     dependencies.append(
         .package(url: "https://github.com/apple/swift-certificates", from: "1.21.1")
     )
+}
+if needs(asn1) {
+    dependencies.append(.package(url: "https://github.com/apple/swift-asn1.git", from: "1.3.0"))
 }
 if needs(jwtKit) {
     dependencies.append(.package(url: "https://github.com/vapor/jwt-kit", from: "5.7.1"))

@@ -41,7 +41,8 @@ public struct Setting: Sendable, Hashable {
         holdFeatureLevel, forceNewCluster, recreateLostPartitions,
         etcd, etcdAdvertised, kafka, kafkaAdvertised, http, listener,
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
-        peerCertificate, peerKey, peerCA, kafkaAuth, kafkaSessionLifetime,
+        peerCertificate, peerKey, peerCA, peerVerifyMemberID, kafkaAuth, kafkaSessionLifetime,
+        oidcIssuer, oidcAudience, oidcJWKS, oidcRefresh, oidcCA, oidcUserClaim, oidcTenantClaim,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
         heartbeat, electionTimeout, shards, memory, recordMemory, diskReserve, usageInterval,
         logLevel, logFormat,
@@ -203,10 +204,17 @@ public struct Setting: Sendable, Hashable {
         "file",
         "PEM CA certificates that sign the other nodes' certificates."
     )
+    static let peerVerifyMemberID = Setting(
+        "peer-verify-member-id",
+        "",
+        arity: .boolean,
+        default: "false",
+        "Accept a peer only if its certificate contains its member ID, so that one node's key cannot act as another."
+    )
     static let kafkaAuth = Setting(
         "kafka-auth",
         "mode",
-        "How Kafka clients authenticate: none, password or certificate. By default certificate with --client-ca-file, otherwise none."
+        "How Kafka clients authenticate: none, password or certificate. By default certificate with --client-ca-file, otherwise none. A node that joins inherits the cluster's mode."
     )
     static let kafkaSessionLifetime = Setting(
         "kafka-session-lifetime",

@@ -49,6 +49,7 @@ public final class DataDirectory: Sendable {
         name: String,
         peers: String? = nil,
         members: String? = nil,
+        kafkaAuth: String? = nil,
         shards request: ShardRequest = .automatic(1),
         forcesNewCluster: Bool = false
     ) throws(DataDirectoryError) -> DataDirectory {
@@ -68,6 +69,7 @@ public final class DataDirectory: Sendable {
                 name: name,
                 peers: peers,
                 members: members,
+                kafkaAuth: kafkaAuth,
                 request: request,
                 forcesNewCluster: forcesNewCluster
             )
@@ -153,7 +155,8 @@ public final class DataDirectory: Sendable {
             peers: identity.peers,
             others: identity.others,
             origin: identity.origin,
-            formerClusters: identity.formerClusters
+            formerClusters: identity.formerClusters,
+            kafkaAuth: identity.kafkaAuth
         )
     }
 
@@ -249,12 +252,14 @@ public final class DataDirectory: Sendable {
         name: String,
         peers: String?,
         members: String?,
+        kafkaAuth: String?,
         request: ShardRequest,
         forcesNewCluster: Bool
     ) throws(DataDirectoryError) -> NodeIdentity {
         let file = "\(path)/node.json"
         var identity = NodeIdentity(cluster: cluster(nil), node: node, name: name, boots: 1)
         identity.peers = peers
+        identity.kafkaAuth = kafkaAuth
         if let text = try read(file, in: path) {
             guard let found = NodeIdentity(text) else { throw .malformed(file) }
             guard found.format <= NodeIdentity.formatNewest else {

@@ -24,6 +24,9 @@ struct NodeIdentity: Equatable {
     /// Its settings name nobody, and a damaged disk may not either.
     var others: String?
 
+    /// The cluster's Kafka authentication modes when the node joined; nil if it inherited none.
+    var kafkaAuth: String?
+
     /// The initial members, for starts whose settings no longer name them.
     private(set) var members: String?
 
@@ -75,6 +78,7 @@ struct NodeIdentity: Equatable {
             members: members,
             peers: peers,
             others: others,
+            kafkaAuth: kafkaAuth,
             refused: refusal,
             fenced: formerClusters.isEmpty ? nil : formerClusters.map(\.hex).joined(separator: ","),
             forced: forcedStage
@@ -105,6 +109,7 @@ struct NodeIdentity: Equatable {
         members = file.members
         peers = file.peers
         others = file.others
+        kafkaAuth = file.kafkaAuth
         refusal = file.refused
         forcedStage = file.forced
         for text in file.fenced?.split(separator: ",") ?? [] {
@@ -153,6 +158,7 @@ private struct IdentityFile: Codable {
     var members: String?
     var peers: String?
     var others: String?
+    var kafkaAuth: String?
     var refused: String?
     var fenced: String?
     var forced: ForcedStage?

@@ -22,6 +22,9 @@ public struct RecordedMembership: Sendable, Equatable {
     /// The clusters that the node has left by `--force-new-cluster`.
     public var formerClusters: [ClusterID]
 
+    /// The cluster's Kafka authentication modes when this node joined; nil if it inherited none.
+    public var kafkaAuth: String?
+
     public init(
         cluster: ClusterID,
         node: NodeID,
@@ -29,7 +32,8 @@ public struct RecordedMembership: Sendable, Equatable {
         peers: String? = nil,
         others: String? = nil,
         origin: String? = nil,
-        formerClusters: [ClusterID] = []
+        formerClusters: [ClusterID] = [],
+        kafkaAuth: String? = nil
     ) {
         self.cluster = cluster
         self.node = node
@@ -38,5 +42,6 @@ public struct RecordedMembership: Sendable, Equatable {
         self.others = others
         self.origin = origin
         self.formerClusters = formerClusters
+        self.kafkaAuth = kafkaAuth
     }
 }

@@ -1,10 +1,15 @@
+internal import Model
 internal import NIOCore
 internal import NIOSSL
 
-/// The host names and IP addresses that a certificate is valid for.
+/// The host names, IP addresses and URIs that a certificate is valid for.
 struct CertificateNames {
     var hostnames: [String] = []
     var addresses: [SocketAddress] = []
+    var uris: [String] = []
+
+    /// Whether the certificate was issued for this member.
+    func identifies(_ member: NodeID) -> Bool { uris.contains(PeerTLS.uri(of: member)) }
 
     /// Whether the certificate covers a host name or an IP literal (RFC 6125, section 6.4).
     func covers(_ host: String) -> Bool {
@@ -38,6 +43,9 @@ extension CertificateNames {
         }
         for name in names where name.nameType == .dnsName {
             hostnames.append(String(decoding: name.contents, as: UTF8.self))
+        }
+        for name in names where name.nameType == .uri {
+            uris.append(String(decoding: name.contents, as: UTF8.self))
         }
         addresses = names.filter { $0.nameType == .ipAddress }.compactMap {
             try? SocketAddress(packedIPAddress: ByteBuffer(bytes: $0.contents), port: 0)

@@ -11,7 +11,15 @@ public enum MemberQuery {
     public struct Answer: Sendable, Equatable {
         public var cluster: ClusterID
         public var roster: MemberRoster
+
+        /// The node's `PeerTransportSettings.inheritedSettings`; empty if its version sends none.
+        public var inheritedSettings = ""
     }
+
+    /// The target of an answering hello whose roster is followed by a frame with the inherited settings.
+    ///
+    /// Versions without inheritance ignore both the target and that frame.
+    static let settingsFollow = NodeID(1)
 
     public enum Failure: Error, Sendable, Equatable {
         /// The node runs a version without the query.
@@ -61,7 +69,7 @@ public enum MemberQuery {
     }
 }
 
-/// Sends the query and reads a hello and one frame; the first outcome completes the promise.
+/// Sends the query and reads a hello and its frames; the first outcome completes the promise.
 private final class MemberQueryHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -69,6 +77,7 @@ private final class MemberQueryHandler: ChannelInboundHandler {
     private let answer: EventLoopPromise<MemberQuery.Answer>
     private var assembler = FrameAssembler()
     private var hello: PeerHello?
+    private var roster: MemberRoster?
     private var receivedBytes = 0
     private var isConnected = false
 
@@ -108,8 +117,15 @@ private final class MemberQueryHandler: ChannelInboundHandler {
         if hello == nil { hello = try assembler.hello(from: &bytes) }
         guard let hello else { return }
         guard hello.verdict == .welcome else { throw MemberQuery.Failure.unsupported }
-        guard case .frame(let frame) = try assembler.next(from: &bytes) else { return }
-        let roster = try MemberRoster(decoding: frame)
-        answer.succeed(MemberQuery.Answer(cluster: hello.cluster, roster: roster))
+        if roster == nil, case .frame(let frame) = try assembler.next(from: &bytes) {
+            roster = try MemberRoster(decoding: frame)
+        }
+        guard let roster else { return }
+        var result = MemberQuery.Answer(cluster: hello.cluster, roster: roster)
+        if hello.target == MemberQuery.settingsFollow {
+            guard case .frame(let frame) = try assembler.next(from: &bytes) else { return }
+            result.inheritedSettings = frame.text
+        }
+        answer.succeed(result)
     }
 }

@@ -22,6 +22,9 @@ final class PeerGreeter: ChannelInboundHandler {
     private let hello: PeerHello
     private let link: PeerLink
     private let timings: PeerTimings
+
+    /// Returns why the peer's certificate does not belong to the member that was dialled, or nil.
+    private let certificateMismatch: () -> String?
     private var state = State.closed
     private var assembler = FrameAssembler()
     private var lastHeard = NIODeadline.now()
@@ -30,7 +33,13 @@ final class PeerGreeter: ChannelInboundHandler {
     private var pingedAt: NIODeadline?
     private var reason = "the peer closed the connection"
 
-    init(hello: PeerHello, link: PeerLink, timings: PeerTimings) {
+    init(
+        hello: PeerHello,
+        link: PeerLink,
+        timings: PeerTimings,
+        certificateMismatch: @escaping () -> String?
+    ) {
+        self.certificateMismatch = certificateMismatch
         self.hello = hello
         self.link = link
         self.timings = timings
@@ -88,6 +97,8 @@ final class PeerGreeter: ChannelInboundHandler {
     ) {
         do throws(PeerRefusal) {
             guard let answer = try assembler.hello(from: &bytes) else { return }
+            // This comes first, because the verdict "removed" stops the node.
+            if let mismatch = certificateMismatch() { return close(context, mismatch) }
             try answer.check(cluster: hello.cluster, own: hello.source, dialled: hello.target)
         } catch {
             if case .removedNode(_, let peer) = error { link.removed(by: peer) }

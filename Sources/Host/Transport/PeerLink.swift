@@ -100,13 +100,14 @@ final class PeerLink: Sendable {
     private func prepare(_ channel: any Channel) throws {
         try Keepalive.enable(on: channel)
         channel.stopPacing(ifLoopback: try? SocketAddress(ipAddress: peer.host, port: peer.port))
-        if let tls = settings.tls {
-            try channel.pipeline.syncOperations.addHandler(
-                NIOSSLClientHandler(context: tls.client, serverHostname: peer.hostname)
-            )
+        let session = try settings.tls.map {
+            try NIOSSLClientHandler(context: $0.client, serverHostname: peer.hostname)
         }
+        if let session { try channel.pipeline.syncOperations.addHandler(session) }
         let hello = PeerHello(cluster: settings.cluster, source: settings.own, target: peer.node)
-        let greeter = PeerGreeter(hello: hello, link: self, timings: settings.timings)
+        let greeter = PeerGreeter(hello: hello, link: self, timings: settings.timings) {
+            self.settings.tls?.mismatch(of: session?.peerCertificate, with: hello.target)
+        }
         try channel.pipeline.syncOperations.addHandler(greeter)
     }
 

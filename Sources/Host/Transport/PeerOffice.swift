@@ -12,6 +12,8 @@ final class PeerOffice: Sendable {
     let timings: PeerTimings
     let deliver: @Sendable (NodeID, ByteSlice) -> Void
     let roster: (@Sendable () -> EventLoopFuture<MemberRoster?>)?
+    let inheritedSettings: String
+    let tls: PeerTLS?
     private let connectionsMax: Int
     private let directory: Mutex<Directory>
     private let tell: @Sendable (PeerFact) -> Void
@@ -28,6 +30,8 @@ final class PeerOffice: Sendable {
         own = settings.own
         timings = settings.timings
         roster = settings.roster
+        inheritedSettings = settings.inheritedSettings
+        tls = settings.tls
         connectionsMax = settings.connectionsMax
         directory = Mutex(Directory(peers: settings.peers.filter { $0.node != settings.own }))
         self.deliver = deliver

@@ -66,12 +66,15 @@ final class PeerReceiver: ChannelInboundHandler {
         do throws(PeerRefusal) {
             guard let hello = try assembler.hello(from: &bytes) else { return }
             if hello.isMemberQuery, let roster = office.roster {
-                return answerQuery(hello, with: roster, context)
+                return answerQuery(with: roster, context)
             }
             if office.formerClusters.contains(hello.cluster), hello.target == office.own {
                 // The node believes a verdict only if it comes from its own cluster.
                 answer(hello, .removed, as: hello.cluster, context)
                 throw .removedNode(hello.source, by: office.own)
+            }
+            if let mismatch = office.tls?.mismatch(of: tls?.peerCertificate, with: hello.source) {
+                return close(context, mismatch)
             }
             if let host = office.host(of: hello.source), !hasCertificate(for: [host], context) {
                 return close(
@@ -95,7 +98,6 @@ final class PeerReceiver: ChannelInboundHandler {
     }
 
     private func answerQuery(
-        _ hello: PeerHello,
         with roster: () -> EventLoopFuture<MemberRoster?>,
         _ context: ChannelHandlerContext
     ) {
@@ -113,9 +115,12 @@ final class PeerReceiver: ChannelInboundHandler {
             guard let roster else {
                 return receiver.close(context, "the member list is not available yet")
             }
-            receiver.answer(hello, .welcome, context)
-            var buffer = ByteBuffer()
+            let (office, settings) = (receiver.office, receiver.office.inheritedSettings)
+            let target = settings.isEmpty ? NodeID(0) : MemberQuery.settingsFollow
+            let answer = PeerHello(cluster: office.cluster, source: office.own, target: target)
+            var buffer = ByteBuffer(bytes: answer.encoded.array)
             buffer.writeFrame(ByteSlices(roster.encoded))
+            if !settings.isEmpty { buffer.writeFrame(ByteSlices(ByteSlice(settings))) }
             context.writeAndFlush(receiver.wrapOutboundOut(buffer), promise: nil)
         }
     }

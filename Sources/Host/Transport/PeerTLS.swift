@@ -1,3 +1,4 @@
+public import Model
 public import NIOSSL
 internal import Synchronization
 
@@ -6,6 +7,9 @@ internal import Synchronization
 /// An update applies to the connections opened after it.
 public final class PeerTLS: Sendable {
     private let contexts: Mutex<Contexts>
+
+    /// Whether a peer's certificate must contain the URI of the member that the peer claims to be.
+    public let verifiesMemberID: Bool
 
     private struct Contexts: Sendable {
         let client: NIOSSLContext
@@ -22,8 +26,29 @@ public final class PeerTLS: Sendable {
     }
 
     /// Takes the result of `configuration(chain:key:authorities:)`.
-    public init(_ configuration: TLSConfiguration) throws {
+    public init(_ configuration: TLSConfiguration, verifiesMemberID: Bool = false) throws {
+        self.verifiesMemberID = verifiesMemberID
         contexts = Mutex(try Contexts(configuration))
+    }
+
+    /// The subject alternative name that binds a certificate to a member.
+    public static func uri(of member: NodeID) -> String {
+        "urn:martlet:member:\(String(member.number, radix: 16))"
+    }
+
+    /// Whether this node's own certificate would pass a peer's check of the member ID.
+    public func isIssued(for member: NodeID) -> Bool {
+        guard case .certificate(let own) = client.configuration.certificateChain.first else {
+            return false
+        }
+        return CertificateNames(own).identifies(member)
+    }
+
+    /// Returns why the holder of `certificate` may not act as `member`, or nil if it may.
+    func mismatch(of certificate: NIOSSLCertificate?, with member: NodeID) -> String? {
+        guard verifiesMemberID, certificate.map(CertificateNames.init)?.identifies(member) != true
+        else { return nil }
+        return "the certificate of node \(member.hex) does not name '\(Self.uri(of: member))'"
     }
 
     public func update(_ configuration: TLSConfiguration) throws {

@@ -26,6 +26,9 @@ public struct PeerTransportSettings: Sendable {
     /// Supplies the answer to a joining node's `MemberQuery`; without it, the query is rejected.
     public var roster: (@Sendable () -> EventLoopFuture<MemberRoster?>)?
 
+    /// The settings that a joining node inherits, sent after the roster unless they are empty.
+    public var inheritedSettings = ""
+
     var timings = PeerTimings()
 
     public init(

@@ -15,6 +15,12 @@ extension FuzzTarget {
             configuration
         ),
         FuzzTarget("peer-addresses", bytesPerByte: 64, samples: { addresses }, peerAddresses),
+        FuzzTarget(
+            "kafka-auth-modes",
+            bytesPerByte: 128,
+            samples: { ["a=password,b=none"] },
+            authModes
+        ),
         FuzzTarget("node-identity", bytesPerByte: 64, samples: identitySamples, nodeIdentity),
     ]
 
@@ -77,6 +83,11 @@ extension FuzzTarget {
         )
         guard let url = PeerURL(input.text) else { return }
         run.expect((1...65_535).contains(url.port) && !url.host.isEmpty, "\(url)")
+    }
+
+    private static func authModes(_ input: ByteSlice, _ run: FuzzRun) {
+        guard let modes = run.decoding({ KafkaAuthModes(input.text) }) else { return }
+        run.expect(modes.text.utf8.count < 1_024, "\(modes.text) does not fit in node.json")
     }
 
     private static func identitySamples() -> [ByteSlice] {

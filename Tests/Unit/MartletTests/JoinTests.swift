@@ -83,6 +83,18 @@ import Testing
         #expect(error?.failure.contains("different clusters") == true)
     }
 
+    @Test func theKafkaAuthenticationModeIsNeverGuessed() throws {
+        let join = ClusterJoin(node: try joining(), tls: nil)
+        let (older, cluster) = (reply(index: 1, ownID: 2), ClusterID(7))
+        var answer = try older.result.get()
+        answer.inheritedSettings = "default=password"
+        let down: ClusterJoin.Reply = (older.peer, .failure(.failed("Connection refused")))
+        let replies = [older, down, (older.peer, .success(answer))]
+        #expect(try join.kafkaAuthModes(from: replies, of: cluster)?.text == "default=password")
+        #expect(try join.kafkaAuthModes(from: [older, down], of: cluster) == nil)
+        #expect(throws: CLIError.self) { try join.kafkaAuthModes(from: [down], of: cluster) }
+    }
+
     @Test func olderNodesAreJoinedWithTheJoinFlag() throws {
         let join = ClusterJoin(node: try etcdNode(pair), tls: nil)
         let replies: [ClusterJoin.Reply] = [(Address(host: "a", port: 1), .failure(.unsupported))]

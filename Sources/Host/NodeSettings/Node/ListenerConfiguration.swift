@@ -27,7 +27,10 @@ public struct ListenerConfiguration: Sendable, Equatable {
     /// Whether Kafka clients must log in with SASL.
     public var requiresPassword = false
 
-    /// Whether the common name of an etcd client's certificate is its user name.
+    /// Whether this is a Kafka listener without an authentication mode of its own.
+    public var inheritsAuthentication = false
+
+    /// Whether the common name of a client's certificate is its user name.
     public var identifiesUserByCertificate = true
 
     public init(_ service: Service, name: String = defaultName, address: Address) {
@@ -56,4 +59,7 @@ public struct PeerTLSFiles: Sendable, Hashable {
     public var certificate: String
     public var key: String
     public var authority: String
+
+    /// Whether each peer's certificate must contain its member ID.
+    public var verifiesMemberID = false
 }

@@ -103,6 +103,7 @@ struct ListenerDefinition {
                 fix: "for etcd clients, run 'etcdctl auth enable'"
             )
         }
+        if fields["auth"] != nil || authority != nil { security.isAuthenticationExplicit = true }
         security.apply(to: &listener, usesTLS: usesTLS, authentication: authentication)
     }
 

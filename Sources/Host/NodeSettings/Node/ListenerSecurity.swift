@@ -11,10 +11,14 @@ struct ListenerSecurity {
 
     var files: ServerTLSFiles?
     var kafkaAuthentication: Authentication
+
+    /// Whether `kafkaAuthentication` was set, and is not a default.
+    var isAuthenticationExplicit: Bool
     var identifiesUserByCertificate = true
 
     init(_ settings: Settings) throws(CLIError) {
         let authority = settings[.clientCA]
+        isAuthenticationExplicit = settings[.kafkaAuth] != nil
         files = try Self.files(settings[.certificate], settings[.key], settings)
         if let authority {
             guard files != nil else {
@@ -82,6 +86,7 @@ struct ListenerSecurity {
         listener.tls = usesTLS ? files : nil
         if authentication != .certificate { listener.tls?.clientAuthority = nil }
         listener.requiresPassword = authentication == .password
+        listener.inheritsAuthentication = listener.service == .kafka && !isAuthenticationExplicit
         listener.identifiesUserByCertificate = identifiesUserByCertificate
     }
 }

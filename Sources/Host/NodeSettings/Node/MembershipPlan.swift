@@ -89,18 +89,20 @@ struct MembershipPlan {
     }
 
     private static func peerTLS(_ settings: Settings) throws(CLIError) -> PeerTLSFiles? {
+        let verifiesMemberID = try settings[.peerVerifyMemberID]?.boolean() ?? false
         if let certificate = settings[.peerCertificate], let key = settings[.peerKey],
             let authority = settings[.peerCA]
         {
             return PeerTLSFiles(
                 certificate: try settings.path(certificate),
                 key: try settings.path(key),
-                authority: try settings.path(authority)
+                authority: try settings.path(authority),
+                verifiesMemberID: verifiesMemberID
             )
         }
         let missing = [Setting.peerCertificate, .peerKey, .peerCA].filter { settings[$0] == nil }
         let isRequired = try settings[EtcdSettings.peerCertificateAuth]?.boolean() ?? false
-        guard missing.count < 3 || isRequired else { return nil }
+        guard missing.count < 3 || isRequired || verifiesMemberID else { return nil }
         throw incompletePeerTLS("missing \(missing.map(\.flag).joined(separator: " and "))")
     }
 

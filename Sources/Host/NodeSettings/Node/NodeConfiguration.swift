@@ -56,6 +56,12 @@ public struct NodeConfiguration: Sendable {
     /// The cluster's answer to a joining node, from now or from `node.json`.
     public var admission: JoinedMembership?
 
+    /// The cluster's Kafka authentication modes when this node joined it, from now or from `node.json`.
+    public var inheritedKafkaAuth: KafkaAuthModes?
+
+    /// Nil unless the node accepts OIDC tokens.
+    public var oidc: OIDCSettings?
+
     /// The nodes that joined a cluster that this node founded alone, from `node.json`.
     public var joiners: [PeerEntry] = []
 

@@ -32,6 +32,7 @@ extension Settings {
         node.forcesNewCluster = try self[.forceNewCluster]?.boolean() ?? false
         node.recreatesLostPartitions = try self[.recreateLostPartitions]?.boolean() ?? false
         node.tlsRestrictions = try TLSRestrictions(self)
+        node.oidc = try OIDCSettings(self)
         node.historyRetention = try historyRetention()
         node.progressNanoseconds = try progressNanoseconds()
         node.kafkaSessionNanoseconds =

@@ -23,7 +23,12 @@ public struct Address: Sendable, Equatable, CustomStringConvertible {
     /// Whether this address means "all interfaces", which clients cannot connect to.
     public var isWildcard: Bool { ["0.0.0.0", "::"].contains(host) }
 
-    var isLoopback: Bool { ["localhost", "::1"].contains(host) || host.hasPrefix("127.") }
+    /// Whether only this machine can connect to the address.
+    public var isLoopback: Bool {
+        let parts = host.split(separator: ".", omittingEmptySubsequences: false)
+        return ["localhost", "::1"].contains(host)
+            || parts.first == "127" && parts.count <= 4 && parts.allSatisfy { UInt8($0) != nil }
+    }
 
     public static func invalid(_ text: String, option: String) -> CLIError {
         CLIError(

@@ -55,6 +55,9 @@ struct Banner: CustomStringConvertible {
         var parts = [listener.tls == nil ? "plain text" : "TLS"]
         if listener.tls?.clientAuthority != nil { parts.append("client certificate") }
         if listener.requiresPassword { parts.append("SASL password") }
+        let takesTokens =
+            listener.service != .http && (listener.tls != nil || listener.address.isLoopback)
+        if node.oidc != nil, takesTokens { parts.append("OIDC token") }
         return parts.joined(separator: ", ")
     }
 

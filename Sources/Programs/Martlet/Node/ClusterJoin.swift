@@ -17,16 +17,57 @@ struct ClusterJoin {
     let node: NodeConfiguration
     let tls: PeerTLS?
 
-    /// A peer may be restarting, or may not have applied the addition yet. Until it has, it omits this
+    /// A peer may be restarting, or may not have applied the addition yet.
+    ///
+    /// Until it has, it omits this
     /// node from its member list and may reject its certificate.
     private static let retryPeriod = Duration.seconds(3)
     private static let retryInterval = Duration.milliseconds(500)
 
-    func admission() async throws(CLIError) -> JoinedMembership {
+    func admission() async throws(CLIError) -> JoinedMembership { try await retrying(attempt) }
+
+    /// Asks the other members how their Kafka listeners authenticate; nil if none reports a mode.
+    func kafkaAuthModes(of admission: JoinedMembership) async throws(CLIError) -> KafkaAuthModes? {
+        func query() async throws(CLIError) -> KafkaAuthModes? {
+            let replies = await ask(admission.peers.map(\.address))
+            return try kafkaAuthModes(from: replies, of: admission.cluster)
+        }
+        // A node without a Kafka listener may be given one later, but need not wait for an answer.
+        if node.listeners(of: .kafka).isEmpty { return try? await query() }
+        guard node.inheritsKafkaAuth, !admission.peers.isEmpty else { return nil }
+        return try await retrying(query)
+    }
+
+    /// Fails if no member has answered, because guessing could open the cluster to anonymous clients.
+    func kafkaAuthModes(
+        from replies: [Reply],
+        of cluster: ClusterID
+    ) throws(CLIError) -> KafkaAuthModes? {
+        let answers = replies.compactMap { try? $0.result.get() }.filter { $0.cluster == cluster }
+        let isAnswered =
+            !answers.isEmpty || replies.contains { $0.result == .failure(.unsupported) }
+        let text = answers.map(\.inheritedSettings).joined(separator: ",")
+        guard isAnswered, let modes = KafkaAuthModes(text) else {
+            throw CLIError(
+                failure: "cannot get the Kafka authentication mode from the other nodes",
+                cause: replies.map(Self.problem).joined(separator: "; "),
+                fix: "check that their peer ports are reachable, and that all nodes use the same "
+                    + "peer CA or none; or set --kafka-auth"
+            )
+        }
+        return modes.text.isEmpty ? nil : modes
+    }
+
+    private func retrying<Value>(
+        _ attempt: () async throws(CLIError) -> Value
+    ) async throws(CLIError) -> Value {
         let deadline = ContinuousClock.now + Self.retryPeriod
         while ContinuousClock.now < deadline {
-            if let admission = try? await attempt() { return admission }
-            try? await Task.sleep(for: Self.retryInterval)
+            do {
+                return try await attempt()
+            } catch {
+                try? await Task.sleep(for: Self.retryInterval)
+            }
         }
         return try await attempt()
     }
@@ -91,13 +132,16 @@ struct ClusterJoin {
         return try admission(to: newest.cluster, members: newest.roster.members)
     }
 
-    private func unanswered(_ replies: [Reply]) -> CLIError {
-        let reasons = replies.map { reply -> String in
-            guard case .failure(.failed(let reason)) = reply.result else {
-                return "\(reply.peer): runs an older version"
-            }
-            return "\(reply.peer): \(reason)"
+    private static func problem(with reply: Reply) -> String {
+        switch reply.result {
+        case .failure(.failed(let reason)): "\(reply.peer): \(reason)"
+        case .failure(.unsupported): "\(reply.peer): runs an older version"
+        case .success: "\(reply.peer): belongs to another cluster, or runs a newer version"
         }
+    }
+
+    private func unanswered(_ replies: [Reply]) -> CLIError {
+        let reasons = replies.map(Self.problem)
         let isUnsupported = replies.contains { $0.result == .failure(.unsupported) }
         return CLIError(
             failure: "cannot get the member list from the nodes in --initial-cluster",

@@ -15,6 +15,7 @@ extension DataDirectory {
                 name: configuration.name,
                 peers: configuration.admission?.peersText,
                 members: configuration.membersText,
+                kafkaAuth: configuration.inheritedKafkaAuth?.text,
                 shards: shards,
                 forcesNewCluster: configuration.forcesNewCluster
             )

@@ -106,11 +106,11 @@ struct Listeners: Sendable {
             try gate.secure(channel, on: service.rawValue, with: $0.context)
         }
         let pipeline = channel.pipeline.syncOperations
+        let identifying = listener.identifiesUserByCertificate ? session : nil
         switch service {
         case .etcd:
-            let identifying = listener.identifiesUserByCertificate ? session : nil
             let handler = EtcdPortHandler(shard.front(EtcdFront.self)) {
-                identifying?.peerCertificate?.subjectName.first { $0.type == .commonName }?.value
+                identifying?.peerCommonName
             }
             try pipeline.addHandler(handler)
         case .kafka:
@@ -120,6 +120,9 @@ struct Listeners: Sendable {
                 requiresPassword: listener.requiresPassword
             )
             let session = KafkaSession(shard.front(KafkaFront.self), listener: kafka)
+            if let identifying, listener.tls?.clientAuthority != nil {
+                session.identifyByCertificate { [weak identifying] in identifying?.peerCommonName }
+            }
             try pipeline.addHandler(SessionHandler(session))
         case .http:
             try http.accept(channel)
@@ -135,5 +138,12 @@ struct Listeners: Sendable {
             ]
             log.tell(LogRecord(.warn, "rejected a connection", fields))
         }
+    }
+}
+
+extension NIOSSLServerHandler {
+    /// The common name of the client's verified certificate, once the handshake has completed.
+    fileprivate var peerCommonName: String? {
+        peerCertificate?.subjectName.first { $0.type == .commonName }?.value
     }
 }

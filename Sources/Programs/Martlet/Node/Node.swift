@@ -2,6 +2,7 @@ import Environment
 import Groups
 import NIOCore
 import NodeSettings
+import OIDC
 import Model
 import SystemEnvironment
 import Telemetry
@@ -44,7 +45,10 @@ final class Node: Sendable {
             log.tell(LogRecord(.warn, warning.message, [.text("setting", warning.setting)]))
         }
         let certificates = try CertificateStore(given, log: log)
+        let tokens = try await given.startTokenVerifier(log: log)
         let given = try await given.admitted(tls: certificates.peer)
+        try given.checkMemberID(in: certificates.peer)
+        try certificates.use(given.listeners)
         let directory = try DataDirectory.open(
             for: given,
             shards: given.shardRequest(nodeCount: nodeCount)
@@ -57,7 +61,15 @@ final class Node: Sendable {
         ).run()
         let recovered = try await NodeStorage.recover(for: configuration, in: directory, log: log)
         do {
-            let node = try await Node(configuration, certificates, directory, recovered, log, onEnd)
+            let node = try await Node(
+                configuration,
+                certificates,
+                tokens,
+                directory,
+                recovered,
+                log,
+                onEnd
+            )
             beginLogging(to: log, configuration, storage: recovered)
             return node
         } catch {
@@ -73,12 +85,19 @@ final class Node: Sendable {
     private init(
         _ configuration: NodeConfiguration,
         _ certificates: CertificateStore,
+        _ tokens: OIDCVerifier?,
         _ directory: DataDirectory,
         _ recovered: NodeStorage,
         _ log: Log,
         _ onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) async throws {
-        let host = ShardHost(configuration, log: log, recovered: recovered, tls: certificates.peer)
+        let host = ShardHost(
+            configuration,
+            log: log,
+            recovered: recovered,
+            tls: certificates.peer,
+            tokens: tokens
+        )
         for shard in recovered.map.shards {
             let onEnd = directory.noting(onEnd)
             try await host.start(shard, from: recovered, in: directory, log: log, onEnd: onEnd)

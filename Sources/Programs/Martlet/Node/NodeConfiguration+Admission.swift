@@ -1,6 +1,7 @@
 import NodeSettings
 import Model
 import SystemEnvironment
+import Telemetry
 import Transport
 
 extension NodeConfiguration {
@@ -22,14 +23,45 @@ extension NodeConfiguration {
         }
         guard !join.isEmpty || etcdBootstrap?.joinsExisting == true else { return self }
         var configuration = self
-        configuration.admission = try await ClusterJoin(node: self, tls: tls).admission()
-        return configuration
+        let cluster = ClusterJoin(node: self, tls: tls)
+        let admission = try await cluster.admission()
+        configuration.admission = admission
+        guard let modes = try await cluster.kafkaAuthModes(of: admission) else {
+            if inheritsKafkaAuth {
+                let message =
+                    "the other nodes did not report a Kafka authentication mode to inherit"
+                let fix = "if they run an older version with --kafka-auth, set it on this node too"
+                log.open(node: name).tell(LogRecord(.warn, message, [.text("fix", fix)]))
+            }
+            return configuration
+        }
+        return try configuration.inheriting(modes)
+    }
+
+    /// Fails if peers that verify member IDs, as this node does, would reject its certificate.
+    func checkMemberID(in tls: PeerTLS?) throws(CLIError) {
+        guard let tls, let files = peerTLS, tls.verifiesMemberID, !tls.isIssued(for: id) else {
+            return
+        }
+        let host = (peerAdvertised ?? peer)?.host ?? "HOST"
+        throw CLIError(
+            failure: "\(files.certificate) was not issued for member \(id.hex)",
+            cause: "--peer-verify-member-id requires the URI \(PeerTLS.uri(of: id)) "
+                + "among its subject alternative names",
+            fix: "martlet certs issue --node \(name)=\(host) --member-id \(id.hex) --force"
+        )
     }
 
     /// Applies what a used data directory records; `DataDirectory.open` rejects any mismatch that remains.
     func resuming(_ recorded: RecordedMembership) throws(CLIError) -> NodeConfiguration {
         var configuration = completed(origin: recorded.origin, joiners: recorded.others)
         configuration.formerClusters = recorded.formerClusters
+        if let text = recorded.kafkaAuth {
+            guard let modes = KafkaAuthModes(text) else {
+                throw DataDirectoryError.malformed("\(dataDirectory)/node.json").complaint
+            }
+            configuration = try configuration.inheriting(modes)
+        }
         if let peers = recorded.peers {
             configuration.admission = JoinedMembership(
                 cluster: recorded.cluster,

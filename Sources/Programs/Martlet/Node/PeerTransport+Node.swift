@@ -28,6 +28,7 @@ extension PeerTransport {
         )
         settings.formerClusters = configuration.formerClusters
         settings.connectionsMax = Descriptors.budget.peerConnections
+        settings.inheritedSettings = KafkaAuthModes(of: configuration).text
         settings.roster = { home.loop.submit { home.runtime.roster } }
         return PeerTransport(
             settings,

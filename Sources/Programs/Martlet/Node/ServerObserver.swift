@@ -17,6 +17,7 @@ final class ServerObserver: ShardObserver {
         let http: HTTPFront
         var trimmer: HeapTrimmer
         var memory: MemoryMonitor
+        var exposure: ExposureWarning
     }
 
     private let shardLabel: String
@@ -56,6 +57,7 @@ final class ServerObserver: ShardObserver {
             residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) }
         )
         for warning in warnings ?? [] { log.tell(warning) }
+        if let warning = housekeeping?.exposure.tick(shard) { log.tell(warning) }
     }
 
     func report(_ event: RuntimeEvent) {

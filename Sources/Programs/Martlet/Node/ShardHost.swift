@@ -6,6 +6,7 @@ import NIOCore
 import NIOPosix
 import NodeRuntime
 import NodeSettings
+import OIDC
 import SystemEnvironment
 import Telemetry
 import Transport
@@ -28,15 +29,23 @@ final class ShardHost: Sendable {
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
 
-    init(_ configuration: NodeConfiguration, log: Log, recovered: NodeStorage, tls: PeerTLS?) {
+    init(
+        _ configuration: NodeConfiguration,
+        log: Log,
+        recovered: NodeStorage,
+        tls: PeerTLS?,
+        tokens: OIDCVerifier?
+    ) {
         self.configuration = configuration
         storage = recovered.shards.map(\.storage)
         watermarks = recovered.watermarks
         group = MultiThreadedEventLoopGroup(numberOfThreads: storage.count, metricsDelegate: watch)
         let shards = group.makeIterator().enumerated().map { ShardLoop(ShardID($0), on: $1) }
         self.shards = shards
+        var settings = configuration.runtimeSettings
+        settings.tokens = tokens
         runtime = NodeRuntime(
-            configuration.runtimeSettings,
+            settings,
             shardCount: shards.count,
             fronts: configuration.fronts
         ) { shards[$0.number].wake() }
@@ -126,7 +135,8 @@ final class ShardHost: Sendable {
             transport: transport,
             http: http,
             trimmer: HeapTrimmer(recordMemoryBytes: configuration.recordMemoryBytes),
-            memory: MemoryMonitor(configuration.memory)
+            memory: MemoryMonitor(configuration.memory),
+            exposure: ExposureWarning(configuration)
         )
     }
 }

@@ -11,14 +11,17 @@ import Transport
 /// Files are polled and read on a queue of the store's own, so a slow disk never stalls the event loop.
 /// Polling, unlike inotify, also sees symlink swaps and network file systems.
 final class CertificateStore: Sendable {
-    /// Every client listener, with its context if it uses TLS.
-    let listeners: [(configuration: ListenerConfiguration, tls: ServerTLS?)]
+    /// A client listener, with its context if it uses TLS.
+    typealias Listener = (configuration: ListenerConfiguration, tls: ServerTLS?)
+
+    var listeners: [Listener] { currentListeners.withLock { $0 } }
 
     /// Nil if nodes connect in plain text.
     let peer: PeerTLS?
 
     private let configuration: NodeConfiguration
     private let files: Mutex<TLSFiles>
+    private let currentListeners: Mutex<[Listener]>
     private let log: Log
     private let queue = DispatchQueue(label: "certificates")
 
@@ -27,11 +30,12 @@ final class CertificateStore: Sendable {
     /// Reads every file, and watches them for as long as the store exists.
     init(_ configuration: NodeConfiguration, log: Log) throws(CLIError) {
         var files = TLSFiles(configuration)
+        let listeners: [Listener]
         do {
-            listeners = try configuration.listeners.map { listener in
-                (listener, try listener.tls.map { try ServerTLS(files.configuration(for: $0)) })
+            listeners = try files.listeners(configuration.listeners)
+            peer = try configuration.peerTLS.map {
+                try PeerTLS(files.configuration(for: $0), verifiesMemberID: $0.verifiesMemberID)
             }
-            peer = try configuration.peerTLS.map { try PeerTLS(files.configuration(for: $0)) }
         } catch {
             throw Self.explained(error)
         }
@@ -39,8 +43,22 @@ final class CertificateStore: Sendable {
         let isEmpty = files.isEmpty
         self.configuration = configuration
         self.files = Mutex(files)
+        currentListeners = Mutex(listeners)
         self.log = log
         if !isEmpty { schedulePoll() }
+    }
+
+    /// Replaces the listeners before they open, because a joined node may have inherited other security.
+    func use(_ configurations: [ListenerConfiguration]) throws(CLIError) {
+        guard configurations != configuration.listeners else { return }
+        do {
+            try files.withLock { files in
+                let listeners = try files.listeners(configurations)
+                currentListeners.withLock { $0 = listeners }
+            }
+        } catch {
+            throw Self.explained(error)
+        }
     }
 
     /// Reads every file again, whether or not it seems to have changed.
@@ -99,6 +117,14 @@ private struct TLSFiles: Sendable {
     }
 
     var isEmpty: Bool { identities.isEmpty }
+
+    mutating func listeners(
+        _ configurations: [ListenerConfiguration]
+    ) throws -> [CertificateStore.Listener] {
+        try configurations.map { listener in
+            (listener, try listener.tls.map { try ServerTLS(configuration(for: $0)) })
+        }
+    }
 
     mutating func configuration(for paths: ServerTLSFiles) throws -> TLSConfiguration {
         let own = try identity(paths.certificate, paths.key, ("--cert-file", "--key-file"))

@@ -60,6 +60,14 @@ struct PEMFile {
         return (chain, privateKey)
     }
 
+    /// Returns the file's first private key in strict PEM.
+    static func privateKeyText(at path: String, option: String) throws(CLIError) -> String {
+        let file = try PEMFile(path, option: option)
+        _ = try file.privateKey()
+        let block = file.blocks.first(where: \.isPrivateKey)
+        return String(decoding: block?.canonical ?? [], as: UTF8.self)
+    }
+
     private init(_ path: String, option: String, bytes: [UInt8]? = nil) throws(CLIError) {
         self.path = path
         self.option = option

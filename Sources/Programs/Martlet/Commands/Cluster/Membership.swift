@@ -35,7 +35,7 @@ struct NewMember {
     }
 
     static let reminder =
-        "add the other nodes' TLS, --kafka-auth and --listener settings: they are not replicated"
+        "add the other nodes' TLS, OIDC and --listener settings: they are not replicated"
 }
 
 extension Member {

@@ -1,0 +1,100 @@
+internal import FoundationEssentials
+internal import JWTKit
+
+/// The signature keys of a JSON Web Key Set (RFC 7517), each bound to the algorithms that it may verify.
+///
+/// Every pair of key and algorithm has a `JWTKeyCollection` of its own. A shared one would fall back to its
+/// first key for an unknown ID, and would fix a key without `alg` to the algorithm of the first token.
+struct KeySet: Sendable {
+    struct Key: Sendable {
+        let id: String?
+        let algorithm: String
+        let verifier: JWTKeyCollection
+    }
+
+    /// Only asymmetric algorithms: with HMAC, a public key would be enough to sign.
+    static let algorithms = rsaAlgorithms + ["ES256", "ES384", "ES512", "EdDSA"]
+    private static let rsaAlgorithms = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"]
+
+    private(set) var keys: [Key] = []
+
+    init() {}
+
+    /// Skips keys for encryption and keys that are unsupported or invalid, as section 5 requires.
+    init(json: String) async throws(KeySetError) {
+        guard let document = try? JSONDecoder().decode(Document.self, from: Data(json.utf8)) else {
+            throw KeySetError("it is not a JSON object with a \"keys\" array")
+        }
+        guard document.keys.count <= Limits.keysMax else {
+            throw KeySetError("it has more than \(Limits.keysMax) keys")
+        }
+        for entry in document.keys.compactMap(\.entry) where entry.use ?? "sig" == "sig" {
+            for algorithm in entry.algorithms {
+                guard let jwk = entry.publicKey(for: algorithm),
+                    let verifier = try? await JWTKeyCollection().add(jwk: jwk)
+                else { continue }
+                keys.append(Key(id: entry.kid, algorithm: algorithm, verifier: verifier))
+            }
+        }
+    }
+
+    /// The keys that may have signed a token; an ID is optional in both the token and the key.
+    func candidates(id: String?, algorithm: String) -> [Key] {
+        keys.filter { $0.algorithm == algorithm && (id == nil || $0.id == nil || $0.id == id) }
+    }
+
+    private struct Document: Decodable {
+        let keys: [LenientEntry]
+    }
+
+    private struct LenientEntry: Decodable {
+        let entry: Entry?
+
+        init(from decoder: any Decoder) { entry = try? Entry(from: decoder) }
+    }
+
+    /// The public members of a key, named as in RFC 7518, section 6.
+    private struct Entry: Decodable {
+        let kty: String
+        let kid: String?
+        let use: String?
+        let alg: String?
+        let crv: String?
+        let n: String?
+        let e: String?
+        let x: String?
+        let y: String?
+
+        var algorithms: [String] {
+            let suitable: [String] =
+                switch (kty, crv ?? "") {
+                case ("RSA", _): KeySet.rsaAlgorithms
+                case ("EC", "P-256"): ["ES256"]
+                case ("EC", "P-384"): ["ES384"]
+                case ("EC", "P-521"): ["ES512"]
+                case ("OKP", "Ed25519"): ["EdDSA"]
+                default: []
+                }
+            return suitable.filter { alg == nil || alg == $0 }
+        }
+
+        func publicKey(for name: String) -> JWK? {
+            guard let algorithm = JWK.Algorithm(rawValue: name) else { return nil }
+            let id = JWKIdentifier(string: "key")
+            switch kty {
+            case "RSA": return .rsa(algorithm, identifier: id, modulus: n, exponent: e)
+            case "EC": return .ecdsa(algorithm, identifier: id, x: x, y: y, curve: nil)
+            default:
+                guard x != nil else { return nil }
+                return .octetKeyPair(algorithm, identifier: id, x: x, y: nil, curve: .ed25519)
+            }
+        }
+    }
+}
+
+/// Why a key set could not be loaded.
+struct KeySetError: Error, Equatable {
+    let reason: String
+
+    init(_ reason: String) { self.reason = reason }
+}
