@@ -21,7 +21,7 @@ public import Telemetry
 //   Handlers/    one handler per API family
 //   Forwarding/  calls and health checks for keyspaces on other nodes
 //   Responses/   large and streamed responses
-//   Access/      tokens and the rights that methods need
+//   Access/      callers, tokens and the rights that methods need
 //   Recipes/     the state machines of locks and elections
 //   Gateway/     JSON requests and responses
 //   Probes/      /version, /health, /livez, /readyz and /metrics
@@ -31,9 +31,10 @@ public final class EtcdFront: ProtocolFront {
     let context: ShardContext
     let dispatcher: CallDispatcher
     let connections: ConnectionRegistry
-    let keyspaces: KeyspaceResolver
+    let resolver: CallResolver
     let probes: ProbeHandler
     let forwarding: ForwardingService
+    private let identifier: CallerIdentifier
 
     /// `budgets` must be the same instance on every shard of the node.
     public init(_ host: FrontContext, settings: EtcdFrontSettings, budgets: EtcdBudgets) {
@@ -43,8 +44,10 @@ public final class EtcdFront: ProtocolFront {
         let inspector = KeyspaceInspector(sender)
         dispatcher = CallDispatcher(ActiveCalls(context, connections), sender)
         forwarding = ForwardingService(dispatcher, sender, inspector)
-        keyspaces = KeyspaceResolver(context)
-        probes = ProbeHandler(context, keyspaces, inspector)
+        let keyspaces = KeyspaceResolver(context)
+        identifier = CallerIdentifier(context)
+        resolver = CallResolver(context, keyspaces, identifier)
+        probes = ProbeHandler(context, keyspaces, identifier, inspector)
         context.router.attach(self)
     }
 
@@ -61,13 +64,16 @@ public final class EtcdFront: ProtocolFront {
 
     /// Answers a request for `/version`, `/health`, `/livez`, `/readyz` or `/metrics`.
     ///
-    /// Any other path gets 404. `reply` is called once on this shard, possibly before this returns.
+    /// The request is one of the HTTP port, which has no authentication. Any other path gets 404.
+    /// `reply` is called once on this shard, possibly before this returns.
     public func probe(_ request: ProbeRequest, reply: @escaping (ProbeResponse) -> Void) {
-        probes.respond(to: request, reply: reply)
+        probes.respond(to: request, from: nil, reply: reply)
     }
 
     public func advance(to now: Instant) {
         context.advance(to: now)
+        context.sync.tick()
+        identifier.tick()
         dispatcher.tick()
         forwarding.tick()
         for connection in connections.all { connection.tick() }
@@ -76,6 +82,7 @@ public final class EtcdFront: ProtocolFront {
 
     public func deliver(_ effects: ShardEffects) {
         context.turnEnded()
+        dispatcher.review.turnEnded()
         // This precedes the completions, whose refusals would say that the keyspace was dropped.
         if !effects.droppedGroups.isEmpty { forwarding.endCalls(ofMoved: effects.droppedGroups) }
         if !effects.completions.isEmpty || !effects.watches.isEmpty {
@@ -88,6 +95,7 @@ public final class EtcdFront: ProtocolFront {
                 case WaiterClient.recipes: dispatcher.recipes.complete(id, completion.result)
                 case WaiterClient.probes: probes.complete(id, completion.result)
                 case WaiterClient.inspections: forwarding.inspector.complete(id, completion.result)
+                case WaiterClient.metadata: context.sync.complete(id, completion.result)
                 default: continue
                 }
             }

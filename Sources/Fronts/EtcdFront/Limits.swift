@@ -77,6 +77,27 @@ public enum Limits {
     /// Tokens that a node remembers: some dozen megabytes.
     static let tokensMax = 100_000
 
+    /// A cluster user's token: the longest user name in hexadecimal digits, a time and a signature.
+    static let clusterTokenBytesMax = 1_024
+
+    /// OIDC tokens that one shard has waiting for their verification.
+    static let pendingBearerTokensMax = 1_024
+
+    /// The entries of each of a shard's caches of callers and keyspace names; a full cache starts over.
+    static let cachedCallersMax = 20_000
+
+    /// Calls of one shard that wait for the metadata to be brought up to date.
+    static let metadataWaitersMax = 50_000
+
+    /// How often one connection's denied calls may bring the metadata up to date.
+    static let metadataRefreshNanoseconds: UInt64 = 1_000_000_000
+
+    /// The tenants whose calls one connection may carry, as a proxy's does.
+    static let tenantsPerConnectionMax = 64
+
+    /// The description of a changed resource in an audit event, which quotes names from the request.
+    static let auditResourceCharactersMax = 512
+
     /// Of the key that signs tokens: as long as the hash's words are worth.
     static let tokenKeyBytes = 32
 

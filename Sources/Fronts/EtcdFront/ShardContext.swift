@@ -1,4 +1,6 @@
+internal import Controller
 internal import Environment
+internal import EtcdWire
 internal import Groups
 internal import HTTP2Wire
 internal import Keyspace
@@ -13,6 +15,7 @@ enum WaiterClient {
     static let recipes: UInt32 = 1
     static let probes: UInt32 = 2
     static let inspections: UInt32 = 3
+    static let metadata: UInt32 = 4
 }
 
 /// What the parts of one shard's front share: the shard, time, counters and the other shards.
@@ -22,6 +25,11 @@ final class ShardContext {
     let budgets: EtcdBudgets
     let random: any RandomSource
     let router: Router<EtcdFront>
+    let wallClock: any WallClock
+    let quotas: QuotaEnforcer
+    let auditQueue: AuditQueue
+    let access: AccessControl
+    private(set) lazy var sync = MetadataSync(self)
     var counters = FrontCounters()
 
     /// The time of the last tick, for timers.
@@ -41,6 +49,7 @@ final class ShardContext {
     private let host: any FrontHost
     private let clock: any Clock
     private let workers: any Workers
+    private let tokens: (any TokenVerifier)?
 
     /// The default keyspace's leadership, cached on the home shard once per batch of responses.
     private var defaultLeadership = (hasLeader: false, term: Term.zero)
@@ -62,6 +71,11 @@ final class ShardContext {
         host = context.host
         clock = context.clock
         workers = context.workers
+        wallClock = context.wallClock
+        quotas = context.quotas
+        auditQueue = context.audit
+        tokens = context.tokens
+        access = AccessControl(context.shard)
         now = context.clock.now
         moment = now
     }
@@ -157,6 +171,30 @@ final class ShardContext {
         requestTurn()
     }
 
+    /// Whether the caller's OIDC token has expired.
+    func hasExpired(_ caller: Caller) -> Bool {
+        guard case .bearer(let expiry) = caller.credential else { return false }
+        return wallClock.milliseconds >= expiry
+    }
+
+    func audit(
+        _ method: EtcdMethod,
+        by caller: Caller,
+        resource: String,
+        _ outcome: AuditEvent.Outcome
+    ) {
+        let event = AuditEvent(
+            time: wallClock.milliseconds,
+            identity: caller.identity,
+            host: caller.host,
+            api: .etcd,
+            action: String(method.path.split(separator: "/").last ?? ""),
+            resource: resource,
+            outcome: outcome
+        )
+        auditQueue.record(event)
+    }
+
     private func refreshRole() {
         isLearner = host.members.contains { $0.id == shard.node && $0.isLearner }
     }
@@ -206,6 +244,18 @@ extension ShardContext {
                 context.router.send(to: origin) { $0.context.resume(id, with: value) }
             }
         }
+    }
+
+    /// Checks an OIDC token off the shard, and calls `completion` on this shard.
+    func verify(
+        bearerToken token: String,
+        completion: @escaping (Result<VerifiedToken, TokenError>) -> Void
+    ) {
+        guard let tokens else {
+            return completion(.failure(.invalid(reason: "OIDC is not configured")))
+        }
+        let (id, post) = (suspend(completion), router.poster)
+        tokens.verify(token) { result in post { $0.context.resume(id, with: result) } }
     }
 
     private func suspend<Value: Sendable>(_ completion: @escaping (Value) -> Void) -> SlotID {

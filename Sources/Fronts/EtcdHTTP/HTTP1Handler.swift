@@ -117,6 +117,8 @@ final class HTTP1Handler: ChannelDuplexHandler {
 }
 
 extension HTTP1Handler: HTTP1Channel {
+    var peerHost: String? { context?.remoteAddress?.ipAddress }
+
     var certificateName: String? { context == nil ? nil : readCertificateName() }
 
     var isWritable: Bool { context?.channel.isWritable ?? false }

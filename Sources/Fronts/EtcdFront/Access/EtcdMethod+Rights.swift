@@ -1,6 +1,6 @@
 internal import EtcdWire
 
-/// What a call takes of whoever makes it, where authentication is on.
+/// What a method needs of a keyspace's own users, where the keyspace has authentication enabled.
 enum CallRight {
     /// Nothing, or what its own answer says.
     case none

@@ -31,7 +31,13 @@ struct Call: Sendable {
     let group: GroupID
 
     /// The caller's login in that keyspace, or in the default one if the call manages the cluster.
+    ///
+    /// It is `.server` for a cluster identity, which the ACLs authorize instead.
     let login: Login
+    let caller: Caller
+
+    /// See `CallHead.isProvisional`.
+    let isProvisional: Bool
     let request: RequestContext
     let role: Role
 
@@ -69,6 +75,7 @@ final class ActiveCalls {
     }
 
     let context: ShardContext
+    let auditor: CallAuditor
 
     /// Called once for each call when it ends, after it has left the table.
     var onRelease: (Call) -> Void = { _ in }
@@ -81,6 +88,7 @@ final class ActiveCalls {
     init(_ context: ShardContext, _ connections: ConnectionRegistry) {
         self.context = context
         self.connections = connections
+        auditor = CallAuditor(context)
     }
 
     var count: Int { entries.count }
@@ -108,6 +116,8 @@ final class ActiveCalls {
             method: head.method,
             group: head.group,
             login: login,
+            caller: head.caller,
+            isProvisional: head.isProvisional,
             request: request,
             role: role
         )
@@ -144,7 +154,8 @@ final class ActiveCalls {
 
     /// Ends a unary call with its response, which is encoded straight into a local session's output.
     func reply(_ call: Call, _ response: some WireMessage) {
-        switch remove(call.id) {
+        meter(call, response.encodedLength)
+        switch remove(call.id, hasSucceeded: true) {
         case .local(let connection, let id): connection.reply(id) { response.encode(into: &$0) }
         case let origin?: finish(with: .reply(response.encoded), origin)
         case nil: return
@@ -164,6 +175,7 @@ final class ActiveCalls {
     ///
     /// If the client has too much unread, the call ends: skipping the message would leave a gap.
     func send(_ call: Call, _ response: some WireMessage, then tail: ByteSlice = .empty) {
+        meter(call, response.encodedLength + tail.count)
         switch entries[call.id]?.origin {
         case .local(let connection, let id):
             connection.sendMessage(id) {
@@ -178,6 +190,7 @@ final class ActiveCalls {
     /// Sends framed response bytes, and returns whether the call is still active.
     func sendBody(_ call: Call, _ bytes: ByteSlice, beginsMessage: Bool = false) -> Bool {
         guard !bytes.isEmpty else { return isActive(call) }
+        meter(call, bytes.count)
         switch entries[call.id]?.origin {
         case .local(let connection, let id):
             connection.sendBody(id, bytes, beginsMessage: beginsMessage)
@@ -198,7 +211,7 @@ final class ActiveCalls {
 
     /// Ends a call with exactly this status.
     func end(_ call: Call, _ status: GRPCStatus) {
-        if let origin = remove(call.id) { end(origin, status) }
+        if let origin = remove(call.id, hasSucceeded: status.code == .ok) { end(origin, status) }
     }
 
     /// Ends the session half of a call that is not in the table, such as one that was not admitted.
@@ -231,8 +244,15 @@ final class ActiveCalls {
         jobs.insert(job, for: call.id)
     }
 
-    private func remove(_ id: SlotID) -> CallOrigin? {
+    /// Charges the responses that carry a keyspace's data to the caller's read quota.
+    private func meter(_ call: Call, _ byteCount: @autoclosure () -> Int) {
+        guard call.method.returnsData, isActive(call) else { return }
+        context.quotas.charge(call.request.identity, readBytes: byteCount())
+    }
+
+    private func remove(_ id: SlotID, hasSucceeded: Bool = false) -> CallOrigin? {
         guard let entry = entries.remove(id) else { return nil }
+        auditor.end(entry.call, hasSucceeded: hasSucceeded)
         switch entry.origin {
         case .local: break
         case .remote(let address): remoteCalls[address] = nil
@@ -274,7 +294,15 @@ final class ActiveCalls {
 // The steps that most handlers share.
 extension ActiveCalls {
     /// Ends a call whose request was not executed.
-    func fail(_ call: Call, _ status: GRPCStatus) { end(call, call.method.failure(status)) }
+    func fail(_ call: Call, _ status: GRPCStatus) {
+        if status.isDenial, isActive(call) { auditor.deny(call) }
+        end(call, call.method.failure(status))
+    }
+
+    /// Records the call as an administrative change of `resource`, with its outcome when it ends.
+    func audit(_ call: Call, changing resource: String) {
+        if isActive(call) { auditor.begin(call, changing: resource) }
+    }
 
     func fail(_ call: Call, _ error: KeyspaceError) { fail(call, ErrorMapping.status(of: error)) }
 
@@ -312,27 +340,6 @@ extension ActiveCalls {
         if let machine = machine(call) { return machine }
         fail(call, ErrorMapping.keyspaceGone)
         return nil
-    }
-
-    /// Fails the call and returns false unless its login has the root role in `group`.
-    func requireRoot(_ call: Call, in group: GroupID) -> Bool {
-        guard let machine = context.shard.keyspace(group) else {
-            fail(call, ErrorMapping.keyspaceGone)
-            return false
-        }
-        do throws(KeyspaceError) {
-            try machine.keyspace.authorizeAll(by: call.login)
-            return true
-        } catch {
-            fail(call, error)
-            return false
-        }
-    }
-
-    /// Whether the caller may still read the keys of these events.
-    func mayRead(_ events: [Event], _ call: Call) -> Bool {
-        guard !events.isEmpty, let machine = machine(call), machine.isGuarded else { return true }
-        return (try? machine.keyspace.authorize(events, by: call.login)) != nil
     }
 
     /// Whether the node that the client is connected to is a learner.

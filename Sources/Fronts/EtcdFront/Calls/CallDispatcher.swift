@@ -14,6 +14,7 @@ final class CallDispatcher {
     let recipes: RecipeRunner
     let watch: WatchHandler
     let forwarder: CallForwarder
+    let review: AccessReview
 
     private let context: ShardContext
     private let authenticator: Authenticator
@@ -26,11 +27,10 @@ final class CallDispatcher {
     /// The handler of each method, indexed by the method's raw value.
     private let handlers: [any CallHandler]
 
-    /// Cluster management requests that wait for a linearizable read of the default keyspace.
+    /// Management requests that wait for linearizable reads of the default keyspace and then the metadata.
     ///
-    /// The control group does not authorize its commands, so this node must. A node that has just
-    /// joined may not know yet that authentication is enabled.
-    private var managementRequests = SlotMap<ByteSlice>()
+    /// The control group does not authorize its commands, so this node must, by the current users and ACLs.
+    private var managementRequests = SlotMap<(message: ByteSlice, reading: GroupID)>()
 
     init(_ calls: ActiveCalls, _ sender: NoteSender) {
         self.calls = calls
@@ -39,6 +39,7 @@ final class CallDispatcher {
         locator = KeyspaceLocator(context)
         forwarder = CallForwarder(calls, authenticator, sender)
         timers = CallTimers(calls)
+        review = AccessReview(calls)
         responses = ResponseWriter(calls)
         recipes = RecipeRunner(calls)
         kv = KVHandler(calls, responses)
@@ -72,23 +73,29 @@ final class CallDispatcher {
         }
         let call: Call
         do throws(GRPCStatus) {
-            let caller = try authenticator.authenticate(head, metadata)
-            if !context.hasLeader(head.group), metadata.requiresLeader {
-                throw ErrorMapping.noLeader
-            }
-            let request = try admit(head, caller.identity)
-            call = calls.insert(head, caller.login, request, as: role, from: origin)
+            let principal = try authenticator.authenticate(head, metadata)
+            let request = try admit(head, principal.identity)
+            call = calls.insert(head, principal.login, request, as: role, from: origin)
         } catch {
-            calls.end(origin, error)
+            if error.isDenial { calls.auditor.deny(head) }
+            calls.end(origin, error.isDenial ? head.method.failure(error) : error)
+            return nil
+        }
+        guard head.method.right == .rootOfCluster || calls.authorize(call) else { return nil }
+        if !context.hasLeader(head.group), metadata.requiresLeader {
+            calls.end(call, ErrorMapping.noLeader)
             return nil
         }
         timers.trackDeadline(of: call)
+        review.track(call)
         if head.method.streamsResponses, metadata.requiresLeader { timers.requireLeader(for: call) }
-        if head.group != .defaultKeyspace, head.method.family == .cluster {
+        if head.method.family == .cluster,
+            head.group != .defaultKeyspace || context.access.isRequired
+        {
             cluster.setAuthority(metadata.keyspaceAuthority, of: call)
         }
         if head.method.streamsRequests {
-            handler(of: call).beginStream(call, token: metadata.token)
+            handler(of: call).beginStream(call, token: call.login == .server ? nil : metadata.token)
             // Some clients wait for the headers before they send a request.
             calls.sendHeaders(call)
         }
@@ -99,7 +106,10 @@ final class CallDispatcher {
     func receive(_ id: SlotID, inPlace message: UnsafeRawBufferPointer) {
         guard let call = calls[id] else { return }
         if call.method.family == .kv, call.role == .local {
-            return kv.receive(call, inPlace: message)
+            if admitRequest(of: call, byteCount: message.count) {
+                kv.receive(call, inPlace: message)
+            }
+            return
         }
         receive(call, ByteSlice(copying: message))
     }
@@ -126,15 +136,18 @@ final class CallDispatcher {
 
     /// Handles a request that has its own storage.
     func receive(_ call: Call, _ message: ByteSlice) {
+        guard call.role == .forwarding || admitRequest(of: call, byteCount: message.count) else {
+            return
+        }
         guard call.method.right == .rootOfCluster else {
             return handler(of: call).receive(call, message)
         }
         // As on the Kafka port, a node without a quorum answers lists from its own metadata.
         if call.method == .listKeyspaces || call.method == .listUsers, context.lacksQuorum {
-            guard calls.requireRoot(call, in: .defaultKeyspace) else { return }
+            guard authorizeManagement(call) else { return }
             return handler(of: call).complete(call, .readable)
         }
-        managementRequests.insert(message, for: call.id)
+        managementRequests.insert((message, .defaultKeyspace), for: call.id)
         calls.requestRead(call, of: .defaultKeyspace)
     }
 
@@ -153,12 +166,18 @@ final class CallDispatcher {
         guard let call = calls[id] else { return }
         if calls.isRaisingAlarm(call) { return calls.fail(call, KeyspaceError.noSpace) }
         guard let request = managementRequests.remove(id) else {
+            // The caller may have lost its access while the read waited.
+            if case .readable = result, call.method.policy.selectsKeyspace, !reauthorize(call) {
+                return
+            }
             return handler(of: call).complete(call, result)
         }
         guard case .readable = result else { return calls.fail(call, ifFailed: result) }
-        if calls.requireRoot(call, in: .defaultKeyspace) {
-            handler(of: call).receive(call, request)
+        guard request.reading == .control else {
+            managementRequests.insert((request.message, .control), for: id)
+            return calls.requestRead(call, of: .control)
         }
+        if authorizeManagement(call) { handler(of: call).receive(call, request.message) }
     }
 
     func deliver(_ deliveries: [WatchDelivery]) {
@@ -169,6 +188,7 @@ final class CallDispatcher {
 
     func tick() {
         timers.tick()
+        review.tick()
         watch.tick()
         recipes.tick()
         cluster.tick()
@@ -192,6 +212,32 @@ final class CallDispatcher {
 
     private func handler(of call: Call) -> any CallHandler {
         call.role == .forwarding ? forwarder : handlers[Int(call.method.rawValue)]
+    }
+
+    /// Authorizes one request and charges it to the quotas, or ends the call and returns false.
+    private func admitRequest(of call: Call, byteCount: Int) -> Bool {
+        let (method, policy) = (call.method, call.method.policy)
+        guard policy != .open else { return true }
+        guard method.right == .rootOfCluster || reauthorize(call) else { return false }
+        // Their handlers admit these, by what the request contains.
+        if method == .range || method == .txn || method == .watch { return true }
+        guard method.isSafeToRepeat || !policy.selectsKeyspace || calls.mayPropose(call) else {
+            return false
+        }
+        return calls.charge(call, method.priority, method.transfer(requestBytes: byteCount))
+    }
+
+    /// A stream that has lost its access ends with `Unavailable`, so that its client logs in again.
+    private func reauthorize(_ call: Call) -> Bool {
+        guard call.method.streamsRequests else { return calls.authorize(call) }
+        guard calls.denial(of: call) != nil else { return true }
+        calls.end(call, ErrorMapping.rightsChanged)
+        return false
+    }
+
+    private func authorizeManagement(_ call: Call) -> Bool {
+        calls.authorize(call)
+            && (call.caller.isChecked || calls.requireRoot(call, in: .defaultKeyspace))
     }
 
     /// Admits a call for relaying; the node that executes it authenticates it and checks for a leader.
@@ -225,8 +271,8 @@ final class CallDispatcher {
         } catch {
             switch error {
             case .shuttingDown: throw ErrorMapping.stopped
-            case .authenticationRequired, .tenantUnavailable:
-                throw ErrorMapping.status(of: .access(.notLoggedIn))
+            case .authenticationRequired: throw ErrorMapping.notLoggedIn
+            case .tenantUnavailable: throw ErrorMapping.tenantSuspended
             }
         }
     }

@@ -20,6 +20,10 @@ struct CallHead: Sendable {
     var group: GroupID
     var arrivedAt: Instant
     var timeoutNanoseconds: UInt64?
+    var caller: Caller
+
+    /// Whether an isolated node admitted the call by metadata that no leader has confirmed.
+    var isProvisional: Bool
 }
 
 /// The request headers that only some calls need; a session looks them up on demand.

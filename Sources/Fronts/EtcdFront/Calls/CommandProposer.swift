@@ -67,7 +67,7 @@ struct CommandProposer {
     ///
     /// As in etcd, the call fails only once the alarm is raised, so the client's next request sees it.
     func admits(_ call: Call, growth: Int) -> Bool {
-        switch checkQuota(of: call.group, growth: growth, alarmWaiter: call.waiter) {
+        switch checkQuota(of: call, growth: growth, alarmWaiter: call.waiter) {
         case .fits: return true
         case .exceeded: calls.fail(call, KeyspaceError.noSpace)
         case .raisingAlarm: calls.failAtNextCompletion(call)
@@ -78,15 +78,16 @@ struct CommandProposer {
     enum QuotaCheck {
         case fits
 
-        /// The quota is exceeded and the `NOSPACE` alarm is already active.
+        /// The tenant's quota is exceeded, or the keyspace's and the `NOSPACE` alarm is already active.
         case exceeded
 
         /// The quota is exceeded and the alarm has been proposed; the waiter gets its completion.
         case raisingAlarm
     }
 
-    func checkQuota(of group: GroupID, growth: Int, alarmWaiter: Waiter) -> QuotaCheck {
-        let shard = context.shard
+    func checkQuota(of call: Call, growth: Int, alarmWaiter: Waiter) -> QuotaCheck {
+        let (shard, group) = (context.shard, call.group)
+        if growth > 0, !calls.mayGrow(call) { return .exceeded }
         guard growth > 0, let quota = shard.quotaBytes, let machine = shard.keyspace(group),
             machine.keyspace.byteCount + growth > quota
         else { return .fits }

@@ -50,10 +50,12 @@ final class CallForwarder: CallHandler {
         links.onFailure = { [unowned self] in failCalls(on: $0) }
     }
 
-    /// Starts to forward a call that was admitted without authentication.
+    /// Starts to forward a call that was admitted without authorization.
     func begin(_ call: Call, _ metadata: StoredCallMetadata) {
         context.counters.forwardedCalls &+= 1
         var metadata = metadata
+        // The holder trusts this node's verification of a cluster identity's token.
+        if call.caller.isClusterIdentity { metadata.authorization = nil }
         metadata.isTokenInUse = renewToken(of: metadata, in: call.group)
         forwarded.insert(Forwarded(metadata: metadata), for: call.id)
         let cost = Limits.hopOverheadBytes + (metadata.authorization?.count ?? 0)
@@ -145,7 +147,8 @@ final class CallForwarder: CallHandler {
         let open = ForwardedRequest.Open(
             path: call.method.path,
             timeoutNanoseconds: call.request.deadline.map { max($0, now).number - now.number },
-            metadata: state.metadata
+            metadata: state.metadata,
+            caller: call.caller
         )
         link.send(.open(open), of: call)
         for content in state.replay ?? [] { link.send(content, of: call) }

@@ -1,5 +1,7 @@
 internal import Bytes
+internal import Controller
 internal import HTTP2Wire
+internal import Model
 
 // The messages of a link's two streams. Each is the call's number, one byte for the kind and then the
 // kind's fields. The origin chooses the number.
@@ -14,6 +16,9 @@ struct ForwardedRequest: Equatable, Sendable {
         /// The time that is left until the client's deadline.
         var timeoutNanoseconds: UInt64?
         var metadata: StoredCallMetadata
+
+        /// Sent only where authentication is required, which older versions do not support.
+        var caller = Caller()
     }
 
     enum Content: Equatable, Sendable {
@@ -64,7 +69,10 @@ extension ForwardedRequest {
             metadata.certificateName = try reader.optionalBytes()?.text
             metadata.requiresLeader = try reader.flag()
             metadata.isTokenInUse = try reader.flag()
-            content = .open(Open(path: path, timeoutNanoseconds: timeout, metadata: metadata))
+            let caller = reader.remaining > 0 ? try reader.caller() : Caller()
+            content = .open(
+                Open(path: path, timeoutNanoseconds: timeout, metadata: metadata, caller: caller)
+            )
         case .message: content = .message(try reader.slice(reader.remaining))
         case .halfClose: content = .halfClose
         case .credit: content = .credit(Int(clamping: try reader.varint()))
@@ -85,6 +93,7 @@ extension ForwardedRequest {
             writer.optionalBytes(open.metadata.certificateName.map { ByteSlice($0) })
             writer.flag(open.metadata.requiresLeader)
             writer.flag(open.metadata.isTokenInUse)
+            writer.caller(open.caller)
         case .message(let message):
             writer.byte(Kind.message.rawValue)
             writer.slice(message)
@@ -148,5 +157,48 @@ extension ForwardedResponse {
         case .declined: writer.byte(Kind.declined.rawValue)
         }
         return writer.slice
+    }
+}
+
+private enum CredentialKind: UInt8 {
+    case login = 1
+    case keyspaceToken, certificate, password, bearer
+}
+
+extension ByteReader {
+    fileprivate mutating func caller() throws(DecodeError) -> Caller {
+        let (kind, value) = (try enumeration(CredentialKind.self), try varint())
+        let credential: Caller.Credential =
+            switch kind {
+            case .login: .login(triesKeyspaceUsers: value != 0)
+            case .keyspaceToken: .keyspaceToken
+            case .certificate: .certificate
+            case .password: .password(fingerprint: value)
+            case .bearer: .bearer(expiresAt: Int64(bitPattern: value))
+            }
+        let tenant = TenantID(try integer())
+        let identity = Identity(tenant: tenant, user: try optionalBytes()?.text)
+        return Caller(identity: identity, credential: credential, host: try lengthPrefixed().text)
+    }
+}
+
+extension ByteWriter {
+    /// Writes nothing for an unchecked caller.
+    fileprivate mutating func caller(_ caller: Caller) {
+        let kind: CredentialKind
+        var value: UInt64 = 0
+        switch caller.credential {
+        case .unchecked: return
+        case .login(let triesKeyspaceUsers): (kind, value) = (.login, triesKeyspaceUsers ? 1 : 0)
+        case .keyspaceToken: kind = .keyspaceToken
+        case .certificate: kind = .certificate
+        case .password(let fingerprint): (kind, value) = (.password, fingerprint)
+        case .bearer(let expiry): (kind, value) = (.bearer, UInt64(bitPattern: expiry))
+        }
+        byte(kind.rawValue)
+        varint(value)
+        integer(caller.identity.tenant.number)
+        optionalBytes(caller.identity.user.map { ByteSlice($0) })
+        lengthPrefixed(ByteSlice(caller.host))
     }
 }

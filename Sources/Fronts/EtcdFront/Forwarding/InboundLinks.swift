@@ -102,7 +102,9 @@ final class InboundLinks {
     }
 
     private func state(of group: GroupID) -> HolderState {
-        guard !context.admission.isShuttingDown, locator.hasUsableReplica(of: group) else {
+        guard !context.admission.isShuttingDown, context.sync.isTrusted,
+            locator.hasUsableReplica(of: group)
+        else {
             return .draining
         }
         return context.hasLeader(group) ? .serving : .leaderless
@@ -178,7 +180,9 @@ final class InboundLinks {
             method: method,
             group: group,
             arrivedAt: context.moment,
-            timeoutNanoseconds: open.timeoutNanoseconds
+            timeoutNanoseconds: open.timeoutNanoseconds,
+            caller: open.caller,
+            isProvisional: !context.sync.isConfirmed
         )
         guard let id = dispatcher.open(head, open.metadata, from: .peer(link, number)),
             let call = calls[id]

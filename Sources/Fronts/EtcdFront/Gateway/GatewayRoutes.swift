@@ -10,7 +10,7 @@ enum GatewayRoutes {
         return nil
     }
 
-    private static let methods: [String: EtcdMethod] = [
+    static let methods: [String: EtcdMethod] = [
         "kv/range": .range,
         "kv/put": .put,
         "kv/deleterange": .deleteRange,

@@ -1,5 +1,6 @@
 internal import Access
 internal import Bytes
+internal import Controller
 internal import Credentials
 internal import Environment
 internal import EtcdWire
@@ -70,7 +71,7 @@ final class AuthHandler: CallHandler {
             read(call, .role(request.role))
         case .authenticate:
             guard let request: AuthenticateRequest = calls.decode(call, message) else { return }
-            logIn(call, request)
+            selectUsers(call, request)
         default: preconditionFailure("\(call.method) is not an Auth method")
         }
     }
@@ -105,6 +106,9 @@ final class AuthHandler: CallHandler {
     }
 
     private func propose(_ call: Call, _ change: AccessChange, by login: Login) {
+        if let subject = change.change?.subject {
+            calls.audit(call, changing: "\(subject) in \(calls.auditor.keyspace(call.group))")
+        }
         let body = change.encoded
         context.shard.propose(
             .changeAccess,
@@ -187,11 +191,44 @@ final class AuthHandler: CallHandler {
             }
             responses.reply(call, AuthRoleGetResponse(header: header, perm: permissions))
         case .authenticate(let request):
+            if call.caller.isChecked, !access.isEnabled || user(request, call, access) == nil {
+                return ClusterLogin(calls).authenticate(call, request)
+            }
             guard access.isEnabled else { return calls.fail(call, ErrorMapping.authenticationOff) }
             authenticate(call, request, access) { [calls] in
                 calls.fail(call, ErrorMapping.authenticationFailed)
             }
         }
+    }
+
+    /// Where authentication is required, a name that none of the keyspace's users has is a cluster user's.
+    private func selectUsers(_ call: Call, _ request: AuthenticateRequest) {
+        guard case .login(let triesKeyspaceUsers) = call.caller.credential else {
+            return logIn(call, request)
+        }
+        // This shard or node may be behind the one that routed the call.
+        context.sync.refresh { [unowned self] in
+            guard calls.isActive(call) else { return }
+            let access = calls.machine(call)?.keyspace.access
+            let isKnown = access.map { $0.isEnabled && user(request, call, $0) != nil } == true
+            if triesKeyspaceUsers, isKnown || context.hasLeader(call.group) {
+                logIn(call, request)
+            } else {
+                ClusterLogin(calls).authenticate(call, request)
+            }
+        }
+    }
+
+    /// The keyspace's user that a login names; in a tenant's keyspace, the name has the tenant's prefix.
+    private func user(
+        _ request: AuthenticateRequest,
+        _ call: Call,
+        _ access: AccessTable
+    ) -> AccessUser? {
+        let isQualified = call.caller.identity.tenant != .default
+        return access.user(
+            named: isQualified ? TenantName.localName(of: request.name) : request.name
+        )
     }
 
     /// Without a leader, a password that matches this replica is accepted, so that its data can be read.
@@ -212,7 +249,7 @@ final class AuthHandler: CallHandler {
         _ access: AccessTable,
         onMismatch: @escaping () -> Void
     ) {
-        let user = access.user(named: request.name)
+        let user = user(request, call, access)
         let stored = user?.credential.flatMap(SCRAMCredential.init)
         let credential =
             if let stored, isUsable(stored) {
@@ -252,8 +289,30 @@ final class AuthHandler: CallHandler {
         guard let access = calls.machine(call)?.keyspace.access, access.isEnabled else {
             return calls.fail(call, ErrorMapping.authenticationOff)
         }
+        let tenant = call.caller.identity.tenant
+        guard context.access.tenancy[tenant]?.isSuspended == false else {
+            return calls.fail(call, ErrorMapping.tenantSuspended)
+        }
         let token = LoginToken(login: login, issuedAt: context.shard.groupTime(call.group))
-        let text = token.text(signedBy: access.tokenKey)
+        let text = TokenKind.prefix(of: tenant) + token.text(signedBy: access.tokenKey)
         calls.reply(call, AuthenticateResponse(header: calls.header(call), token: text))
+    }
+}
+
+extension AccessChange.Change {
+    /// What the change is about, for the audit log; it names no keys.
+    fileprivate var subject: String {
+        switch self {
+        case .enable, .disable: "authentication"
+        case .addUser(let request): "user \(request.name)"
+        case .deleteUser(let request): "user \(request.name)"
+        case .changePassword(let request): "user \(request.name)"
+        case .grantRole(let request): "role \(request.role) of user \(request.user)"
+        case .revokeRole(let request): "role \(request.role) of user \(request.name)"
+        case .addRole(let request): "role \(request.name)"
+        case .deleteRole(let request): "role \(request.role)"
+        case .grantPermission(let request): "role \(request.name)"
+        case .revokePermission(let request): "role \(request.role)"
+        }
     }
 }

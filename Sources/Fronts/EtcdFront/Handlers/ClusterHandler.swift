@@ -43,7 +43,10 @@ final class ClusterHandler: CallHandler {
 
     /// Records the call's authority, so that the member URLs in its response select the same keyspace.
     func setAuthority(_ authority: String?, of call: Call) {
-        if let host = authority.flatMap(KeyspaceHost.init) { hosts.insert(host, for: call.id) }
+        guard let host = authority.flatMap(KeyspaceHost.init), KeyspaceName.isSound(host.keyspace),
+            host.keyspace != KeyspaceName.ofDefault
+        else { return }
+        hosts.insert(host, for: call.id)
     }
 
     func receive(_ call: Call, _ message: ByteSlice) {
@@ -160,6 +163,7 @@ final class ClusterHandler: CallHandler {
     }
 
     private func propose(_ call: Call, _ record: ClusterRecord, about member: NodeID) {
+        calls.audit(call, changing: "member \(member.hex)")
         changedMembers.insert(member, for: call.id)
         context.shard.propose(record, for: call.waiter)
         context.requestTurn()

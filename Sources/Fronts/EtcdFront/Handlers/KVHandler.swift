@@ -4,6 +4,7 @@ internal import Groups
 internal import Keyspace
 internal import KeyspaceModel
 internal import Model
+internal import Sessions
 
 /// The KV service: ranges, puts, deletions, transactions and compaction.
 final class KVHandler: CallHandler {
@@ -35,12 +36,14 @@ final class KVHandler: CallHandler {
         case .put:
             proposer.propose(call, .put, message) { (request: PutRequest) throws(KeyspaceError) in
                 try Keyspace.check(request)
+                if request.prevKv { try calls.require(.read, call) }
                 return Keyspace.cost(of: request)
             }
         case .deleteRange:
             proposer.propose(call, .deleteRange, message) {
                 (request: DeleteRangeRequest) throws(KeyspaceError) in
                 try Keyspace.check(request)
+                if request.prevKv { try calls.require(.read, call) }
                 return 0
             }
         case .compact:
@@ -80,7 +83,9 @@ final class KVHandler: CallHandler {
     func release(_ call: Call) { pendingReads.remove(call.id) }
 
     private func range(_ call: Call, _ message: ByteSlice) {
-        guard let request: RangeRequest = calls.decode(call, message) else { return }
+        guard let request: RangeRequest = calls.decode(call, message),
+            call.method != .range || calls.charge(call, request.priority, .read)
+        else { return }
         do throws(KeyspaceError) {
             try Keyspace.check(request)
         } catch {
@@ -136,15 +141,20 @@ final class KVHandler: CallHandler {
         }
         do throws(KeyspaceError) {
             try Keyspace.check(request, within: limits)
+            try calls.require(KeyspaceRights(for: request), call)
         } catch {
             return calls.fail(call, error)
         }
         if Keyspace.isReadOnly(request) {
+            guard calls.charge(call, .interactive, .read) else { return }
             if request.isSerializable { return read(call, request) }
             pendingReads.insert(.txn(request), for: call.id)
             return calls.requestRead(call, of: call.group)
         }
-        guard proposer.admits(call, growth: Keyspace.cost(of: request)) else { return }
+        guard calls.mayPropose(call),
+            calls.charge(call, .interactive, .write(byteCount: message.count)),
+            proposer.admits(call, growth: Keyspace.cost(of: request))
+        else { return }
         if limits == .standard || TxnLimits.standard.admits(request) {
             proposer.submit(call, payload)
         } else if let payload = proposer.prepare(call, .largeTxn, message) {
@@ -168,6 +178,13 @@ final class KVHandler: CallHandler {
                 return .failure(ErrorMapping.status(of: error))
             }
         }
+    }
+}
+
+extension RangeRequest {
+    /// A range is bulk work unless it is one key or a small page.
+    fileprivate var priority: RequestPriority {
+        rangeEnd.isEmpty || limit > 0 && limit <= Limits.keysReadOnLoopMax ? .interactive : .bulk
     }
 }
 

@@ -5,7 +5,7 @@ internal import Groups
 internal import KeyspaceModel
 internal import Model
 
-/// The Keyspaces service, which runs on the home shard.
+/// The Keyspaces service, which runs on the home shard and is limited to the caller's tenant.
 ///
 /// A call is answered only after a `KeyspaceSurvey`, so its result then holds on every shard.
 final class KeyspacesHandler: CallHandler {
@@ -28,20 +28,26 @@ final class KeyspacesHandler: CallHandler {
     func receive(_ call: Call, _ message: ByteSlice) {
         switch call.method {
         case .createKeyspace:
-            guard let request: CreateKeyspaceRequest = calls.decode(call, message) else { return }
-            propose(call, .keyspaceCreated(request.name), name: request.name)
+            guard let request: CreateKeyspaceRequest = calls.decode(call, message),
+                let name = authorize(.create, request.name, call)
+            else { return }
+            propose(call, .keyspaceCreated(name))
         case .dropKeyspace:
-            guard let request: DropKeyspaceRequest = calls.decode(call, message) else { return }
-            propose(call, .keyspaceDropped(request.name), name: request.name)
+            guard let request: DropKeyspaceRequest = calls.decode(call, message),
+                let name = authorize(.delete, request.name, call)
+            else { return }
+            propose(call, .keyspaceDropped(name))
         case .createPlacedKeyspace:
             guard let request: CreatePlacedKeyspaceRequest = calls.decode(call, message),
+                let name = authorize(.create, request.name, call),
                 let policy = validate(request.policy ?? KeyspacePolicy(), call)
             else { return }
-            propose(call, .placedKeyspaceCreated(request.name, policy), name: request.name)
+            propose(call, .placedKeyspaceCreated(name, policy))
         case .setKeyspacePolicy:
-            guard let request: SetKeyspacePolicyRequest = calls.decode(call, message) else {
-                return
-            }
+            guard var request: SetKeyspacePolicyRequest = calls.decode(call, message),
+                let name = authorize(.alter, request.name, call)
+            else { return }
+            request.name = name
             amendments.insert(request, for: call.id)
             calls.requestRead(call, of: .control)
         case .listKeyspaces: calls.requestRead(call, of: .control)
@@ -53,17 +59,14 @@ final class KeyspacesHandler: CallHandler {
         switch result {
         case .readable:
             if let request = amendments.remove(call.id) { return amend(call, request) }
-            let keyspaces = context.shard.metadata.map { Array($0.keyspaces) } ?? []
-            KeyspaceSurvey.run(keyspaces, context) { [unowned self] states in
-                let byGroup = Dictionary(states.map { ($0.summary.group, $0.summary) }) { $1 }
-                let summaries = keyspaces.compactMap {
-                    byGroup[$0.group.number]?.withPlacement(of: $0)
-                }
-                responses.reply(call, ListKeyspacesResponse(keyspaces: summaries))
-            }
+            list(call)
         case .metadataChanged(.keyspace(let keyspace)):
+            let name = calls.authority(of: call).visibleName(
+                of: keyspace.name,
+                in: context.access.tenancy
+            )
             KeyspaceSurvey.run([keyspace], context) { [unowned self] states in
-                let summary = states.first?.summary.withPlacement(of: keyspace)
+                let summary = states.first?.summary.with(keyspace, named: name ?? "")
                 calls.reply(call, CreateKeyspaceResponse(keyspace: summary))
             }
         case .metadataChanged(.policyChanged):
@@ -86,6 +89,44 @@ final class KeyspacesHandler: CallHandler {
         policies.remove(call.id)
     }
 
+    /// Returns the keyspace's stored name, or fails the call and returns nil.
+    private func authorize(_ operation: ACLOperation, _ name: String, _ call: Call) -> String? {
+        let (authority, tenancy) = (calls.authority(of: call), context.access.tenancy)
+        let local = tenancy.hasHadTenants ? TenantName.localName(of: name) : name
+        guard KeyspaceName.isSound(local) else {
+            calls.fail(call, ErrorMapping.malformed(name))
+            return nil
+        }
+        calls.audit(call, changing: "keyspace \(name)")
+        // As for Kafka's topics, the right to create in the cluster covers every name.
+        let isAllowed =
+            authority.allows(operation, .keyspace(local))
+            || operation == .create && authority.allows(.create, .cluster)
+        guard isAllowed, let stored = authority.storedName(of: name, in: tenancy) else {
+            calls.fail(call, ErrorMapping.permissionDenied)
+            return nil
+        }
+        return stored
+    }
+
+    private func list(_ call: Call) {
+        let (authority, tenancy) = (calls.authority(of: call), context.access.tenancy)
+        let all = context.shard.metadata.map { Array($0.keyspaces) } ?? []
+        let visible = all.compactMap { record -> (record: KeyspaceRecord, name: String)? in
+            guard let name = authority.visibleName(of: record.name, in: tenancy),
+                authority.allows(.describe, .keyspace(name))
+            else { return nil }
+            return (record, name)
+        }
+        KeyspaceSurvey.run(visible.map(\.record), context) { [unowned self] states in
+            let byGroup = Dictionary(states.map { ($0.summary.group, $0.summary) }) { $1 }
+            let summaries = visible.compactMap {
+                byGroup[$0.record.group.number]?.with($0.record, named: $0.name)
+            }
+            responses.reply(call, ListKeyspacesResponse(keyspaces: summaries))
+        }
+    }
+
     private func amend(_ call: Call, _ request: SetKeyspacePolicyRequest) {
         let current = context.shard.metadata?.keyspace(named: request.name)?.policy
         let given = request.policy ?? KeyspacePolicy()
@@ -95,7 +136,7 @@ final class KeyspacesHandler: CallHandler {
         if request.setLeaderRegion { amended.leaderRegion = given.leaderRegion }
         guard let policy = validate(amended, call) else { return }
         policies.insert(policy, for: call.id)
-        propose(call, .keyspacePolicySet(request.name, policy), name: request.name)
+        propose(call, .keyspacePolicySet(request.name, policy))
     }
 
     /// Returns the policy for a record, or fails the call and returns nil.
@@ -109,18 +150,16 @@ final class KeyspacesHandler: CallHandler {
         }
     }
 
-    private func propose(_ call: Call, _ record: ClusterRecord, name: String) {
-        guard KeyspaceName.isSound(name) else {
-            return calls.fail(call, ErrorMapping.malformed(name))
-        }
+    private func propose(_ call: Call, _ record: ClusterRecord) {
         context.shard.propose(record, for: call.waiter)
         context.requestTurn()
     }
 }
 
 extension KeyspaceSummary {
-    fileprivate func withPlacement(of record: KeyspaceRecord) -> KeyspaceSummary {
+    fileprivate func with(_ record: KeyspaceRecord, named name: String) -> KeyspaceSummary {
         var summary = self
+        summary.name = name
         summary.replicas = record.placed?.replicas.map(\.number) ?? []
         summary.policy = record.policy == PlacementPolicy() ? nil : KeyspacePolicy(record.policy)
         return summary

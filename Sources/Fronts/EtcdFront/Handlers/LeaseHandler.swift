@@ -121,7 +121,10 @@ final class LeaseHandler: CallHandler {
         let lease = LeaseID(request.id)
         do throws(KeyspaceError) {
             _ = try keyspace.permit(for: call.login)
-            if request.keys { try keyspace.authorizeKeys(of: lease, by: call.login) }
+            if request.keys {
+                try calls.require(.read, call)
+                try keyspace.authorizeKeys(of: lease, by: call.login)
+            }
         } catch {
             return calls.fail(call, error)
         }

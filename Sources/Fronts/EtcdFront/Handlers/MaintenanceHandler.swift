@@ -37,6 +37,7 @@ final class MaintenanceHandler: CallHandler {
         case .moveLeader:
             guard let request: MoveLeaderRequest = calls.decode(call, message) else { return }
             let target = NodeID(request.targetID)
+            calls.audit(call, changing: "leader of \(calls.auditor.keyspace(call.group))")
             context.shard.transferLeadership(of: call.group, to: target, for: call.waiter)
             context.requestTurn()
         case .downgrade: downgrade(call, message)
@@ -93,6 +94,7 @@ final class MaintenanceHandler: CallHandler {
         }
         // The state machine does not authorize alarms, because the server raises some itself.
         guard calls.requireRoot(call, in: call.group) else { return }
+        calls.audit(call, changing: "alarms of \(calls.auditor.keyspace(call.group))")
         CommandProposer(calls).propose(call, .alarm, request)
     }
 

@@ -50,9 +50,12 @@ final class OperationsHandler: CallHandler {
                 name: BalancerSettings.enableSetting,
                 value: "\(request.isEnabled)"
             )
+            calls.audit(call, changing: "rebalancing \(request.isEnabled ? "on" : "off")")
             propose(call, .clusterConfigured(ClusterConfigChange(settings: [setting])))
         case .drainNode:
             guard let request: DrainNodeRequest = calls.decode(call, message) else { return }
+            let state = request.isDrained ? "drained" : "undrained"
+            calls.audit(call, changing: "member \(NodeID(request.id).hex) \(state)")
             propose(call, .memberDrained(NodeID(request.id), request.isDrained))
         case .describeUpgrade:
             // The call runs where its keyspace is, because it needs a login there.
@@ -175,6 +178,7 @@ final class OperationsHandler: CallHandler {
                 return calls.fail(call, ErrorMapping.upgradeBlocked(down: down, older: older))
             }
             if !isDryRun {
+                calls.audit(call, changing: "feature level \(status.newestLevel)")
                 let blocking = shard.controlPlane.upgrade.finalize()
                 guard blocking.isEmpty else {
                     let older = blocking.map { image.node($0)?.name ?? $0.hex }

@@ -5,6 +5,7 @@ internal import Groups
 internal import Keyspace
 internal import KeyspaceModel
 internal import Model
+internal import Sessions
 
 /// The Watch service.
 ///
@@ -19,6 +20,9 @@ final class WatchHandler: CallHandler {
 
         /// The writability that was last reported to the hub.
         var isWritable = true
+
+        /// Each watch's share of the caller's quota, by watch ID.
+        var permits: [Int64: QuotaPermit] = [:]
     }
 
     private let calls: ActiveCalls
@@ -96,24 +100,34 @@ final class WatchHandler: CallHandler {
 
     private func create(_ call: Call, _ request: WatchCreateRequest, _ machine: KeyspaceMachine) {
         if let status = authorizationError(call, request, machine) {
-            // Only this watch is rejected; clients log in again based on the reason.
-            let response = WatchResponse(
-                header: calls.header(call),
-                watchID: -1,
-                created: true,
-                canceled: true,
-                cancelReason: status.code.text(status.message)
-            )
-            return calls.send(call, response)
+            calls.auditor.deny(call)
+            return rejectWatch(call, status)
         }
+        let (quotas, identity) = (context.quotas, call.request.identity)
+        guard quotas.check(identity, .interactive, .read) == .admitted,
+            let permit = quotas.acquire(.watch, for: identity)
+        else { return rejectWatch(call, ErrorMapping.throttled) }
         let deliveries = machine.watches.create(request, on: call.watchStream, in: machine.keyspace)
         if let response = deliveries.first?.response, !response.canceled {
+            streams[call.id]?.permits[response.watchID] = permit
             if request.fragment { streams[call.id]?.fragmenting.insert(response.watchID) }
             if request.progressNotify, streams[call.id]?.progressAt == nil {
                 scheduleProgress(of: call, at: nextProgressTime())
             }
         }
         deliver(deliveries)
+    }
+
+    /// Rejects one watch and keeps the stream; clients log in again based on the reason.
+    private func rejectWatch(_ call: Call, _ status: GRPCStatus) {
+        let response = WatchResponse(
+            header: calls.header(call),
+            watchID: -1,
+            created: true,
+            canceled: true,
+            cancelReason: status.code.text(status.message)
+        )
+        calls.send(call, response)
     }
 
     private func authorizationError(
@@ -149,6 +163,9 @@ final class WatchHandler: CallHandler {
         }
         guard calls.mayRead(response.events, call) else {
             return calls.end(call, ErrorMapping.rightsChanged)
+        }
+        if response.canceled, !response.created {
+            streams[call.id]?.permits[response.watchID] = nil
         }
         var response = response
         // As in etcd, the response to a watch of a compacted revision has revision zero.

@@ -1,6 +1,10 @@
+internal import Bytes
+internal import Controller
+internal import Environment
 internal import Groups
 internal import Keyspace
 internal import Model
+internal import Sessions
 internal import Telemetry
 
 /// Serves the monitoring endpoints.
@@ -19,17 +23,30 @@ final class ProbeHandler {
 
     private let context: ShardContext
     private let keyspaces: KeyspaceResolver
+    private let identifier: CallerIdentifier
     private let inspector: KeyspaceInspector
     private var pending = SlotTable<PendingCheck>()
 
-    init(_ context: ShardContext, _ keyspaces: KeyspaceResolver, _ inspector: KeyspaceInspector) {
+    init(
+        _ context: ShardContext,
+        _ keyspaces: KeyspaceResolver,
+        _ identifier: CallerIdentifier,
+        _ inspector: KeyspaceInspector
+    ) {
+        self.identifier = identifier
         self.inspector = inspector
         self.context = context
         self.keyspaces = keyspaces
     }
 
     /// Calls `reply` exactly once on this shard, possibly before returning.
-    func respond(to request: ProbeRequest, reply: @escaping (ProbeResponse) -> Void) {
+    ///
+    /// `client` is nil on the HTTP port, whose routes are open to everyone that can reach it.
+    func respond(
+        to request: ProbeRequest,
+        from client: ProbeClient?,
+        reply: @escaping (ProbeResponse) -> Void
+    ) {
         let route = ProbeRoute(method: request.method, target: RequestTarget(request.target))
         let metadata: RequestMetadata
         do throws(HTTP1RequestError) {
@@ -37,6 +54,69 @@ final class ProbeHandler {
         } catch {
             return reply(error.response)
         }
+        guard let client, route.policy == .monitoring else {
+            return serve(route, metadata, reply: reply)
+        }
+        authorize(client, metadata) { [unowned self] failure in
+            if let failure { reply(failure) } else { serve(route, metadata, reply: reply) }
+        }
+    }
+
+    /// Calls `completion` with the response that rejects the client, or with nil if it may monitor the node.
+    private func authorize(
+        _ client: ProbeClient,
+        _ metadata: RequestMetadata,
+        completion: @escaping (ProbeResponse?) -> Void
+    ) {
+        context.sync.awaitTrust(requiresLeader: false) { [unowned self] failure in
+            guard failure == nil, context.access.isRequired else {
+                return completion(failure.map(ProbeResponse.init))
+            }
+            let credentials = StoredCallMetadata(
+                authorization: metadata.authorization.map { ByteSlice($0) },
+                certificateName: client.certificateName
+            )
+            identifier.identify(credentials, host: client.host) { [unowned self] result in
+                completion(rejection(of: result, host: client.host))
+            }
+        }
+    }
+
+    private func rejection(of result: Result<Caller, GRPCStatus>, host: String) -> ProbeResponse? {
+        if case .failure(let status) = result, !status.isDenial { return ProbeResponse(status) }
+        let caller = (try? result.get()) ?? Caller(host: host)
+        let isValid =
+            caller.isClusterIdentity && !context.hasExpired(caller)
+            && context.access.grant(of: caller, in: .defaultKeyspace).failure == nil
+        if isValid, caller.identity.tenant == .default,
+            context.access.tenancy.allows(caller.identity, from: host, .describe, .cluster)
+        {
+            return nil
+        }
+        let event = AuditEvent(
+            time: context.wallClock.milliseconds,
+            identity: caller.identity,
+            host: host,
+            api: .http,
+            action: "GET /metrics",
+            resource: "cluster",
+            outcome: .denied
+        )
+        context.auditQueue.record(event)
+        guard !isValid else { return ProbeResponse(ErrorMapping.permissionDenied) }
+        var response = ProbeResponse(
+            status: 401,
+            body: "martlet: send a client certificate or a token, or use the --http port\n"
+        )
+        response.headers.append(("WWW-Authenticate", "Bearer"))
+        return response
+    }
+
+    private func serve(
+        _ route: ProbeRoute,
+        _ metadata: RequestMetadata,
+        reply: @escaping (ProbeResponse) -> Void
+    ) {
         guard route != .metrics else {
             return context.collectMetrics { page in
                 let body = String(decoding: page.bytes, as: UTF8.self)
@@ -44,7 +124,10 @@ final class ProbeHandler {
             }
         }
         keyspaces.resolve(route.isPerKeyspace ? metadata.selectedKeyspace : nil) { [context] in
-            switch $0 {
+            // Where authentication is required, the response must not reveal which keyspaces exist.
+            switch context.access.isRequired
+                ? $0.flatMapError({ _ in .success(.defaultKeyspace) }) : $0
+            {
             case .success(let group):
                 context.ask(
                     context.owner(of: group),

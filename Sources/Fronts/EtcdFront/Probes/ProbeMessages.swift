@@ -16,6 +16,12 @@ public struct ProbeRequest: Sendable {
     }
 }
 
+/// The client of a request on the etcd port, where it can authenticate.
+struct ProbeClient {
+    var host: String
+    var certificateName: String?
+}
+
 /// A complete HTTP response; its sender adds `Content-Length`, and omits the body for `HEAD`.
 public struct ProbeResponse: Sendable {
     enum ContentType: String {

@@ -68,6 +68,21 @@ enum ProbeRoute: Equatable {
         )
     }
 
+    /// Who may use a route of the etcd port in a cluster that requires authentication.
+    enum Policy {
+        case open
+
+        /// Identities of the default tenant that may describe the cluster.
+        case monitoring
+    }
+
+    var policy: Policy {
+        switch self {
+        case .version, .health, .probe, .notFound, .methodNotAllowed: .open
+        case .metrics: .monitoring
+        }
+    }
+
     /// Whether the answer describes one keyspace and not the whole node.
     var isPerKeyspace: Bool {
         switch self {

@@ -161,7 +161,7 @@ final class RecipeRunner {
     ) {
         let waiter = Self.waiter(of: id)
         switch CommandProposer(calls).checkQuota(
-            of: call.group,
+            of: call,
             growth: growth,
             alarmWaiter: waiter
         )

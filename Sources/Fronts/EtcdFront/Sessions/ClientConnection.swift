@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import EtcdWire
 internal import HTTP2Wire
 internal import Model
@@ -9,7 +10,7 @@ internal import Sessions
 /// Every method does nothing for a call that has ended.
 final class ClientConnection: FlushableSession {
     private enum Route {
-        /// The call's keyspace is being resolved, so it has no executing half yet.
+        /// The call's caller and keyspace are being resolved, so it has no executing half yet.
         case resolving
         case local(SlotID)
         case remote(ShardID)
@@ -39,6 +40,16 @@ final class ClientConnection: FlushableSession {
     private var transport: (any CallTransport)?
     private var entries = SlotTable<Entry>()
     private var recipeCount = 0
+    private var permits = ConnectionPermits()
+
+    /// The client's IP address.
+    private(set) var host = ""
+
+    /// Until this time, calls are denied without first bringing the metadata up to date.
+    private var nextRefresh = Instant.zero
+
+    /// The `Authenticate` calls that wait for their request, which names the tenant.
+    private var logins = SlotMap<(query: CallQuery, metadata: StoredCallMetadata)>()
 
     /// The readers of calls whose messages arrive in parts.
     private var readers = SlotMap<GRPCMessageReader>()
@@ -59,8 +70,9 @@ final class ClientConnection: FlushableSession {
     }
 
     /// Registers the connection; false if the node is shutting down or has too many.
-    func open(_ transport: any CallTransport) -> Bool {
+    func open(_ transport: any CallTransport, host: String?) -> Bool {
         precondition(id == nil, "the connection is already open")
+        self.host = host ?? ""
         id = context.admission.isShuttingDown ? nil : registry.insert(self)
         if id != nil { self.transport = transport }
         return id != nil
@@ -71,6 +83,7 @@ final class ClientConnection: FlushableSession {
         guard let id else { return }
         cancelAll()
         transport = nil
+        permits = ConnectionPermits()
         self.id = nil
         registry.remove(id)
     }
@@ -99,10 +112,17 @@ extension ClientConnection {
         timeoutNanoseconds: UInt64?,
         _ metadata: some CallMetadata
     ) -> SlotID? {
-        let group: GroupID?
+        let query = CallQuery(
+            method: method,
+            keyspace: keyspace,
+            host: host,
+            timeoutNanoseconds: timeoutNanoseconds,
+            refreshesMetadata: context.now >= nextRefresh
+        )
+        let target: CallTarget?
         do throws(GRPCStatus) {
             try checkAvailability(of: method)
-            group = try front.keyspaces.lookUp(keyspace)
+            target = try front.resolver.lookUp(query, metadata)
         } catch {
             reject(method, on: stream, error)
             return nil
@@ -110,17 +130,17 @@ extension ClientConnection {
         context.counters.noteStart(method)
         if method.runsRecipe { recipeCount += 1 }
         let call = entries.insert(Entry(stream: stream, method: method, begun: context.moment))
-        if let group {
-            route(call, to: group, timeoutNanoseconds: timeoutNanoseconds, metadata)
+        if let target {
+            route(call, to: target, query, metadata)
+        } else if method == .authenticate {
+            logins.insert((query, StoredCallMetadata(metadata, for: method)), for: call)
         } else {
             let stored = StoredCallMetadata(metadata, for: method)
-            front.keyspaces.resolve(keyspace) { [self] result in
-                switch result {
-                case .success(let group):
-                    route(call, to: group, timeoutNanoseconds: timeoutNanoseconds, stored)
-                    forwardHeldRequests(of: call)
-                case .failure(let status): end(call, status)
+            front.resolver.resolve(query, stored) { [self] result in
+                if query.refreshesMetadata {
+                    nextRefresh = context.now + Limits.metadataRefreshNanoseconds
                 }
+                resume(call, result, query, stored)
             }
         }
         return entries.contains(call) ? call : nil
@@ -215,22 +235,48 @@ extension ClientConnection {
         }
     }
 
+    /// Continues a call whose caller and keyspace had to be resolved asynchronously.
+    private func resume(
+        _ call: SlotID,
+        _ result: Result<CallTarget, GRPCStatus>,
+        _ query: CallQuery,
+        _ metadata: StoredCallMetadata
+    ) {
+        switch result {
+        case .success(let target):
+            route(call, to: target, query, metadata)
+            forwardHeldRequests(of: call)
+        case .failure(let status): end(call, status)
+        }
+    }
+
     /// Opens the executing half of a call: directly on this shard, or by a message to another.
     private func route(
         _ call: SlotID,
-        to group: GroupID,
-        timeoutNanoseconds: UInt64?,
+        to resolved: CallTarget,
+        _ query: CallQuery,
         _ metadata: some CallMetadata
     ) {
         guard let entry = entries[call] else { return }
-        if entry.method.family == .kafkaUsers, group != .defaultKeyspace {
+        let (group, caller) = (resolved.group, resolved.caller)
+        if entry.method.family == .kafkaUsers,
+            (query.keyspace ?? KeyspaceName.ofDefault) != KeyspaceName.ofDefault
+        {
             return end(call, ErrorMapping.kafkaUsersInKeyspace)
+        }
+        // Administration needs no permit, so that an admin can always raise the quota.
+        if entry.method.policy.selectsKeyspace,
+            !permits.acquire(for: caller.identity, by: call, from: context.quotas)
+        {
+            return end(call, ErrorMapping.throttled)
         }
         let head = CallHead(
             method: entry.method,
             group: group,
             arrivedAt: entry.begun,
-            timeoutNanoseconds: timeoutNanoseconds
+            timeoutNanoseconds: query.timeoutNanoseconds,
+            caller: caller,
+            isProvisional: !context.sync.isConfirmed
         )
         let target = entry.method.runsOnHomeShard ? .home : context.owner(of: group)
         guard target == context.router.shard else {
@@ -256,6 +302,12 @@ extension ClientConnection {
             heldRequests.insert(held, for: call)
             bufferedBytes += message.count + Limits.hopOverheadBytes
             enforceBufferLimits(call)
+            guard let (query, metadata) = logins.remove(call) else { return }
+            front.resolver.resolveLogin(
+                query,
+                request: held[0],
+                requiresLeader: metadata.requiresLeader
+            ) { [self] in resume(call, $0, query, metadata) }
         }
     }
 
@@ -401,6 +453,11 @@ extension ClientConnection {
 
     func end(_ call: SlotID, _ status: GRPCStatus) {
         guard let entry = remove(call, status.code) else { return }
+        if status.message == ErrorMapping.invalidToken.message
+            || status.message == ErrorMapping.permissionDenied.message
+        {
+            permits.release(acquiredBy: call)
+        }
         transport?.end(entry.stream, status)
         scheduleFlush()
     }
@@ -412,6 +469,7 @@ extension ClientConnection {
         if let reader = readers.remove(call) { bufferedBytes -= reader.bufferedBytes }
         if !heldRequests.isEmpty { _ = takeHeldRequests(of: call) }
         if entry.method.runsRecipe { recipeCount -= 1 }
+        logins.remove(call)
         return entry
     }
 }

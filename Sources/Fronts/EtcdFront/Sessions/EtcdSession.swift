@@ -58,7 +58,7 @@ public final class EtcdSession: ProtocolSession {
     public var acceptsInput: Bool { phase != .serving || channel?.isWritable == true }
 
     public func channelOpened(_ channel: any SessionChannel) {
-        guard connection.open(self) else { return channel.close() }
+        guard connection.open(self, host: channel.peer?.host) else { return channel.close() }
         self.channel = channel
         restartCloseTimeout()
     }

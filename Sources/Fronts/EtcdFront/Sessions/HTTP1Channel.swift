@@ -2,6 +2,8 @@
 ///
 /// The members that `SessionChannel` also has follow its contracts.
 public protocol HTTP1Channel: AnyObject {
+    /// The client's IP address, or nil if it has none.
+    var peerHost: String? { get }
     var certificateName: String? { get }
     var isWritable: Bool { get }
 

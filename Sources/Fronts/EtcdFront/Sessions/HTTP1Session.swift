@@ -63,7 +63,7 @@ public final class HTTP1Session {
     }
 
     public func channelOpened(_ channel: any HTTP1Channel) {
-        guard connection.open(self) else { return channel.close() }
+        guard connection.open(self, host: channel.peerHost) else { return channel.close() }
         self.channel = channel
         closeAt = context.now + Limits.http1IdleNanosecondsMax
     }
@@ -174,7 +174,13 @@ public final class HTTP1Session {
         guard let method = GatewayRoutes.method(of: RequestTarget(request.head.target).path)
         else {
             state = .probing
-            return front.probe(request.head) { [self] in respond(to: request, with: $0) }
+            let client = ProbeClient(
+                host: connection.host,
+                certificateName: channel.certificateName
+            )
+            return front.probes.respond(to: request.head, from: client) { [self] in
+                respond(to: request, with: $0)
+            }
         }
         guard request.head.method == "POST" else {
             state = .probing

@@ -1,0 +1,122 @@
+internal import Controller
+internal import Groups
+internal import Model
+
+/// One shard's copy of the tenants and cluster users, with a cache of what they allow each caller.
+final class AccessControl {
+    /// What a caller may do according to the current metadata.
+    struct Grant {
+        /// Why the caller may do nothing at all.
+        var failure: GRPCStatus?
+
+        /// The ACLs' rights in the keyspace; empty unless the caller is a cluster identity.
+        var rights: KeyspaceRights = []
+        var isTenantAdmin = false
+    }
+
+    private struct Key: Hashable {
+        var group: GroupID
+        var caller: Caller
+    }
+
+    private let shard: Shard
+    private var metadataVersion: UInt64?
+    private var currentTenancy = Tenancy()
+    private var currentUsers = UserTable()
+    private var changeCount: UInt64 = 0
+    private var grants: [Key: Grant] = [:]
+    private var lastGrant: (key: Key, grant: Grant)?
+
+    init(_ shard: Shard) { self.shard = shard }
+
+    /// Whether the cluster requires authentication.
+    var isRequired: Bool {
+        refresh()
+        return currentTenancy.requiresAuthentication
+    }
+
+    var tenancy: Tenancy {
+        refresh()
+        return currentTenancy
+    }
+
+    var users: UserTable {
+        refresh()
+        return currentUsers
+    }
+
+    /// Increases with every change of the tenants or the users.
+    var generation: UInt64 {
+        refresh()
+        return changeCount
+    }
+
+    /// Evaluates a caller in a keyspace; it does not allocate if neither is new.
+    func grant(of caller: Caller, in group: GroupID) -> Grant {
+        refresh()
+        let key = Key(group: group, caller: caller)
+        if let lastGrant, lastGrant.key == key { return lastGrant.grant }
+        guard let grant = grants[key] ?? evaluate(key) else {
+            return Grant(failure: ErrorMapping.keyspaceGone)
+        }
+        lastGrant = (key, grant)
+        return grant
+    }
+
+    /// Nil if this shard does not know the keyspace, which may change without a new generation.
+    private func evaluate(_ key: Key) -> Grant? {
+        let caller = key.caller
+        var grant = Grant(failure: failure(of: caller))
+        if grant.failure == nil, caller.isClusterIdentity {
+            let stored =
+                key.group == .defaultKeyspace
+                ? KeyspaceName.ofDefault : shard.metadata?.keyspace(of: key.group)?.name
+            guard let stored else { return nil }
+            let permissions = Permissions(
+                of: caller.identity,
+                from: caller.host,
+                in: currentTenancy
+            )
+            grant.isTenantAdmin = permissions.isTenantAdmin
+            if let name = currentTenancy[caller.identity.tenant]?.localName(of: stored) {
+                grant.rights = KeyspaceRights(permissions, keyspace: name)
+            }
+        }
+        if grants.count >= Limits.cachedCallersMax { grants = [:] }
+        grants[key] = grant
+        return grant
+    }
+
+    private func failure(of caller: Caller) -> GRPCStatus? {
+        guard let tenant = currentTenancy[caller.identity.tenant] else {
+            return ErrorMapping.rejection(of: caller)
+        }
+        if case .password(let fingerprint) = caller.credential {
+            let user = caller.identity.user.flatMap { currentUsers[tenant.qualify($0)] }
+            guard user?.fingerprint == fingerprint else { return ErrorMapping.invalidToken }
+        }
+        return tenant.isSuspended ? ErrorMapping.tenantSuspended : nil
+    }
+
+    private func refresh() {
+        guard shard.metadataVersion != metadataVersion, let image = shard.metadata else { return }
+        metadataVersion = shard.metadataVersion
+        guard image.tenancy.version != currentTenancy.version || image.users != currentUsers else {
+            return
+        }
+        (currentTenancy, currentUsers) = (image.tenancy, image.users)
+        changeCount += 1
+        (grants, lastGrant) = ([:], nil)
+    }
+}
+
+extension KeyspaceRights {
+    fileprivate init(_ permissions: Permissions, keyspace name: String) {
+        let resource = ACLResource.keyspace(name)
+        self = []
+        if permissions.allows(.describe, resource) { insert(.describe) }
+        if permissions.allows(.read, resource) { insert(.read) }
+        if permissions.allows(.write, resource) { insert(.write) }
+        if permissions.allows(.alter, resource) { insert(.alter) }
+    }
+}

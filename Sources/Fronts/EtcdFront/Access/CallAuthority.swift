@@ -1,0 +1,43 @@
+internal import Controller
+
+/// What the caller of a management call may administer.
+struct CallAuthority {
+    /// The cluster identity, or a user of the default keyspace; anonymous in a cluster that is open.
+    let identity: Identity
+
+    /// The client's IP address.
+    let host: String
+
+    /// Whether the caller may manage nodes and all tenants.
+    let isClusterAdmin: Bool
+
+    /// Whether the caller may manage its own tenant's users and ACLs; true for a cluster admin.
+    let isTenantAdmin: Bool
+
+    /// Whether the caller has the role root in the default keyspace, and that has authentication enabled.
+    let hasRootRole: Bool
+
+    /// The caller's ACLs; nil if it is not a cluster identity.
+    let permissions: Permissions?
+
+    /// Whether the caller may do this in its own tenant; a cluster admin may do everything.
+    func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
+        isClusterAdmin || permissions?.allows(operation, resource) == true
+    }
+
+    /// The stored name of a user or keyspace that the caller names, which may have its tenant's prefix.
+    ///
+    /// A cluster admin's names are taken as they are. For others, the result is nil if the name has any
+    /// other prefix, whether or not such a tenant exists.
+    func storedName(of name: String, in tenancy: Tenancy) -> String? {
+        guard !isClusterAdmin else { return name }
+        guard let tenant = tenancy[identity.tenant] else { return nil }
+        return tenant.localName(of: name).map(tenant.qualify)
+            ?? (TenantName.split(name) == nil ? tenant.qualify(name) : nil)
+    }
+
+    /// The name by which the caller knows a stored user or keyspace; nil if it is another tenant's.
+    func visibleName(of stored: String, in tenancy: Tenancy) -> String? {
+        isClusterAdmin ? stored : tenancy[identity.tenant]?.localName(of: stored)
+    }
+}

@@ -1,0 +1,137 @@
+internal import Bytes
+internal import Controller
+internal import Environment
+internal import Groups
+internal import Model
+internal import Sessions
+
+/// Identifies callers by token or certificate where authentication is required, on the session's shard.
+///
+/// `AccessControl` decides whether a caller that was identified earlier is still valid.
+final class CallerIdentifier {
+    private struct KnownToken {
+        let identity: Identity
+        let credential: Caller.Credential
+        var usedAt: Instant
+    }
+
+    private let context: ShardContext
+
+    /// The verified tokens that were used on this shard within the token lifetime.
+    private var tokens: [ByteSlice: KnownToken] = [:]
+    private var sweepAt = Instant.zero
+    private var pendingBearerCount = 0
+
+    /// The identities of certificate names as of `generation`; anonymous if the tenant is unknown.
+    private var certificates: [String: Identity] = [:]
+    private var generation: UInt64 = 0
+
+    init(_ context: ShardContext) { self.context = context }
+
+    /// Returns the caller, or nil if `identify` must verify its token; it throws for anonymous callers.
+    ///
+    /// As in etcd, a token takes precedence over a certificate.
+    func lookUp(_ metadata: some CallMetadata, host: String) throws(GRPCStatus) -> Caller? {
+        guard let token = metadata.token, !token.isEmpty else {
+            guard let name = metadata.certificateName else { throw ErrorMapping.notLoggedIn }
+            return Caller(identity: identity(of: name), credential: .certificate, host: host)
+        }
+        let kind = TokenKind(token)
+        if case .keyspace(let tenant, _) = kind {
+            let identity = Identity(tenant: tenant, user: nil)
+            return Caller(identity: identity, credential: .keyspaceToken, host: host)
+        }
+        if let index = tokens.index(forKey: token), isFresh(tokens.values[index]) {
+            tokens.values[index].usedAt = context.now
+            let known = tokens.values[index]
+            return Caller(identity: known.identity, credential: known.credential, host: host)
+        }
+        return kind == .bearer ? nil : try verify(clusterToken: token, host: host)
+    }
+
+    /// Calls `completion` once on this shard, possibly before returning.
+    func identify(
+        _ metadata: StoredCallMetadata,
+        host: String,
+        completion: @escaping (Result<Caller, GRPCStatus>) -> Void
+    ) {
+        do throws(GRPCStatus) {
+            if let caller = try lookUp(metadata, host: host) { return completion(.success(caller)) }
+        } catch {
+            return completion(.failure(error))
+        }
+        guard let token = metadata.token else { preconditionFailure("only tokens are verified") }
+        guard pendingBearerCount < Limits.pendingBearerTokensMax else {
+            return completion(.failure(ErrorMapping.throttled))
+        }
+        pendingBearerCount += 1
+        context.verify(bearerToken: token.text) { [unowned self] result in
+            pendingBearerCount -= 1
+            completion(accept(result, of: token, host: host))
+        }
+    }
+
+    /// Forgets idle tokens, at most once per token lifetime.
+    func tick() {
+        guard context.now >= sweepAt else { return }
+        sweepAt = context.now + Limits.tokenNanoseconds
+        let count = tokens.count
+        tokens = tokens.filter { isFresh($0.value) }
+        context.budgets.tokens.release(count - tokens.count)
+    }
+
+    private func isFresh(_ token: KnownToken) -> Bool {
+        context.now.number - token.usedAt.number <= Limits.tokenNanoseconds
+    }
+
+    private func identity(of certificateName: String) -> Identity {
+        if generation != context.access.generation || certificates.count >= Limits.cachedCallersMax
+        {
+            (certificates, generation) = ([:], context.access.generation)
+        }
+        if let identity = certificates[certificateName] { return identity }
+        let image = UserRecord.isSound(certificateName) ? context.shard.metadata : nil
+        let identity = image?.identity(ofLogin: certificateName) ?? .anonymous
+        certificates[certificateName] = identity
+        return identity
+    }
+
+    private func verify(clusterToken text: ByteSlice, host: String) throws(GRPCStatus) -> Caller {
+        let oldest = context.wallClock.milliseconds - Int64(Limits.tokenNanoseconds / 1_000_000)
+        guard let image = context.shard.metadata, let token = ClusterToken(text, of: image.users),
+            token.issuedAt >= oldest, let user = image.users[token.name],
+            let identity = image.identity(ofLogin: token.name)
+        else { throw ErrorMapping.invalidToken }
+        let credential = Caller.Credential.password(fingerprint: user.fingerprint)
+        return remember(Caller(identity: identity, credential: credential, host: host), by: text)
+    }
+
+    private func accept(
+        _ result: Result<VerifiedToken, TokenError>,
+        of token: ByteSlice,
+        host: String
+    ) -> Result<Caller, GRPCStatus> {
+        if case .failure(.unavailable) = result { return .failure(ErrorMapping.issuerUnavailable) }
+        guard case .success(let claims) = result,
+            let identity = context.shard.metadata?.identity(
+                tenant: claims.tenant,
+                user: claims.user
+            )
+        else { return .failure(ErrorMapping.invalidToken) }
+        let credential = Caller.Credential.bearer(expiresAt: claims.expiresAt)
+        let caller = Caller(identity: identity, credential: credential, host: host)
+        return .success(remember(caller, by: token))
+    }
+
+    /// A token for which there is no room is verified again at its next use.
+    private func remember(_ caller: Caller, by token: ByteSlice) -> Caller {
+        if tokens[token] != nil || context.budgets.tokens.reserve(1) {
+            tokens[token.compacted] = KnownToken(
+                identity: caller.identity,
+                credential: caller.credential,
+                usedAt: context.now
+            )
+        }
+        return caller
+    }
+}

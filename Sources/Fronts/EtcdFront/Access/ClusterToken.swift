@@ -1,0 +1,70 @@
+internal import Bytes
+internal import Controller
+internal import Credentials
+internal import Digests
+internal import Model
+
+/// The token of a cluster user that has logged in with its password.
+///
+///     u.name.time.signature, in hexadecimal digits
+///
+/// The signing key is derived from the cluster's secret and the user's credentials. Every node can
+/// therefore verify the token, and none can once the user is deleted or its password has changed.
+struct ClusterToken: Equatable {
+    static let prefix: ByteSlice = "u."
+
+    /// The user's stored name, such as `acme/alice`.
+    var name: String
+
+    /// In milliseconds since the Unix epoch.
+    var issuedAt: Int64
+
+    init(name: String, issuedAt: Int64) {
+        self.name = name
+        self.issuedAt = issuedAt
+    }
+
+    /// Nil unless the text is a token with a valid signature.
+    init?(_ text: ByteSlice, of users: UserTable) {
+        guard text.count <= Limits.clusterTokenBytesMax else { return nil }
+        let parts = text.text.split(separator: ".", omittingEmptySubsequences: false)
+        guard parts.count == 4, let name = Self.bytes(hex: parts[1]),
+            let time = Int64(parts[2], radix: 16)
+        else { return nil }
+        self.init(name: String(decoding: name, as: UTF8.self), issuedAt: time)
+        // An unknown user's token is signed as well, so that the time taken does not reveal who exists.
+        let isSigned = ByteSlice(self.text(of: users)).isSecretlyEqual(to: text)
+        guard isSigned, users[self.name] != nil else { return nil }
+    }
+
+    func text(of users: UserTable) -> String {
+        let content = "u.\(Self.hex(Array(name.utf8))).\(String(issuedAt, radix: 16))"
+        let key = ByteSlice(users.seed.array + (users[name]?.secret ?? []))
+        let signature = HashAlgorithm.sha256.hmac(of: ByteSlice(content), key: key)
+        return content + "." + Self.hex(signature[0..<Limits.tokenSignatureBytes].array)
+    }
+
+    private static func hex(_ bytes: [UInt8]) -> String {
+        bytes.reduce(into: "") { $0 += String($1 >> 4, radix: 16) + String($1 & 15, radix: 16) }
+    }
+
+    private static func bytes(hex: Substring) -> [UInt8]? {
+        let digits = hex.compactMap(\.hexDigitValue)
+        guard digits.count == hex.utf8.count, digits.count.isMultiple(of: 2) else { return nil }
+        return stride(from: 0, to: digits.count, by: 2).map {
+            UInt8(digits[$0] << 4 | digits[$0 + 1])
+        }
+    }
+}
+
+extension UserRecord {
+    /// A number that changes with the user's credentials, and does not reveal them.
+    var fingerprint: UInt64 {
+        let digest = HashAlgorithm.sha256.digest(of: ByteSlice(secret))
+        return digest[0..<8].array.reduce(0) { $0 << 8 | UInt64($1) }
+    }
+
+    fileprivate var secret: [UInt8] {
+        credentials.flatMap { $0.salt.array + $0.storedKey.array + $0.serverKey.array }
+    }
+}

@@ -1,0 +1,150 @@
+internal import Access
+internal import Controller
+internal import EtcdWire
+internal import Groups
+internal import Keyspace
+internal import KeyspaceModel
+internal import Model
+internal import Sessions
+
+// Authorization and quotas. The keyspace's state machine knows no ACLs, so a cluster identity is authorized
+// here, and its commands then have the server's login.
+extension ActiveCalls {
+    /// Why the call may not go on according to the current metadata; nil if it may.
+    func denial(of call: Call) -> GRPCStatus? {
+        let (caller, policy) = (call.caller, call.method.policy)
+        guard policy != .open else { return nil }
+        if call.isProvisional, context.sync.isCatchingUp { return ErrorMapping.noLeader }
+        guard caller.isChecked == context.access.isRequired else {
+            return ErrorMapping.securityChanged
+        }
+        guard caller.isChecked else { return nil }
+        let grant = context.access.grant(of: caller, in: call.group)
+        if call.login != .server, !isKeyspaceLoginValid(call) { return ErrorMapping.invalidToken }
+        if let failure = grant.failure { return failure }
+        if context.hasExpired(caller) { return ErrorMapping.invalidToken }
+        let isAllowed =
+            switch policy {
+            case .open, .authenticated: true
+            case .keyspace where call.login != .server: true
+            // The role root of the default keyspace administers the cluster.
+            case .keyspace where call.group == .defaultKeyspace && call.method.family == .auth:
+                isClusterAdmin(call)
+            case .keyspace(let needed): grant.rights.isSuperset(of: needed)
+            case .tenant: caller.isClusterIdentity || isClusterAdmin(call)
+            case .cluster: isClusterAdmin(call)
+            }
+        return isAllowed ? nil : ErrorMapping.permissionDenied
+    }
+
+    /// Fails the call and returns false unless its method's policy still admits it.
+    func authorize(_ call: Call) -> Bool {
+        guard let status = denial(of: call) else { return true }
+        fail(call, status)
+        return false
+    }
+
+    /// Throws if the caller is a cluster identity without these rights in the call's keyspace.
+    func require(_ rights: @autoclosure () -> KeyspaceRights, _ call: Call) throws(KeyspaceError) {
+        guard call.login == .server else { return }
+        guard context.access.grant(of: call.caller, in: call.group).rights.isSuperset(of: rights())
+        else { throw .access(.permissionDenied) }
+    }
+
+    /// Fails the call and returns false unless the caller has the role root in `group` or its equivalent.
+    func requireRoot(_ call: Call, in group: GroupID) -> Bool {
+        if call.caller.isChecked, !call.method.policy.selectsKeyspace {
+            if authorize(call), !isClusterAdmin(call) { fail(call, ErrorMapping.permissionDenied) }
+            return isActive(call)
+        }
+        guard let machine = context.shard.keyspace(group) else {
+            fail(call, ErrorMapping.keyspaceGone)
+            return false
+        }
+        do throws(KeyspaceError) {
+            try require(.alter, call)
+            try machine.keyspace.authorizeAll(by: call.login)
+            return true
+        } catch {
+            fail(call, error)
+            return false
+        }
+    }
+
+    /// Whether the caller may still read the keys of these events.
+    func mayRead(_ events: [Event], _ call: Call) -> Bool {
+        guard !events.isEmpty else { return true }
+        guard denial(of: call) == nil else { return false }
+        guard let machine = machine(call), machine.isGuarded else { return true }
+        return (try? machine.keyspace.authorize(events, by: call.login)) != nil
+    }
+
+    /// What the caller of a management call may administer, according to the current metadata.
+    func authority(of call: Call) -> CallAuthority {
+        let caller = call.caller
+        let permissions =
+            caller.isClusterIdentity && context.access.isRequired
+            ? Permissions(of: caller.identity, from: caller.host, in: context.access.tenancy) : nil
+        let isClusterAdmin = isClusterAdmin(call)
+        return CallAuthority(
+            identity: call.request.identity,
+            host: caller.host,
+            isClusterAdmin: isClusterAdmin,
+            isTenantAdmin: isClusterAdmin || permissions?.isTenantAdmin == true,
+            hasRootRole: hasRootRole(call),
+            permissions: permissions
+        )
+    }
+
+    /// Charges a request to its caller's quotas, or ends the call and returns false.
+    func charge(_ call: Call, _ priority: RequestPriority, _ transfer: Transfer) -> Bool {
+        if context.quotas.check(call.request.identity, priority, transfer) == .admitted {
+            return true
+        }
+        end(call, ErrorMapping.throttled)
+        return false
+    }
+
+    /// Fails a provisional write without a leader, which could commit before the metadata has caught up.
+    func mayPropose(_ call: Call) -> Bool {
+        guard call.isProvisional, !context.sync.isConfirmed, !context.hasLeader(call.group) else {
+            return true
+        }
+        fail(call, ErrorMapping.noLeader)
+        return false
+    }
+
+    /// Whether the caller's tenant may store more.
+    func mayGrow(_ call: Call) -> Bool {
+        guard context.quotas.isStorageExceeded(for: call.request.identity) else { return true }
+        context.quotas.noteThrottled(call.request.identity)
+        return false
+    }
+
+    /// Everyone is an admin of a cluster that has neither kind of authentication.
+    private func isClusterAdmin(_ call: Call) -> Bool {
+        let caller = call.caller
+        guard caller.identity.tenant == .default else { return false }
+        guard context.access.isRequired else {
+            let isOpen = context.shard.keyspace(.defaultKeyspace)?.isGuarded == false
+            return !caller.isChecked && (isOpen || hasRootRole(call))
+        }
+        return context.access.grant(of: caller, in: .defaultKeyspace).isTenantAdmin
+            || hasRootRole(call)
+    }
+
+    private func hasRootRole(_ call: Call) -> Bool {
+        guard call.login != .server, call.caller.identity.tenant == .default,
+            let machine = context.shard.keyspace(.defaultKeyspace), machine.isGuarded
+        else { return false }
+        return (try? machine.keyspace.authorizeAll(by: call.login)) != nil
+    }
+
+    /// A keyspace that disables its authentication admits every login, so its users lose their access.
+    private func isKeyspaceLoginValid(_ call: Call) -> Bool {
+        guard let machine = machine(call), machine.isGuarded else { return false }
+        let access = machine.keyspace.access
+        // A user that this replica has not applied yet is authorized when its request executes.
+        return call.login.number > access.revision || access.user(of: call.login) != nil
+    }
+}

@@ -1,0 +1,47 @@
+internal import Access
+internal import Controller
+internal import HTTP2Wire
+
+// Errors of a cluster that requires authentication, and of quotas.
+extension ErrorMapping {
+    static let notLoggedIn = status(of: AccessRefusal.notLoggedIn)
+    static let invalidToken = status(of: AccessRefusal.loginEnded)
+    static let permissionDenied = status(of: AccessRefusal.permissionDenied)
+
+    static let tenantSuspended = GRPCStatus(
+        .permissionDenied,
+        "martlet: the tenant is suspended; ask a cluster admin to resume it"
+    )
+
+    /// The session and the executing half disagree on the requirement; clients retry on `Unavailable`.
+    static let securityChanged = GRPCStatus(
+        .unavailable,
+        "martlet: the cluster's authentication requirement has just changed; retry the request"
+    )
+
+    static let issuerUnavailable = GRPCStatus(
+        .unavailable,
+        "martlet: cannot get the keys of the token's issuer; retry the request"
+    )
+
+    /// A quota is used up or the shard is overloaded; the gateway maps the code to HTTP 429.
+    static let throttled = GRPCStatus(.resourceExhausted, tooManyRequests.message)
+
+    /// The error for a caller whose credential does not identify anyone.
+    static func rejection(of caller: Caller) -> GRPCStatus {
+        switch caller.credential {
+        case .unchecked: notLoggedIn
+        case .login: authenticationFailed
+        case .certificate: permissionDenied
+        case .keyspaceToken, .password, .bearer: invalidToken
+        }
+    }
+}
+
+extension GRPCStatus {
+    /// Whether the call failed authentication or authorization.
+    var isDenial: Bool {
+        code == .permissionDenied || code == .unauthenticated || self == ErrorMapping.notLoggedIn
+            || self == ErrorMapping.authenticationFailed
+    }
+}

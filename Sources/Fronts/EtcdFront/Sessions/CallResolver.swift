@@ -1,0 +1,186 @@
+internal import Bytes
+internal import Controller
+internal import EtcdWire
+internal import Groups
+internal import KeyspaceModel
+internal import Model
+internal import Sessions
+
+/// What a session knows about a call before it has an executing half.
+struct CallQuery {
+    let method: EtcdMethod
+
+    /// The keyspace that the request selects, by its name within the caller's tenant.
+    let keyspace: String?
+
+    /// The client's IP address.
+    let host: String
+    let timeoutNanoseconds: UInt64?
+
+    /// Whether the metadata is brought up to date before the call is denied by it.
+    let refreshesMetadata: Bool
+}
+
+/// The keyspace in which a call executes, and its caller.
+struct CallTarget {
+    var group: GroupID
+    var caller: Caller
+}
+
+/// Identifies the caller of a call, and finds its keyspace among those of the caller's tenant.
+///
+/// A caller that is not authenticated gets the same error whether or not the keyspace exists.
+final class CallResolver {
+    typealias Completion = (Result<CallTarget, GRPCStatus>) -> Void
+
+    private let context: ShardContext
+    private let keyspaces: KeyspaceResolver
+    private let identifier: CallerIdentifier
+
+    init(_ context: ShardContext, _ keyspaces: KeyspaceResolver, _ identifier: CallerIdentifier) {
+        self.context = context
+        self.keyspaces = keyspaces
+        self.identifier = identifier
+    }
+
+    /// The call's target, or nil if `resolve` must find it; that includes most calls that are denied.
+    func lookUp(_ query: CallQuery, _ metadata: some CallMetadata) throws(GRPCStatus) -> CallTarget?
+    {
+        let (policy, unchecked) = (query.method.policy, Caller(host: query.host))
+        guard query.method != .authenticate, context.sync.isTrusted || policy == .open else {
+            return nil
+        }
+        guard context.access.isRequired else {
+            let group = try keyspaces.lookUp(query.keyspace)
+            return group.map { CallTarget(group: $0, caller: unchecked) }
+        }
+        guard policy != .open else { return CallTarget(group: .defaultKeyspace, caller: unchecked) }
+        guard let caller = try? identifier.lookUp(metadata, host: query.host),
+            let group = policy.selectsKeyspace
+                ? try? keyspaces.lookUp(query.keyspace, of: caller.identity.tenant)
+                : .defaultKeyspace
+        else { return nil }
+        let target = CallTarget(group: group, caller: caller)
+        guard denial(of: target, policy) == nil else { return nil }
+        if query.refreshesMetadata, caller.isClusterIdentity, case .keyspace(let needed) = policy,
+            !context.access.grant(of: caller, in: group).rights.isSuperset(of: needed)
+        {
+            return nil
+        }
+        return target
+    }
+
+    /// Calls `completion` once on this shard, possibly before returning.
+    func resolve(
+        _ query: CallQuery,
+        _ metadata: StoredCallMetadata,
+        completion: @escaping Completion
+    ) {
+        guard query.method.policy != .open else { return resolveUnchecked(query, completion) }
+        context.sync.awaitTrust(requiresLeader: metadata.requiresLeader) { [unowned self] in
+            if let failure = $0 { return completion(.failure(failure)) }
+            let isAnonymous = metadata.authorization == nil && metadata.certificateName == nil
+            guard context.access.isRequired, query.refreshesMetadata, !isAnonymous else {
+                return identify(query, metadata, completion)
+            }
+            context.sync.refresh { [unowned self] in identify(query, metadata, completion) }
+        }
+    }
+
+    /// Resolves an `Authenticate` call, whose tenant is the prefix of the user name in its request.
+    func resolveLogin(
+        _ query: CallQuery,
+        request: ByteSlice,
+        requiresLeader: Bool,
+        completion: @escaping Completion
+    ) {
+        context.sync.awaitTrust(requiresLeader: requiresLeader) { [unowned self] in
+            if let failure = $0 { return completion(.failure(failure)) }
+            // Otherwise a lagging node would tell the client that it needs no token.
+            context.sync.refresh { [unowned self] in
+                guard context.access.isRequired else { return resolveUnchecked(query, completion) }
+                let name = (try? AuthenticateRequest(decoding: request))?.name ?? ""
+                let tenant = context.shard.metadata?.identity(ofLogin: name)?.tenant ?? .default
+                keyspaces.resolve(query.keyspace, of: tenant) { result in
+                    let group = try? result.get()
+                    let caller = Caller(
+                        identity: Identity(tenant: tenant, user: nil),
+                        credential: .login(triesKeyspaceUsers: group != nil),
+                        host: query.host
+                    )
+                    completion(
+                        .success(CallTarget(group: group ?? .defaultKeyspace, caller: caller))
+                    )
+                }
+            }
+        }
+    }
+
+    private func resolveUnchecked(_ query: CallQuery, _ completion: @escaping Completion) {
+        keyspaces.resolve(query.keyspace) { result in
+            completion(result.map { CallTarget(group: $0, caller: Caller(host: query.host)) })
+        }
+    }
+
+    private func identify(
+        _ query: CallQuery,
+        _ metadata: StoredCallMetadata,
+        _ completion: @escaping Completion
+    ) {
+        guard context.access.isRequired else { return resolveUnchecked(query, completion) }
+        identifier.identify(metadata, host: query.host) { [unowned self] result in
+            switch result {
+            case .success(let caller): findKeyspace(query, of: caller, completion)
+            case .failure(let status): deny(query, Caller(host: query.host), status, completion)
+            }
+        }
+    }
+
+    private func findKeyspace(
+        _ query: CallQuery,
+        of caller: Caller,
+        _ completion: @escaping Completion
+    ) {
+        let policy = query.method.policy
+        let management = CallTarget(group: .defaultKeyspace, caller: caller)
+        if let status = denial(of: management, policy) {
+            return deny(query, caller, status, completion)
+        }
+        guard policy.selectsKeyspace else { return completion(.success(management)) }
+        keyspaces.resolve(query.keyspace, of: caller.identity.tenant) { [unowned self] result in
+            switch result {
+            case .success(let group): completion(.success(CallTarget(group: group, caller: caller)))
+            case .failure(let status) where caller.isClusterIdentity: completion(.failure(status))
+            case .failure: deny(query, caller, ErrorMapping.rejection(of: caller), completion)
+            }
+        }
+    }
+
+    /// Why the caller can do nothing in any keyspace; the executing half decides the rest.
+    private func denial(of target: CallTarget, _ policy: CallPolicy) -> GRPCStatus? {
+        let caller = target.caller
+        guard caller.isClusterIdentity else {
+            // Of the keyspaces' own users, only those of the cluster's default keyspace can be admins.
+            let isPossible = policy.selectsKeyspace || caller.identity.tenant == .default
+            return isPossible ? nil : ErrorMapping.permissionDenied
+        }
+        if context.hasExpired(caller) { return ErrorMapping.invalidToken }
+        return context.access.grant(of: caller, in: target.group).failure
+    }
+
+    private func deny(
+        _ query: CallQuery,
+        _ caller: Caller,
+        _ status: GRPCStatus,
+        _ completion: Completion
+    ) {
+        if status.isDenial {
+            let name = query.keyspace.flatMap { KeyspaceName.isSound($0) ? $0 : "(invalid)" }
+            let resource =
+                query.method.policy.selectsKeyspace
+                ? "keyspace \(name ?? KeyspaceName.ofDefault)" : "cluster"
+            context.audit(query.method, by: caller, resource: resource, .denied)
+        }
+        completion(.failure(query.method.failure(status)))
+    }
+}
