@@ -27,7 +27,7 @@ extension NodeConfiguration {
     }
 
     /// The protocols that the node serves.
-    var fronts: [FrontFactory] { [etcdFront, kafkaFront] }
+    var fronts: [FrontFactory] { [etcdFront, kafkaFront, meteringFront] }
 
     private var record: NodeRecord {
         let endpoints = listeners(of: .kafka).map {

@@ -4,21 +4,42 @@ import NodeSettings
 import Glibc
 #endif
 
-/// Reads standard input line by line, as it arrives.
+/// Reads standard input or a file line by line, as it arrives.
 struct LineReader {
     private static let readBytes = 256 << 10
 
     private var splitter: LineSplitter
     private var hasEnded = false
+    private var descriptor = STDIN_FILENO
+    private var name = "standard input"
 
     /// `alternative` is the advice for input that is not valid text.
     init(isRaw: Bool = false, alternative: String) {
         splitter = LineSplitter(isRaw: isRaw, alternative: alternative)
     }
 
+    /// Opens a file, which stays open until the process exits; `-` is standard input.
+    init(path: String, alternative: String) throws(CLIError) {
+        self.init(alternative: alternative)
+        guard path != "-" else { return }
+        name = path
+        descriptor = open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw readError }
+    }
+
+    private var readError: CLIError {
+        let cause = String(cString: strerror(errno))
+        return CLIError(
+            failure: "cannot read \(name)",
+            cause: cause,
+            fix: descriptor == STDIN_FILENO
+                ? "redirect a readable file to it" : "check the path: ls -l \(name)"
+        )
+    }
+
     /// Whether `next` would block.
     var wouldBlock: Bool {
-        var input = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
+        var input = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         return !hasEnded && poll(&input, 1, 0) == 0
     }
 
@@ -26,15 +47,9 @@ struct LineReader {
     mutating func next() throws(CLIError) -> [ArraySlice<UInt8>]? {
         while !hasEnded {
             var chunk = [UInt8](repeating: 0, count: Self.readBytes)
-            let count = read(STDIN_FILENO, &chunk, chunk.count)
+            let count = read(descriptor, &chunk, chunk.count)
             if count < 0, errno == EINTR { continue }
-            guard count >= 0 else {
-                throw CLIError(
-                    failure: "cannot read standard input",
-                    cause: String(cString: strerror(errno)),
-                    fix: "redirect a readable file to it"
-                )
-            }
+            guard count >= 0 else { throw readError }
             hasEnded = count == 0
             let lines = try splitter.lines(adding: chunk.prefix(count), isEnd: hasEnded)
             if !lines.isEmpty { return lines }

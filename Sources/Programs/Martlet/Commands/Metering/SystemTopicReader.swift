@@ -1,0 +1,58 @@
+import Bytes
+import Client
+import KafkaWire
+import Model
+import Streams
+
+/// Reads the audit or the usage topic up to its current end.
+struct SystemTopicReader {
+    /// A record is appended after its event, but by the leader's clock, which may be behind by this much.
+    private static let clockSkewMilliseconds: Int64 = 3_600_000
+
+    let topic: String
+    let client: KafkaClient
+
+    /// The offset of the oldest record, or of the first that can concern `time` or later.
+    func start(for time: Int64? = nil) async throws -> Int64 {
+        try await offset(of: time.map { .time(max(0, $0 - Self.clockSkewMilliseconds)) } ?? .start)
+    }
+
+    /// Passes each record's offset and value to `body`, until that returns false.
+    func read(from start: Int64, _ body: (Int64, ByteSlice) throws -> Bool) async throws {
+        let end = try await offset(of: .end)
+        let consumer = KafkaConsumer(
+            client,
+            topic: topic,
+            starts: [0: start],
+            readsUncommitted: true
+        )
+        do {
+            try await consumer.begin()
+            reading: while consumer.positions[0] ?? end < end {
+                for record in try await consumer.next().flatMap(\.records)
+                where record.offset.number < end {
+                    guard try body(record.offset.number, record.value ?? .empty) else {
+                        break reading
+                    }
+                }
+            }
+            await consumer.close()
+        } catch {
+            await consumer.close()
+            throw error
+        }
+    }
+
+    private func offset(of query: Client.OffsetQuery) async throws -> Int64 {
+        do throws(KafkaClientError) {
+            return try await client.offsets(of: query, in: topic, partitions: [0])[0] ?? 0
+        } catch {
+            guard case .refused(.unknownTopicOrPartition, _) = error else { throw error }
+            throw CommandFailure(
+                failure: "there is no topic '\(topic)'",
+                cause: "it is created in the tenant 'default' once authentication is required",
+                fix: "run 'martlet cluster secure', and log in as a user of the tenant 'default'"
+            )
+        }
+    }
+}

@@ -1,0 +1,25 @@
+/// Comma-separated values (RFC 4180) that a spreadsheet opens without running a formula.
+enum CSV {
+    /// One row without its line ending; null is an empty field.
+    static func line(_ cells: [OutputValue]) -> String {
+        cells.map { cell in
+            switch cell {
+            case .null: ""
+            case .text(let text): field(text)
+            case .flag, .number, .decimal: cell.json
+            case .list, .fields: field(cell.json)
+            }
+        }.joined(separator: ",")
+    }
+
+    private static func field(_ text: String) -> String {
+        var bytes = Array(TerminalText.escape(text).utf8)
+        let (quote, first) = (UInt8(ascii: "\""), bytes.first { $0 != UInt8(ascii: " ") })
+        if let first, "=+-@".utf8.contains(first) { bytes.insert(UInt8(ascii: "'"), at: 0) }
+        // Spreadsheets of many locales split at semicolons.
+        if bytes.contains(where: ",;\"".utf8.contains) {
+            bytes = [quote] + bytes.flatMap { $0 == quote ? [quote, quote] : [$0] } + [quote]
+        }
+        return String(decoding: bytes, as: UTF8.self)
+    }
+}

@@ -1,0 +1,12 @@
+import Testing
+
+@testable import Martlet
+
+@Suite struct CSVTests {
+    @Test func textStaysTextInASpreadsheet() {
+        let cells: [OutputValue] = [
+            .text("=1+1"), .text(" @a"), .text("a,\"b\""), .text("a\nb"), .null, .number(-1),
+        ]
+        #expect(CSV.line(cells) == #"'=1+1,' @a,"a,""b""",a\nb,,-1"#)
+    }
+}
