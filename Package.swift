@@ -114,6 +114,13 @@ let modules: [Module] = [
         testUses: ["SystemEnvironment"]
     ),
     Module(
+        name: "Encryption",
+        layer: .host,
+        uses: ["Bytes", "Environment", "Journal"],
+        packages: [crypto],
+        testUses: ["Model", "Segments", "Simulation", "Streams"]
+    ),
+    Module(
         name: "Replication",
         layer: .host,
         uses: ["Bytes", "Environment", "Journal", "Model", "PeerWire", "RaftCore"]
@@ -309,7 +316,7 @@ let modules: [Module] = [
         layer: .programs,
         uses: [
             "Bytes", "Client", "Digests", "HTTPFront", "NodeSettings", "Controller", "Credentials",
-            "Environment",
+            "Encryption", "Environment",
             "EtcdFront", "EtcdHTTP", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
@@ -317,8 +324,8 @@ let modules: [Module] = [
             "YAML",
         ],
         packages: [
-            argumentParser, httpClient, httpTypes, hummingbird, jwtKit, nioCore, nioPosix, nioSSL,
-            x509,
+            argumentParser, httpClient, httpTypes, hummingbird, jwtKit, nioCore, nioHTTP1, nioPosix,
+            nioSSL, x509,
         ]
     ),
     Module(
@@ -359,7 +366,8 @@ let wanted: [String] =
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
-    "Credentials", "Environment", "EtcdFront", "EtcdHTTP", "Metering", "NodeRuntime", "Sessions",
+    "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
+    "NodeRuntime", "Sessions",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
     "Transport",

@@ -197,7 +197,7 @@ extension Journal {
         while let found = try scanner.batch(at: files[place].position, after: last) {
             let position = files[place].position
             do throws(RecoveryGap) {
-                let batch = try decode(found.body)
+                let batch = try decode(found, in: files[place].header)
                 try groups.apply(
                     batch,
                     number: found.header.number,
@@ -239,7 +239,16 @@ extension Journal {
         true
     }
 
-    private func decode(_ body: ByteSlice) throws(RecoveryGap) -> JournalBatch {
+    private func decode(
+        _ found: BatchScanner.Found,
+        in file: FileHeader
+    ) throws(RecoveryGap) -> JournalBatch {
+        guard let body = settings.opened(found, in: file) else {
+            throw RecoveryGap(
+                description: "a batch with a valid checksum cannot be decrypted: "
+                    + "it was modified, or written with another node's keys"
+            )
+        }
         do throws(DecodeError) {
             return try RecordCodec.decode(body)
         } catch {

@@ -135,7 +135,7 @@ public final class Journal<Storage: Disk> {
 
     /// Finds a place for the batch, behind a file's head, and writes it.
     func write(whole encoded: EncodedBatch) throws(StorageError) {
-        let length = BatchHeader.byteCount + encoded.byteCount
+        let length = settings.storedByteCount(of: encoded)
         if let file = files.last, file.position + headLength(of: file) + length > file.size {
             try roll(toHold: length)
         }
@@ -226,11 +226,12 @@ public final class Journal<Storage: Disk> {
     }
 
     private func write(_ unlinked: EncodedBatch) throws(StorageError) {
-        let encoded = RecordCodec.link(unlinked) {
+        let linked = RecordCodec.link(unlinked) {
             lastBatches[$0] ?? (mayLackGroups ? Limits.brokenLink : 0)
         }
         let place = files.count - 1
         let file = files[place]
+        let encoded = settings.sealed(linked, number: nextBatchNumber, in: file.header)
         let header = BatchHeader(
             file: file.header.number,
             number: nextBatchNumber,
@@ -275,7 +276,7 @@ public final class Journal<Storage: Disk> {
         if !files.isEmpty { try sync() }
         let needed =
             FileHeader.byteCount + BatchHeader.aligned(length)
-            + BatchHeader.aligned(BatchHeader.byteCount + carriedBatch.byteCount)
+            + BatchHeader.aligned(settings.storedByteCount(of: carriedBatch))
         files.append(try makeFile(toHold: needed))
         isSpaceShort = false
     }
@@ -305,7 +306,7 @@ public final class Journal<Storage: Disk> {
 
     private func headLength(of file: JournalFile) -> Int {
         guard file.position == FileHeader.byteCount else { return 0 }
-        return BatchHeader.aligned(BatchHeader.byteCount + carriedBatch.byteCount)
+        return BatchHeader.aligned(settings.storedByteCount(of: carriedBatch))
     }
 
     private var carriedBatch: EncodedBatch {

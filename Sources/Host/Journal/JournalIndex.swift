@@ -95,7 +95,8 @@ public struct JournalIndex: Sendable {
             var position = stretch.start
             while position < stretch.end {
                 guard let found = try scanner.batch(at: position, after: LastBatch()),
-                    let batch = try? RecordCodec.decode(found.body)
+                    let records = settings.opened(found, in: file.header),
+                    let batch = try? RecordCodec.decode(records)
                 else {
                     let reason = "a batch changed during recovery"
                     throw .damaged(path: file.path, offset: position, reason: reason)

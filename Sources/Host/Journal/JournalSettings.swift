@@ -11,6 +11,9 @@ public struct JournalSettings: Sendable {
     /// Snapshots up to this length share files, several of a group's in one.
     public var slotBytesMax = Limits.slotBytesMax
 
+    /// Nil for an unencrypted journal; a journal is either encrypted for its whole life or never.
+    public var cipher: (any BatchCipher)?
+
     /// Begins the checksums of new files.
     ///
     /// A random number, so that no client can put into a value

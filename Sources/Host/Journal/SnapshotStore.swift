@@ -161,17 +161,19 @@ public final class SnapshotStore<Storage: Disk> {
         at offset: Int,
         count: Int
     ) throws(StorageError) -> ByteSlice {
-        try attempt { (disk) throws(DiskError) in
+        let (position, wanted) = (
+            descriptor.start + offset, min(count, descriptor.byteCount - offset)
+        )
+        let bytes = try attempt { (disk) throws(DiskError) in
             let file = try disk.open(descriptor.path, .read)
             defer { disk.close(file) }
-            return ByteSlice(
-                try disk.read(
-                    file,
-                    at: descriptor.start + offset,
-                    count: min(count, descriptor.byteCount - offset)
-                )
-            )
+            return try disk.read(file, at: position, count: wanted)
         }
+        // Otherwise the peer would be sent nothing, and request the same offset forever.
+        guard !bytes.isEmpty || wanted <= 0 else {
+            throw .damaged(path: descriptor.path, offset: position, reason: "the file is truncated")
+        }
+        return ByteSlice(bytes)
     }
 
     /// Each chunk in order, checked.

@@ -43,6 +43,7 @@ public struct Setting: Sendable, Hashable {
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, peerVerifyMemberID, kafkaAuth, kafkaSessionLifetime,
         oidcIssuer, oidcAudience, oidcJWKS, oidcRefresh, oidcCA, oidcUserClaim, oidcTenantClaim,
+        encryptionKeyFile, vaultAddress, vaultKey, vaultTokenFile, vaultCA,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
         heartbeat, electionTimeout, shards, memory, recordMemory, diskReserve, usageInterval,
         logLevel, logFormat,
@@ -220,6 +221,32 @@ public struct Setting: Sendable, Hashable {
         "kafka-session-lifetime",
         "duration",
         "How soon Kafka clients must authenticate again, such as 1h. By default never."
+    )
+
+    static let encryptionKeyFile = Setting(
+        "encryption-key-file",
+        "file",
+        "Encrypt the data directory, and wrap its data keys with the 256-bit key in this file."
+    )
+    static let vaultAddress = Setting(
+        "encryption-vault-address",
+        "url",
+        "The Vault server that holds --encryption-vault-key, such as https://vault.example.com:8200."
+    )
+    static let vaultKey = Setting(
+        "encryption-vault-key",
+        "mount/name",
+        "Encrypt the data directory, and wrap its data keys with this Vault transit key."
+    )
+    static let vaultTokenFile = Setting(
+        "encryption-vault-token-file",
+        "file",
+        "A file with the Vault token. By default the token is read from VAULT_TOKEN."
+    )
+    static let vaultCA = Setting(
+        "encryption-vault-ca-file",
+        "file",
+        "PEM CA certificates that sign Vault's certificate. By default the system's."
     )
 
     static let quota = Setting(

@@ -42,6 +42,7 @@ public final class DataDirectory: Sendable {
     ///
     /// Which cluster's it must be depends on what the directory was restored from, if it was.
     /// `forcesNewCluster` admits a directory that its cluster has refused, unless the setting is a leftover.
+    /// `keys` encrypts a new directory, and must match a used one.
     public static func open(
         _ path: String,
         cluster: (_ origin: String?) -> ClusterID,
@@ -51,7 +52,8 @@ public final class DataDirectory: Sendable {
         members: String? = nil,
         kafkaAuth: String? = nil,
         shards request: ShardRequest = .automatic(1),
-        forcesNewCluster: Bool = false
+        forcesNewCluster: Bool = false,
+        keys: DirectoryKeys? = nil
     ) throws(DataDirectoryError) -> DataDirectory {
         // A directory that a node has already used holds acknowledged data, whatever else is in it.
         if let found = ForeignData.find(in: path), try !isUsed(path), try shards(in: path).isEmpty {
@@ -71,7 +73,8 @@ public final class DataDirectory: Sendable {
                 members: members,
                 kafkaAuth: kafkaAuth,
                 request: request,
-                forcesNewCluster: forcesNewCluster
+                forcesNewCluster: forcesNewCluster,
+                keys: keys
             )
             return DataDirectory(identity, path: path, lock: lock)
         } catch {
@@ -254,7 +257,8 @@ public final class DataDirectory: Sendable {
         members: String?,
         kafkaAuth: String?,
         request: ShardRequest,
-        forcesNewCluster: Bool
+        forcesNewCluster: Bool,
+        keys: DirectoryKeys?
     ) throws(DataDirectoryError) -> NodeIdentity {
         let file = "\(path)/node.json"
         var identity = NodeIdentity(cluster: cluster(nil), node: node, name: name, boots: 1)
@@ -275,6 +279,7 @@ public final class DataDirectory: Sendable {
                 throw .refused(path, reason: reason)
             }
             try check(found.shards, against: request, in: path)
+            try DirectoryKeys.check(keys, against: found.dataKey, in: path)
             identity = found
             identity.name = name
             identity.boots = found.boots + 1
@@ -282,7 +287,10 @@ public final class DataDirectory: Sendable {
         } else if try !shards(in: path).isEmpty {
             // Without it nobody knows whose they are, nor how often the node was started.
             throw .identityMissing(file)
+        } else {
+            try keys?.writeKeyring(in: path)
         }
+        identity.dataKey = keys?.active
         // A restored directory has only groups of the home shard before its first start.
         if identity.boots == 1 { identity.shards = ShardLayout(shardCount: request.shardCount) }
         identity.record(members: members)
@@ -310,7 +318,7 @@ public final class DataDirectory: Sendable {
         }
     }
 
-    private static func read(
+    static func read(
         _ file: String,
         in path: String
     ) throws(DataDirectoryError) -> String? {
@@ -416,6 +424,15 @@ public enum DataDirectoryError: Error, Sendable, Equatable {
 
     /// It holds shards, but not this `node.json`.
     case identityMissing(String)
+
+    /// It is encrypted, and the node has no key.
+    case encrypted(String)
+
+    /// It holds unencrypted data, and the node has a key.
+    case notEncrypted(String)
+
+    /// The keyring lacks a data key that the node has used.
+    case dataKeyMissing(String, id: String)
     case inaccessible(String, PathProblem)
     case unusable(String, reason: String)
 }

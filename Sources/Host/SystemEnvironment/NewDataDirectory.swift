@@ -31,10 +31,13 @@ public final class NewDataDirectory: Sendable {
         node: NodeID,
         name: String,
         origin: String,
-        members: String? = nil
+        members: String? = nil,
+        keys: DirectoryKeys? = nil
     ) throws(DataDirectoryError) {
         var identity = NodeIdentity(cluster: cluster, node: node, name: name, boots: 0)
         identity.origin = origin
+        identity.dataKey = keys?.active
+        try keys?.writeKeyring(in: path)
         identity.record(members: members)
         try DataDirectory.write(identity.text, to: "\(path)/node.json", in: path)
     }

@@ -45,8 +45,11 @@ struct NodeIdentity: Equatable {
     var formerClusters: [ClusterID] = []
     var forcedStage: ForcedStage?
 
-    /// The format of the whole data directory; 2 has several shards, which older versions would not open.
-    static let formatNewest: UInt64 = 2
+    /// The ID of the newest data key that the node may have written with; nil if it is not encrypted.
+    var dataKey: String?
+
+    /// The format of the whole data directory; 2 has several shards and 3 is encrypted.
+    static let formatNewest: UInt64 = 3
 
     init(cluster: ClusterID, node: NodeID, name: String, boots: UInt64) {
         self.cluster = cluster
@@ -67,7 +70,7 @@ struct NodeIdentity: Equatable {
     var text: String {
         let hasOneShard = shards.shardCount == 1
         let file = IdentityFile(
-            format: hasOneShard ? 1 : 2,
+            format: dataKey != nil ? 3 : hasOneShard ? 1 : 2,
             cluster: String(cluster.number, radix: 16),
             node: String(node.number, radix: 16),
             name: name,
@@ -81,7 +84,8 @@ struct NodeIdentity: Equatable {
             kafkaAuth: kafkaAuth,
             refused: refusal,
             fenced: formerClusters.isEmpty ? nil : formerClusters.map(\.hex).joined(separator: ","),
-            forced: forcedStage
+            forced: forcedStage,
+            dataKey: dataKey
         )
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
@@ -116,7 +120,11 @@ struct NodeIdentity: Equatable {
             guard let number = UInt64(text, radix: 16) else { return nil }
             formerClusters.append(ClusterID(number))
         }
-        if format == 2 {
+        if format == 3 {
+            guard file.dataKey != nil else { return nil }
+            dataKey = file.dataKey
+        }
+        if format == 2 || format == 3 && file.shards != nil {
             guard let layout = file.shards.flatMap(ShardLayout.init) else { return nil }
             shards = layout
         }
@@ -162,4 +170,5 @@ private struct IdentityFile: Codable {
     var refused: String?
     var fenced: String?
     var forced: ForcedStage?
+    var dataKey: String?
 }

@@ -4,11 +4,13 @@
 """
 
 import os
+import tarfile
 from contextlib import ExitStack
 
 import pytest
 
-from harness import MARTLET, wait_until
+from fixtures import encrypted
+from harness import MARTLET, run, wait_until
 from harness.workloads import JavaPipeline, Keys, package_index, wait_for_progress
 from released import state
 
@@ -20,6 +22,21 @@ def restart(node, binary, loads):
     node.flags = ["--hold-feature-level"] if binary == MARTLET else []
     node.start()
     wait_for_progress(loads, f"with {node} running {binary}")
+
+
+def test_the_release_rejects_an_encrypted_directory(make_cluster):
+    node = make_cluster(1, start=False, binary=os.environ["RELEASED_MARTLET"]).nodes[0]
+    with tarfile.open(encrypted.ARCHIVE) as archive:
+        archive.extractall(node.cluster.folder)
+
+    def files():
+        return {path: path.read_bytes() for path in node.data.rglob("*") if path.is_file()}
+
+    before = files()
+    done = run(*node.command, check=False)
+    assert done.returncode != 0
+    assert "format 3" in done.stderr
+    assert files() == before
 
 
 @pytest.mark.timeout(1800)

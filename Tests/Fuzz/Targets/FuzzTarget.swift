@@ -49,7 +49,8 @@ public struct FuzzTarget: Sendable {
     public static func named(_ name: String) -> FuzzTarget? { all.first { $0.name == name } }
 
     public static let all: [FuzzTarget] =
-        wireTargets + etcdTargets + kafkaTargets + frontTargets + peerTargets + storageTargets
+        encryptionTargets + wireTargets + etcdTargets + kafkaTargets + frontTargets + peerTargets
+        + storageTargets
         + streamTargets + coordinatorTargets + loginTargets + configurationTargets
         + forwardingTargets
 }

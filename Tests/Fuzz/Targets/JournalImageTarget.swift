@@ -97,7 +97,7 @@ private struct JournalStory {
 }
 
 /// Files in memory whose bytes the input may change.
-private final class FuzzDisk: Disk {
+final class FuzzDisk: Disk {
     private final class File {
         var path: String
         var bytes: [UInt8] = []

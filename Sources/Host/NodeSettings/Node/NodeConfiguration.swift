@@ -71,6 +71,9 @@ public struct NodeConfiguration: Sendable {
     /// The cluster's ID from `node.json`, if it takes precedence over the settings.
     private var recordedCluster: ClusterID?
 
+    /// Nil if the data directory is not encrypted.
+    public var wrappingKey: WrappingKeySource?
+
     public var log: LogSettings
 
     /// Logged once at the start.

@@ -33,6 +33,7 @@ extension Settings {
         node.recreatesLostPartitions = try self[.recreateLostPartitions]?.boolean() ?? false
         node.tlsRestrictions = try TLSRestrictions(self)
         node.oidc = try OIDCSettings(self)
+        node.wrappingKey = try wrappingKeySource()
         node.historyRetention = try historyRetention()
         node.progressNanoseconds = try progressNanoseconds()
         node.kafkaSessionNanoseconds =

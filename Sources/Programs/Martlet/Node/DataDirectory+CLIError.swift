@@ -5,7 +5,8 @@ import Telemetry
 extension DataDirectory {
     static func open(
         for configuration: NodeConfiguration,
-        shards: ShardRequest
+        shards: ShardRequest,
+        keys: DirectoryKeys?
     ) throws(CLIError) -> DataDirectory {
         do throws(DataDirectoryError) {
             let directory = try open(
@@ -17,7 +18,8 @@ extension DataDirectory {
                 members: configuration.membersText,
                 kafkaAuth: configuration.inheritedKafkaAuth?.text,
                 shards: shards,
-                forcesNewCluster: configuration.forcesNewCluster
+                forcesNewCluster: configuration.forcesNewCluster,
+                keys: keys
             )
             let log = configuration.log.open(node: configuration.name)
             for warning in directory.warnings { log.tell(warning) }
@@ -142,6 +144,25 @@ extension DataDirectoryError {
                 failure: "\(file) is missing, but the directory holds a node's data",
                 cause: "the file was deleted, or a copy or a restore was incomplete",
                 fix: "copy the whole directory, or repeat the restore into an empty --data-dir"
+            )
+        case .encrypted(let path):
+            CLIError(
+                failure: "\(path) is encrypted, but no key is configured",
+                cause: "neither --encryption-key-file nor --encryption-vault-key is set",
+                fix: "set the key that 'martlet encryption status --data-dir \(path)' shows"
+            )
+        case .notEncrypted(let path):
+            CLIError(
+                failure: "\(path) is not encrypted",
+                cause: "encryption is chosen when a data directory is created",
+                fix: "start without the --encryption-* settings, and replace the node by an "
+                    + "encrypted one; see docs/operations/encryption.md"
+            )
+        case .dataKeyMissing(let path, let id):
+            CLIError(
+                failure: "\(DirectoryKeys.keyringPath(in: path)) lacks data key \(id)",
+                cause: "the file is an older copy, or belongs to another node",
+                fix: "restore this node's current keyring.json, or replace the node"
             )
         case .inaccessible(let path, let problem):
             Self.cannotUse(path, cause: problem.cause, fix: problem.fix(for: path))

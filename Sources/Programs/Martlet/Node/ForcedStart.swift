@@ -1,4 +1,5 @@
 import Controller
+import Encryption
 import Environment
 import Groups
 import Model
@@ -16,6 +17,7 @@ struct ForcedStart {
 
     let configuration: NodeConfiguration
     let directory: DataDirectory
+    let cipher: DataCipher?
     let tls: PeerTLS?
     let log: Log
 
@@ -36,7 +38,7 @@ struct ForcedStart {
     }
 
     private func force(isResuming: Bool) async throws(CLIError) -> NodeConfiguration {
-        let storage = try await NodeStorage.recover(for: configuration, in: directory, log: log)
+        let storage = try await recoverStorage()
         defer { for shard in storage.shards { shard.storage.stop() } }
         let recreates = configuration.recreatesLostPartitions
         let recovery = try plan(.cluster(recreatesLostPartitions: recreates), from: storage)
@@ -69,12 +71,16 @@ struct ForcedStart {
                 + "--force-new-cluster, before members are added: remove it"
         )
         guard !configuration.formerClusters.isEmpty else { return log.tell(ignored) }
-        let storage = try await NodeStorage.recover(for: configuration, in: directory, log: log)
+        let storage = try await recoverStorage()
         defer { for shard in storage.shards { shard.storage.stop() } }
         let recovery = try plan(.lostPartitions, from: storage)
         guard !recovery.report.groups.isEmpty else { return log.tell(ignored) }
         logLosses(in: recovery.report)
         try await write(recovery, to: storage)
+    }
+
+    private func recoverStorage() async throws(CLIError) -> NodeStorage {
+        try await NodeStorage.recover(for: configuration, in: directory, cipher: cipher, log: log)
     }
 
     private func plan(

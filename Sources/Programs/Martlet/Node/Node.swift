@@ -46,20 +46,31 @@ final class Node: Sendable {
         }
         let certificates = try CertificateStore(given, log: log)
         let tokens = try await given.startTokenVerifier(log: log)
+        // Before joining, so that a key that cannot be used changes nothing in the cluster either.
+        let keys = try await UnlockedKeys.forNode(given)
         let given = try await given.admitted(tls: certificates.peer)
         try given.checkMemberID(in: certificates.peer)
         try certificates.use(given.listeners)
         let directory = try DataDirectory.open(
             for: given,
-            shards: given.shardRequest(nodeCount: nodeCount)
+            shards: given.shardRequest(nodeCount: nodeCount),
+            keys: keys?.directoryKeys
         )
+        if let keys { log.tell(keys.logRecord) }
+        let cipher = keys?.cipher
         let configuration = try await ForcedStart(
             configuration: given.completed(origin: directory.origin, joiners: directory.others),
             directory: directory,
+            cipher: cipher,
             tls: certificates.peer,
             log: log
         ).run()
-        let recovered = try await NodeStorage.recover(for: configuration, in: directory, log: log)
+        let recovered = try await NodeStorage.recover(
+            for: configuration,
+            in: directory,
+            cipher: cipher,
+            log: log
+        )
         do {
             let node = try await Node(
                 configuration,

@@ -1,3 +1,4 @@
+import Encryption
 import Groups
 import Model
 import NodeSettings
@@ -19,6 +20,7 @@ struct NodeStorage: Sendable {
     static func recover(
         for configuration: NodeConfiguration,
         in directory: DataDirectory,
+        cipher: DataCipher?,
         log: Log
     ) async throws(CLIError) -> NodeStorage {
         let recorded = ShardMap(directory.shards)
@@ -26,6 +28,7 @@ struct NodeStorage: Sendable {
         let plan = RecoveryPlan(
             configuration: configuration,
             directory: directory,
+            cipher: cipher,
             map: recorded,
             shardCount: count,
             layout: DiskLayout(configuration, shardCount: count),

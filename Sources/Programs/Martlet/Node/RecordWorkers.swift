@@ -1,3 +1,4 @@
+import Encryption
 import Environment
 import Glibc
 import Groups
@@ -10,22 +11,24 @@ import SystemEnvironment
 struct RecordWorkers: Sendable {
     /// The data directory.
     private let root: String
-    private let groupsFolder: String
+    private let shard: ShardID
+    private let cipher: DataCipher?
     private let workers: WorkerPool
     private let cache = SegmentIndexCache()
 
-    init(root: String, shard: ShardID, workers: WorkerPool) {
-        groupsFolder = shard.groupsFolder
+    init(root: String, shard: ShardID, cipher: DataCipher?, workers: WorkerPool) {
+        self.shard = shard
+        self.cipher = cipher
         self.root = root
         self.workers = workers
     }
 
     /// False if as many jobs wait already as may.
     func carryOut(_ read: RecordRead, for mailbox: ShardMailbox) -> Bool {
-        let (root, folder, cache) = (root, groupsFolder, cache)
+        let (root, shard, cipher, cache) = (root, shard, cipher, cache)
         let ticket = workers.submit(.fresh) {
-            let disk = SystemDisk(root: root)
-            let reader = RecordReader(on: disk, in: folder, cache: cache) {
+            let disk = shard.groupsDisk(on: SystemDisk(root: root), cipher: cipher)
+            let reader = RecordReader(on: disk, in: shard.groupsFolder, cache: cache) {
                 Self.modificationTime(of: "\(root)/\($0)")
             }
             mailbox.post(.records(reader.run(read)))

@@ -1,5 +1,6 @@
 import NodeSettings
 import Controller
+import Encryption
 import Environment
 import Groups
 import Journal
@@ -94,7 +95,7 @@ struct RecoveredStorage: Sendable {
         let journal = IOThread<JournalThread<SystemDisk>?>(name: "journal-\(id)", isQuick: true) {
             nil
         }
-        let snapshots = IOThread<SnapshotThread<SystemDisk>?>(name: "snapshots-\(id)") { nil }
+        let snapshots = IOThread<SnapshotThread<GroupsDisk>?>(name: "snapshots-\(id)") { nil }
         let seeds = id == .home ? seeds(of: plan.configuration) : []
         // In parallel, because one waits for the disk while the other decodes.
         async let scanning = journal.open { try scanJournal(of: id, by: plan, into: &$0) }
@@ -145,7 +146,7 @@ struct RecoveredStorage: Sendable {
         let (journal, index) = try Journal.scan(
             on: SystemDisk(root: plan.directory.path),
             in: id.journalFolder,
-            settings: journalSettings(plan.layout, hasPeers: plan.hasPeers)
+            settings: journalSettings(plan)
         )
         try plan.checkJournal(
             of: id,
@@ -162,10 +163,11 @@ struct RecoveredStorage: Sendable {
         of id: ShardID,
         _ seeds: [GroupSeed],
         by plan: RecoveryPlan,
-        into thread: inout SnapshotThread<SystemDisk>?
+        into thread: inout SnapshotThread<GroupsDisk>?
     ) throws -> (LoadedSnapshots, [GroupID]) {
+        let disk = SystemDisk(root: plan.directory.path, floor: plan.layout.segmentFloor)
         let store = try SnapshotStore(
-            on: SystemDisk(root: plan.directory.path, floor: plan.layout.segmentFloor),
+            on: id.groupsDisk(on: disk, cipher: plan.cipher),
             in: id.groupsFolder,
             settings: JournalSettings()
         )
@@ -177,12 +179,13 @@ struct RecoveredStorage: Sendable {
         return (try Recovery.snapshots(of: seeds, in: store, hasPeers: plan.hasPeers), folders)
     }
 
-    private static func journalSettings(_ layout: DiskLayout, hasPeers: Bool) -> JournalSettings {
+    private static func journalSettings(_ plan: RecoveryPlan) -> JournalSettings {
         var settings = JournalSettings()
         // What no client can guess, no client can forge a batch of within a value.
         settings.salt = SystemRandomSource().next()
-        settings.fileBytes = layout.journalFileBytes
-        settings.isRepairable = hasPeers
+        settings.fileBytes = plan.layout.journalFileBytes
+        settings.isRepairable = plan.hasPeers
+        settings.cipher = plan.cipher
         return settings
     }
 

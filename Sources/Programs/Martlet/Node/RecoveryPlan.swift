@@ -1,3 +1,4 @@
+import Encryption
 import Groups
 import Journal
 import Model
@@ -8,6 +9,9 @@ import SystemEnvironment
 struct RecoveryPlan: Sendable {
     let configuration: NodeConfiguration
     let directory: DataDirectory
+
+    /// Nil if the directory is not encrypted.
+    let cipher: DataCipher?
 
     /// The map that the data on disk was written under.
     let map: ShardMap
@@ -66,7 +70,14 @@ struct RecoveryPlan: Sendable {
     }
 }
 
+/// The disk of a shard's snapshots and segments.
+typealias GroupsDisk = EncryptedDisk<SystemDisk>
+
 extension ShardID {
+    func groupsDisk(on disk: SystemDisk, cipher: DataCipher?) -> GroupsDisk {
+        EncryptedDisk(disk, cipher: cipher, journalFolder: journalFolder)
+    }
+
     /// The shard's folders, relative to the data directory.
     var journalFolder: String { "shard-\(self)/journal" }
     var groupsFolder: String { "shard-\(self)/groups" }

@@ -78,7 +78,12 @@ final class ShardHost: Sendable {
                 scheduler: scheduler,
                 storage: ThreadedStorage(
                     storage[id.number],
-                    records: RecordWorkers(root: path, shard: id, workers: workers),
+                    records: RecordWorkers(
+                        root: path,
+                        shard: id,
+                        cipher: storage[id.number].cipher,
+                        workers: workers
+                    ),
                     in: path,
                     mailbox: runtime.mailbox(of: id)
                 ),

@@ -1,3 +1,4 @@
+import Encryption
 import Groups
 import Journal
 import Model
@@ -9,20 +10,24 @@ import Telemetry
 struct StorageThreads: Sendable {
     /// Nil until it is recovered; nothing is submitted before.
     private let journal: IOThread<JournalThread<SystemDisk>?>
-    private let snapshots: IOThread<SnapshotThread<SystemDisk>?>
+    private let snapshots: IOThread<SnapshotThread<GroupsDisk>?>
     private let shard: ShardID
     private let concurrentSaves: Int
     private let watermarks: JournalWatermarks?
 
+    /// Nil if the shard's files are not encrypted.
+    let cipher: DataCipher?
+
     init(
         journal: IOThread<JournalThread<SystemDisk>?>,
-        snapshots: IOThread<SnapshotThread<SystemDisk>?>,
+        snapshots: IOThread<SnapshotThread<GroupsDisk>?>,
         of shard: ShardID,
         plan: RecoveryPlan
     ) {
         self.shard = shard
         concurrentSaves = Descriptors.budget.withShards(plan.shardCount).concurrentSaves
         watermarks = plan.watermarks
+        cipher = plan.cipher
         self.journal = journal
         self.snapshots = snapshots
     }

@@ -1,5 +1,6 @@
 import NodeSettings
 import Bytes
+import Encryption
 import Environment
 import Groups
 import Journal
@@ -63,17 +64,18 @@ struct SavedKeyspace {
     }
 
     /// Creates the data directory of a node that starts with this keyspace.
-    func restore(for configuration: NodeConfiguration) throws(CLIError) {
+    func restore(for configuration: NodeConfiguration, keys: UnlockedKeys?) throws(CLIError) {
         let path = configuration.dataDirectory
         do throws(DataDirectoryError) {
             let directory = try NewDataDirectory.make(path)
-            try writeSnapshot(for: configuration)
+            try writeSnapshot(for: configuration, cipher: keys?.cipher)
             try directory.belong(
                 to: configuration.cluster(from: origin),
                 node: configuration.id,
                 name: configuration.name,
                 origin: origin,
-                members: configuration.membersText
+                members: configuration.membersText,
+                keys: keys?.directoryKeys
             )
         } catch {
             throw error.complaint
@@ -81,12 +83,13 @@ struct SavedKeyspace {
     }
 
     private func writeSnapshot(
-        for configuration: NodeConfiguration
+        for configuration: NodeConfiguration,
+        cipher: DataCipher?
     ) throws(DataDirectoryError) {
         let path = configuration.dataDirectory
         do throws(StorageError) {
             let store = try SnapshotStore(
-                on: SystemDisk(root: path),
+                on: ShardID.home.groupsDisk(on: SystemDisk(root: path), cipher: cipher),
                 in: ShardID.home.groupsFolder,
                 settings: JournalSettings()
             )

@@ -136,6 +136,7 @@ struct Snapshot: AsyncParsableCommand {
         var cluster: String?
 
         @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Encryption") var encryption: WrappingKeyOptions
 
         func run() async throws {
             var flags = name == nil && cluster == nil ? ["--dev"] : []
@@ -143,10 +144,15 @@ struct Snapshot: AsyncParsableCommand {
                 if let value { flags.append("--\(flag)=\(value)") }
             }
             let configuration = try Settings(flags: flags).nodeConfiguration()
+            let source = try encryption.source()
             let saved = try await Snapshot.load(file)
             do {
-                try await Progress.during("writing \(dataDir)") {
-                    try saved.restore(for: configuration)
+                var keys: UnlockedKeys?
+                if let source {
+                    keys = try await .create(wrappedBy: WrappingKey(source, dataDirectory: dataDir))
+                }
+                try await Progress.during("writing \(dataDir)") { [keys] in
+                    try saved.restore(for: configuration, keys: keys)
                 }
             } catch let error as CLIError {
                 throw CommandFailure(error)

@@ -1,0 +1,32 @@
+internal import Bytes
+
+/// Reads a list of slices as one sequence of bytes.
+struct SliceReader {
+    private var slices: ArraySlice<ByteSlice>
+
+    /// The bytes of the first slice that have been taken.
+    private var position = 0
+    private(set) var remaining: Int
+
+    init(_ slices: [ByteSlice]) {
+        self.slices = slices[...]
+        remaining = slices.reduce(0) { $0 + $1.count }
+    }
+
+    /// Returns a contiguous copy of the next `limit` bytes, or of all that remain.
+    mutating func take(upTo limit: Int) -> [UInt8] {
+        let count = min(limit, remaining)
+        var writer = ByteWriter(capacity: count)
+        while writer.count < count, let slice = slices.first {
+            let end = min(slice.count, position + count - writer.count)
+            writer.slice(slice[position..<end])
+            position = end
+            if end == slice.count {
+                slices.removeFirst()
+                position = 0
+            }
+        }
+        remaining -= count
+        return writer.bytes
+    }
+}
