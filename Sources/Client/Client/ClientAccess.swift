@@ -11,6 +11,15 @@ public struct ClientAccess: Sendable {
     /// Nil for anonymous access.
     public var user: User?
 
+    /// An OIDC token that is sent instead of a user's password.
+    public var token: BearerToken?
+
+    public struct BearerToken: Sendable {
+        public var text: String
+
+        public init(_ text: String) { self.text = text }
+    }
+
     public struct User: Sendable {
         public var name: String
         public var password: String
@@ -21,14 +30,25 @@ public struct ClientAccess: Sendable {
         }
     }
 
-    public init(timeoutSeconds: Int64 = 5, tls: NIOSSLContext? = nil, user: User? = nil) {
+    public init(
+        timeoutSeconds: Int64 = 5,
+        tls: NIOSSLContext? = nil,
+        user: User? = nil,
+        token: BearerToken? = nil
+    ) {
         self.timeoutSeconds = timeoutSeconds
         self.tls = tls
         self.user = user
+        self.token = token
     }
 }
 
 /// Keeps the password out of logs.
 extension ClientAccess.User: CustomStringConvertible {
     public var description: String { "user \(name)" }
+}
+
+/// Keeps the token out of logs.
+extension ClientAccess.BearerToken: CustomStringConvertible {
+    public var description: String { "bearer token" }
 }

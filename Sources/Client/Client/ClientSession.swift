@@ -46,7 +46,11 @@ final class ClientSession: ChannelInboundHandler, ChannelOutboundHandler {
     /// By which the server knows the user; none until somebody has logged in.
     var token: ByteSlice?
 
-    init(authority: String, keyspace: String? = nil) {
+    private let authorization: [HeaderField]
+
+    init(authority: String, keyspace: String? = nil, bearer: ClientAccess.BearerToken? = nil) {
+        authorization =
+            bearer.map { [HeaderField("authorization", ByteSlice("Bearer " + $0.text))] } ?? []
         self.authority = ByteSlice(authority)
         fields = keyspace.map { [HeaderField("martlet-keyspace", ByteSlice($0))] } ?? []
     }
@@ -118,7 +122,7 @@ final class ClientSession: ChannelInboundHandler, ChannelOutboundHandler {
         }
         var request = OutgoingRequest(path: ByteSlice(method.path), authority: authority)
         request.fields = fields
-        request.secrets = token.map { [HeaderField("token", $0)] } ?? []
+        request.secrets = token.map { [HeaderField("token", $0)] } ?? authorization
         guard let stream = http.startRequest(request) else {
             return Self.end(answers, .unreachable("the server is not accepting new requests"))
         }

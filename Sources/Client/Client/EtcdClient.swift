@@ -74,7 +74,7 @@ public struct EtcdClient: Sendable {
             // A server's first frame is SETTINGS, type 4, on stream 0 (RFC 9113, section 3.4).
             handshake: Endpoint.Handshake { $0[3] == 4 && $0.suffix(4) == [0, 0, 0, 0] }
         ) {
-            ClientSession(authority: authority, keyspace: keyspace)
+            ClientSession(authority: authority, keyspace: keyspace, bearer: access.token)
         }
         return EtcdClient(
             channel: opened.channel,

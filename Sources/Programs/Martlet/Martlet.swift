@@ -66,9 +66,9 @@ struct Martlet: AsyncParsableCommand {
         version: Version.text,
         subcommands: [
             Start.self, Config.self, Demo.self, Contexts.self, KV.self, Keyspaces.self, Topics.self,
-            Produce.self, Consume.self, ConsumerGroups.self, Users.self, Cluster.self,
-            Certs.self, Audit.self, Snapshot.self, EncryptionCommand.self, Bench.self,
-            VersionCommand.self,
+            Produce.self, Consume.self, ConsumerGroups.self, Users.self, Tenants.self, ACLs.self,
+            QuotaCommand.self, Cluster.self, Certs.self, Audit.self, Snapshot.self,
+            EncryptionCommand.self, Bench.self, VersionCommand.self,
         ]
     )
 }

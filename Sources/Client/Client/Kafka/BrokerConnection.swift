@@ -46,7 +46,11 @@ struct BrokerConnection: Sendable {
         for api in served.apiKeys where api.minVersion <= api.maxVersion {
             connection.versions[api.apiKey] = api.minVersion...api.maxVersion
         }
-        if let user = access.user { try await connection.authenticate(as: user) }
+        if let user = access.user {
+            try await connection.authenticate(as: user)
+        } else if let token = access.token {
+            try await connection.authenticate(with: token)
+        }
         return connection
     }
 

@@ -58,7 +58,7 @@ public actor KafkaClient {
                 await close()
             }
         }
-        throw access.user == nil ? .loginRequired : .connectionLost
+        throw access.user == nil && access.token == nil ? .loginRequired : .connectionLost
     }
 
     private func close() async {

@@ -95,24 +95,8 @@ public struct SettingValue: Sendable, Equatable {
         return number
     }
 
-    private static let byteUnits: [String: Int] = [
-        "": 1, "b": 1, "kb": 1_000, "mb": 1_000_000, "gb": 1_000_000_000, "tb": 1_000_000_000_000,
-        "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30, "ti": 1 << 40,
-        "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
-    ]
-
-    /// Parses `1048576`, `1MiB` or `1MB`.
-    ///
-    /// A bare `M` is rejected because tools disagree on it.
     func bytes(in range: ClosedRange<Int>?, example: String) throws(CLIError) -> Int {
-        let digits = text.prefix { $0.isNumber || $0 == "-" || $0 == "+" }
-        let name = text.dropFirst(digits.count).trimmed.lowercased()
-        if let number = Int(digits), let unit = Self.byteUnits[name],
-            case (let bytes, false) = number.multipliedReportingOverflow(by: unit),
-            range?.contains(bytes) ?? true
-        {
-            return bytes
-        }
+        if let bytes = ByteSize.bytes(in: text), range?.contains(bytes) ?? true { return bytes }
         let bounds = range.map { ", from \($0.lowerBound) to \($0.upperBound) bytes" } ?? ""
         throw invalid(
             "size",

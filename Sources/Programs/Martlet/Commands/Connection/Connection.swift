@@ -49,6 +49,14 @@ struct Connection {
     }
 
     var loginFailed: CommandFailure {
+        if access.token != nil {
+            return CommandFailure(
+                .denied,
+                failure: "the token in \(settings.tokenFile ?? "--token-file") was rejected",
+                cause: "it has expired, is not for this cluster, or its tenant is suspended",
+                fix: "get a new token, and compare its issuer and audience with the nodes' settings"
+            )
+        }
         let password = access.user?.password ?? ""
         let hasSpace = [password.first, password.last].contains { $0?.isWhitespace == true }
         let source =
@@ -57,13 +65,30 @@ struct Connection {
             case .text: "MARTLET_PASSWORD"
             case .prompt: "the password"
             }
-        let users = settings.service == .etcd ? "etcdctl user list" : "martlet user list"
+        let isInTenant = settings.user?.contains("/") == true
+        let hasOwnUsers = settings.service == .etcd && !isInTenant
         return CommandFailure(
             .denied,
             failure: "authentication failed for user \(settings.user ?? "")",
             cause: "the user name or password is wrong"
+                + (isInTenant ? ", or the tenant is suspended" : "")
                 + (hasSpace ? "; the password starts or ends with whitespace" : ""),
-            fix: "check \(source); the etcd and Kafka ports have separate users (\(users))"
+            fix: "check \(source); a tenant's user logs in as TENANT/USER; see 'martlet user list'"
+                + (hasOwnUsers ? " and 'etcdctl user list'" : "")
+        )
+    }
+
+    /// The command that lists the ACLs that apply to the caller.
+    var aclListCommand: String {
+        let tenant = settings.user?.split(separator: "/").dropLast().first
+        return "martlet acl list" + (tenant.map { " --tenant \($0)" } ?? "")
+    }
+
+    func throttled(_ message: String) -> CommandFailure {
+        CommandFailure(
+            failure: message,
+            cause: "the tenant or the user has exceeded a quota, or the node is overloaded",
+            fix: "try again later, or ask an admin to check the limits: martlet quota list"
         )
     }
 

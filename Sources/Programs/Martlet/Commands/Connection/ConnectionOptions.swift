@@ -52,7 +52,11 @@ struct ConnectionOptions: ParsableArguments {
             cert: tls.cert ?? saved?[.cert],
             key: tls.key ?? saved?[.key]
         )
-        settings.user = login.name ?? saved?[.user]
+        // A flag for one kind of login replaces the context's login of the other kind.
+        settings.user = login.name ?? (login.tokenFile?.isEmpty == false ? nil : saved?[.user])
+        if settings.user?.isEmpty != false {
+            settings.tokenFile = login.tokenFile ?? saved?[.tokenFile]
+        }
         if let file = login.passwordFile {
             settings.password = .file(file)
         } else if let password = store.environment["MARTLET_PASSWORD"] {
@@ -93,7 +97,8 @@ struct ConnectionOptions: ParsableArguments {
             kept[.keyspace] = full[.keyspace]
         }
         let overridden: [Context.Field: String?] = [
-            .cacert: tls.cacert, .cert: tls.cert, .user: login.name, .keyspace: nil,
+            .cacert: tls.cacert, .cert: tls.cert, .user: login.name,
+            .tokenFile: login.tokenFile ?? login.name, .keyspace: nil,
         ]
         let omitted = Context.Field.allCases.filter { field in
             overridden[field] == .some(nil) && full[field] != nil && kept[field] == nil

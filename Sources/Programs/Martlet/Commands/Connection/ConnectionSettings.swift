@@ -27,6 +27,7 @@ struct ConnectionSettings {
     var tls = ClientTLS()
     var user: String?
     var password = PasswordSource.prompt
+    var tokenFile: String?
 
     /// The context's keyspace.
     var keyspace: String?
@@ -75,8 +76,28 @@ struct ConnectionSettings {
         ClientAccess(
             timeoutSeconds: Int64(timeoutSeconds),
             tls: try tls.context(protocols: service == .etcd ? ["h2"] : []),
-            user: try credentials()
+            user: try credentials(),
+            token: try token()
         )
+    }
+
+    private func token() throws(CLIError) -> ClientAccess.BearerToken? {
+        guard let tokenFile, !tokenFile.isEmpty else { return nil }
+        var words = try TextFile.read(tokenFile).split(whereSeparator: \.isWhitespace)
+        if words.first?.lowercased() == "bearer" { words.removeFirst() }
+        // The characters of RFC 6750, section 2.1.
+        guard words.count == 1,
+            words[0].allSatisfy({
+                $0.isASCII && ($0.isLetter || $0.isNumber || "-._~+/=".contains($0))
+            })
+        else {
+            throw CLIError(
+                failure: "\(tokenFile) does not contain a token",
+                cause: "expected only the token, on one line and without quotes",
+                fix: "from a JSON response, extract it with: jq -r .access_token"
+            )
+        }
+        return ClientAccess.BearerToken(String(words[0]))
     }
 
     private func credentials() throws(CLIError) -> ClientAccess.User? {

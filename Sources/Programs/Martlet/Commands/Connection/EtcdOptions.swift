@@ -29,14 +29,7 @@ struct EtcdOptions: ParsableArguments {
         _ scope: Scope,
         _ body: (EtcdClient, EtcdTarget) async throws -> Void
     ) async throws {
-        let target = try target(scope)
-        do {
-            try await target.withClient(at: target.connection.addresses) {
-                try await body($0, target)
-            }
-        } catch let error as ClientError {
-            throw await target.explain(error)
-        }
+        try await target(scope).run(body)
     }
 
     func target(_ scope: Scope, store: ContextStore = ContextStore()) throws(CLIError) -> EtcdTarget

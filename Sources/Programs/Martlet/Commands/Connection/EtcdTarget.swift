@@ -22,6 +22,15 @@ struct EtcdTarget {
         )
     }
 
+    /// Connects and runs `body`, converting client errors to messages and exit codes.
+    func run(_ body: (EtcdClient, EtcdTarget) async throws -> Void) async throws {
+        do {
+            try await withClient(at: connection.addresses) { try await body($0, self) }
+        } catch let error as ClientError {
+            throw await explain(error)
+        }
+    }
+
     func explain(_ error: ClientError) async -> CommandFailure {
         switch error {
         case .connectionFailed(let failures):
@@ -39,13 +48,20 @@ struct EtcdTarget {
         let user = connection.access.user?.name
         if error.isRejection("user name is empty"), user == nil { return connection.loginRequired }
         if error.isRejection("invalid user ID or password") { return connection.loginFailed }
-        guard !error.isDenial else {
+        if error.isRejection("invalid auth token"), connection.access.token != nil {
+            return connection.loginFailed
+        }
+        if error.isRejection("too many requests") { return connection.throttled(message) }
+        let isOwn = message.hasPrefix("martlet: ")
+        guard !error.isDenial || isOwn else {
             return CommandFailure(
                 .denied,
                 failure: message,
-                cause: "the user's roles do not permit this request, or the login has expired",
+                cause: "no ACL or role permits this request, the tenant is suspended, or the login "
+                    + "has expired",
                 fix:
-                    "use another --user, or check the roles: etcdctl user get \(user ?? "NAME") --detail"
+                    "use another --user, or ask an admin to check '\(connection.aclListCommand)' or "
+                    + "'etcdctl user get \(user ?? "NAME") --detail'"
             )
         }
         guard !error.isUnimplemented else {
@@ -57,12 +73,13 @@ struct EtcdTarget {
         }
         // Martlet's own messages may end with advice.
         let parts =
-            message.hasPrefix("martlet: ")
-            ? message.split(separator: "; ", maxSplits: 1).map(String.init) : [message]
+            isOwn ? message.split(separator: "; ", maxSplits: 1).map(String.init) : [message]
         let fix =
             if parts.count == 2 {
                 parts[1]
-            } else if message.hasPrefix("martlet: "), message.contains("keyspace") {
+            } else if error.isDenial {
+                "use another --user, or ask a cluster admin"
+            } else if isOwn, message.contains("keyspace") {
                 "martlet keyspace list\(connection.settings.flags)"
             } else if message.hasSuffix("requested lease not found") {
                 "list the leases: etcdctl lease list"
@@ -71,8 +88,9 @@ struct EtcdTarget {
             } else {
                 connection.statusCommand
             }
+        let isTimeout = message.hasPrefix("etcdserver: request timed out")
         return CommandFailure(
-            message.hasPrefix("etcdserver: request timed out") ? .timedOut : .failure,
+            error.isDenial ? .denied : isTimeout ? .timedOut : .failure,
             failure: parts[0],
             cause: "the server rejected the request (gRPC status \(code))",
             fix: fix
@@ -92,6 +110,8 @@ extension ClientError {
 
     /// Whether the request failed for lack of a login or a permission.
     var isDenial: Bool {
+        // PermissionDenied and Unauthenticated.
+        if case .refused(let code, _) = self, code == 7 || code == 16 { return true }
         let messages = [
             "user name is empty", "invalid user ID or password", "permission denied",
             "invalid auth token",

@@ -73,9 +73,19 @@ struct KafkaOptions: ParsableArguments {
         case .loginRequired: connection.loginRequired
         case .unreachable(let reason): connection.unreachable(reason)
         case .refused(.saslAuthenticationFailed, _): connection.loginFailed
+        case .refused(.throttlingQuotaExceeded, let message): connection.throttled(message)
+        case .refused(let code, let message) where deniedResource(code) != nil:
+            CommandFailure(
+                .denied,
+                failure: message,
+                cause:
+                    "no ACL allows this user the operation on the \(deniedResource(code) ?? ""), "
+                    + "or one denies it",
+                fix: "use another --user, or ask an admin to check: \(connection.aclListCommand)"
+            )
         case .refused(let code, let message):
             CommandFailure(
-                exitCode(code),
+                code == .requestTimedOut ? .timedOut : .failure,
                 failure: message,
                 cause: "the server rejected the request (\(code))",
                 fix: fix(code, message, connection)
@@ -86,12 +96,14 @@ struct KafkaOptions: ParsableArguments {
         }
     }
 
-    private static func exitCode(_ code: KafkaErrorCode) -> ExitCode {
+    /// The kind of resource that an authorization error is about; nil for any other error.
+    private static func deniedResource(_ code: KafkaErrorCode) -> String? {
         switch code {
-        case .topicAuthorizationFailed, .groupAuthorizationFailed, .clusterAuthorizationFailed:
-            .denied
-        case .requestTimedOut: .timedOut
-        default: .failure
+        case .topicAuthorizationFailed: "topic"
+        case .groupAuthorizationFailed: "consumer group"
+        case .transactionalIDAuthorizationFailed: "transactional ID"
+        case .clusterAuthorizationFailed: "cluster"
+        default: nil
         }
     }
 
@@ -108,7 +120,6 @@ struct KafkaOptions: ParsableArguments {
         case .groupIDNotFound: "martlet group list"
         case .listenerNotFound:
             "a partition's leader lacks this listener: give every node Kafka listeners of the same names"
-        case _ where exitCode(code) == .denied: "use another --user"
         case _ where code.isRetriable:
             "try again, or check the cluster: \(connection.statusCommand)"
         default: "correct the request; retrying it will not help"

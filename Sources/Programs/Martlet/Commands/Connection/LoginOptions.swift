@@ -16,4 +16,16 @@ struct LoginOptions: ParsableArguments {
         completion: .file()
     )
     var passwordFile: String?
+
+    @Option(
+        help: ArgumentHelp("Log in with the OIDC token in this file.", valueName: "file"),
+        completion: .file()
+    )
+    var tokenFile: String?
+
+    func validate() throws {
+        if name?.isEmpty == false, tokenFile?.isEmpty == false {
+            throw ValidationError("--token-file cannot be combined with --user.")
+        }
+    }
 }

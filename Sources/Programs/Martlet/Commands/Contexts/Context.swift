@@ -6,11 +6,12 @@ struct Context: Equatable {
         case kafkaEndpoints = "kafka-endpoints"
         case cacert, cert, key, user
         case passwordFile = "password-file"
+        case tokenFile = "token-file"
         case keyspace
 
         /// A list is held as comma-separated text, as on the command line.
         var isList: Bool { self == .etcdEndpoints || self == .kafkaEndpoints }
-        var isPath: Bool { [.cacert, .cert, .key, .passwordFile].contains(self) }
+        var isPath: Bool { [.cacert, .cert, .key, .passwordFile, .tokenFile].contains(self) }
     }
 
     var name: String

@@ -26,7 +26,7 @@ struct ContextFields: ParsableArguments {
         let all: [Context.Field: String?] = [
             .etcdEndpoints: list(etcdEndpoints), .kafkaEndpoints: list(kafkaEndpoints),
             .cacert: tls.cacert, .cert: tls.cert, .key: tls.key, .user: login.name,
-            .passwordFile: login.passwordFile, .keyspace: keyspace,
+            .passwordFile: login.passwordFile, .tokenFile: login.tokenFile, .keyspace: keyspace,
         ]
         return all.compactMapValues { $0 }
     }
@@ -53,6 +53,13 @@ struct ContextFields: ParsableArguments {
                 failure: "context '\(context.name)' would have no endpoints",
                 cause: "a context needs etcd endpoints, Kafka endpoints or both",
                 fix: "add --etcd-endpoints HOST:2379 --kafka-endpoints HOST:9092"
+            )
+        }
+        guard context[.user] == nil || context[.tokenFile] == nil else {
+            throw CLIError(
+                failure: "context '\(context.name)' would have both a user and a token file",
+                cause: "a connection logs in with only one of them",
+                fix: "remove the other: add --user '' or --token-file ''"
             )
         }
         let tls = ClientTLS(cacert: context[.cacert], cert: context[.cert], key: context[.key])

@@ -15,6 +15,7 @@ struct Keyspaces: AsyncParsableCommand {
               martlet       --keyspace orders
               gRPC          the header martlet-keyspace: orders
               etcdctl       --endpoints orders.keyspace.HOST:PORT, which must resolve to a node
+            A cluster admin names a tenant's keyspace as TENANT/KEYSPACE.
             """,
         subcommands: [Create.self, List.self, Change.self, Drop.self]
     )
@@ -99,7 +100,7 @@ struct Keyspaces: AsyncParsableCommand {
                 .listKeyspaces,
                 ListKeyspacesRequest()
             )
-            let isDefault = name == KeyspaceName.ofDefault
+            let isDefault = name.split(separator: "/").last == KeyspaceName.ofDefault[...]
             guard !isDefault, let keyspace = response.keyspaces.first(where: { $0.name == name })
             else {
                 throw CommandFailure(

@@ -11,11 +11,12 @@ import SystemEnvironment
 struct Users: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "user",
-        abstract: "Create, list and delete Kafka users.",
+        abstract: "Create, list and delete users.",
         discussion: """
-            Users log in with SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN; a node's --kafka-auth makes that \
-            mandatory. These commands connect to the etcd port. They prompt for the new password, or \
-            read it from standard input:
+            Users log in on the Kafka port with SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN and, after \
+            'martlet cluster secure', on the etcd port too. A cluster admin names a tenant's user as \
+            TENANT/USER. These commands connect to the etcd port. They prompt for the new password, \
+            or read it from standard input:
               martlet user create alice
               martlet user create alice < password.txt
             """,
@@ -118,7 +119,7 @@ struct Users: AsyncParsableCommand {
             guard !response.users.contains(where: { $0.name == name }) else { return }
             throw CommandFailure(
                 failure: "cannot delete user '\(name)'",
-                cause: "there is no such Kafka user",
+                cause: "there is no such user",
                 fix: "martlet user list"
             )
         }
