@@ -1,0 +1,223 @@
+"""`martlet cluster secure`, `tenant`, `acl` and `quota`, and their pages of the manual, with a node down."""
+
+import json
+
+import pytest
+from confluent_kafka.admin import (
+    AclBinding,
+    AclBindingFilter,
+    AclOperation,
+    AclPermissionType,
+    AdminClient,
+    ResourcePatternType,
+    ResourceType,
+)
+
+from harness import MARTLET, consume, run, wait_until
+from harness.runbook import Runbook
+
+TENANTS = "docs/operations/tenants.md"
+ACLS = "docs/operations/acls.md"
+
+
+def assert_error(done, code, text):
+    assert (done.returncode, text in done.stderr, "\nfix:" in done.stderr) == (code, True, True), done.stderr
+
+
+def fails(account, code, text, line):
+    assert_error(account.cli(*line.split(), check=False), code, text)
+
+
+def show(account, line):
+    return json.loads(account.cli(*line.split(), "-o", "json").stdout)
+
+
+class Reader:
+    """Follows the manual in one directory, with its own contexts file."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.options = {"cwd": cluster.folder, "env": {"MARTLET_CONTEXTS": str(cluster.folder / "contexts")}}
+        for user in ("root", "alice", "bob"):
+            # As a Windows editor saves it.
+            (cluster.folder / f"{user}.txt").write_text(f"\ufeff{user}'s password\r\n")
+
+    def follow(self, book, *commands, **options):
+        for expected in commands:
+            step = book.steps[0]
+            step.command += "" if "martlet context" in step.command else " --timeout 30"
+            user = step.command.partition("user create ")[2].split(" ")[0].split("/")[-1]
+            done = book.run(expected, input=f"{user}'s password\n", **self.options, **options)
+        return done
+
+    def martlet(self, line, *words, **options):
+        return run(MARTLET, *line.split(), *words, "--timeout", "30", **self.options | options)
+
+    def as_bob(self, line, **options):
+        return self.martlet(f"{line} --user acme/bob --password-file bob.txt --context prod", **options)
+
+    def sync(self):
+        """A list is a linearizable read, so the node has applied all changes afterwards."""
+        for node in self.cluster.running:
+            self.martlet(f"acl list --context prod --endpoints {node.etcd}")
+
+
+@pytest.fixture
+def reader(make_cluster):
+    """TLS on three nodes, one of them down, and no users yet."""
+    cluster = make_cluster(3, secured=True, start=False)
+    for node in cluster.nodes:
+        node.start(wait=False)
+    for node in cluster.nodes:
+        node.wait_ready()
+
+    def is_upgraded():
+        status = json.loads(cluster.cli("cluster", "upgrade", "status", "-o", "json").stdout)
+        return status["level"] == status["newest_level"] >= 8
+
+    wait_until(is_upgraded, "the feature level", ignore=AssertionError)
+    cluster.nodes[2].kill()
+    for node in cluster.running:
+        wait_until(lambda node=node: cluster.cli("user", "list", node=node), "leaders", ignore=AssertionError)
+    return Reader(cluster)
+
+
+def require_authentication(reader, book):
+    wait_until(lambda: reader.martlet("kv put old data"), "a write", ignore=AssertionError)
+    reader.follow(book, "secure --status")
+    assert_error(reader.martlet("tenant create early", check=False), 1, "cluster secure")
+    reader.follow(book, "user create root")
+    reader.martlet("user create legacy", input="secret\n")
+    secure = "cluster secure --admin root"
+    assert_error(reader.martlet(secure, check=False), 1, "locked out")
+    wrong = reader.martlet(f"{secure} --user root --password-file bob.txt", check=False)
+    assert_error(wrong, 77, "authentication failed")
+    done = reader.follow(book, "context set", secure)
+    assert "have no ACLs" in done.stderr and "legacy" in done.stderr
+    assert_error(reader.martlet("kv get old --user", "", check=False), 77, "requires a login")
+    assert "data" in reader.martlet("kv get old").stdout
+
+
+def grant_and_revoke(reader):
+    reader.sync()
+    assert_error(reader.as_bob("produce orders early", check=False), 77, "no ACL allows")
+    assert_error(reader.as_bob("kv get greeting", check=False), 77, "acl list --tenant acme")
+    with Runbook(reader.cluster, ACLS) as book:
+        for step in book.steps:
+            step.command += " --context acme"
+        reader.follow(book, "--producer", "--consumer", "--keyspace", "--prefix", "--deny")
+        reader.sync()
+        reader.as_bob("produce orders one")
+        assert reader.as_bob("consume orders --group billing -n 1").stdout == "one\n"
+        assert_error(reader.as_bob("consume orders --group other -n 1", check=False), 77, "consumer group")
+        reader.as_bob("kv put mine 1")
+        reader.follow(book, "acl list", "acl remove")
+    reader.sync()
+    assert_error(reader.as_bob("produce orders two", check=False), 77, "no ACL allows")
+    assert_error(reader.as_bob("kv put mine 2", check=False), 77, "permission denied")
+    assert "hello" in reader.as_bob("kv get greeting").stdout
+
+
+def test_the_manual(reader):
+    with Runbook(reader.cluster, TENANTS) as book:
+        reader.follow(book, "context create prod")
+        require_authentication(reader, book)
+        reader.follow(book, "tenant create", "user create acme/alice", "context create acme")
+        reader.sync()
+        reader.follow(book, "kv put", "topic create", "user create bob", "quota set", "tenant describe")
+        assert reader.martlet("kv get old --context acme").stdout == ""
+        grant_and_revoke(reader)
+        reader.follow(book, "tenant update", "quota set", "quota remove", "suspend", "tenant list")
+        assert_error(reader.as_bob("kv get greeting", check=False), 77, "suspended")
+        assert_error(reader.martlet("cluster secure --disable", check=False), 1, "while tenants exist")
+        reader.follow(book, "resume")
+        assert "hello" in reader.as_bob("kv get greeting").stdout
+        reader.follow(book, "tenant delete")
+    assert_error(reader.as_bob("kv get greeting", check=False), 77, "authentication failed")
+    reader.martlet("cluster secure --disable")
+    assert "data" in reader.martlet("kv get old --user", "").stdout
+
+
+@pytest.fixture(scope="module")
+def acme(tenants):
+    tenants.admin.cli("tenant", "create", "globex")
+    tenants.create_tenant("acme", "--quota", "partitions=2")
+    return tenants.certificate("acme/admin")
+
+
+def test_a_tenants_admin_stays_within_its_tenant(acme):
+    assert [tenant["name"] for tenant in show(acme, "tenant list")] == ["acme"]
+    errors = {acme.cli("tenant", "describe", name, check=False).stderr for name in ("globex", "missing")}
+    assert len(errors) == 1 and "permission denied" in errors.pop()
+    for line in (
+        "quota remove partitions",
+        "tenant update acme --all-regions",
+        "tenant suspend acme",
+        "tenant delete acme",
+        "acl list --tenant default",
+        "user delete globex/admin",
+        "cluster secure --status",
+    ):
+        fails(acme, 77, "permission denied", line)
+    fails(acme, 1, "quota of 2 partitions", "topic create wide -p 3")
+    assert show(acme, "quota set --for-user * watches=5") == [
+        {"tenant": "acme", "user": None, "quota": "partitions", "limit": 2},
+        {"tenant": "acme", "user": "*", "quota": "watches", "limit": 5},
+    ]
+
+
+def test_a_cluster_admin_uses_qualified_names(tenants, acme, name):
+    admin = tenants.admin
+    acme.cli("keyspace", "create", name)
+    assert {keyspace["name"] for keyspace in show(acme, "keyspace list")} == {"default", name}
+    assert {"acme/default", f"acme/{name}"} <= {each["name"] for each in show(admin, "keyspace list")}
+    assert [user["user"] for user in show(acme, "user list")] == ["admin"]
+    grant = f"acl add --allow acme/carol --operation read --keyspace acme/{name}"
+    fails(admin, 1, "--tenant acme", grant)
+    [acl] = show(admin, f"{grant} --tenant acme")
+    assert (acl["user"], acl["resource_name"]) == ("carol", name)
+    assert show(admin, f"{grant} --tenant acme") == []
+    tenants.sync()
+    tenants.certificate("acme/carol").cli("kv", "get", "a", "--keyspace", name)
+    admin.cli("keyspace", "drop", f"acme/{name}")
+    fails(admin, 1, "permanent", "keyspace drop acme/default --dry-run")
+    assert show(admin, "tenant delete acme --dry-run")["deleted"] is False
+    assert show(admin, "tenant describe acme")["keyspaces"] == 1
+
+
+def test_kafka_clients_share_the_acls(tenants, acme, name):
+    client = AdminClient(acme.kafka_config())
+    pattern, allow = ResourcePatternType.PREFIXED, AclPermissionType.ALLOW
+    binding = AclBinding(ResourceType.TOPIC, name, pattern, "User:dave", "*", AclOperation.WRITE, allow)
+    client.create_acls([binding])[binding].result(60)
+    assert [(acl["operation"], acl["pattern"]) for acl in show(acme, "acl list --allow dave")] == [
+        ("write", "prefixed")
+    ]
+    acme.cli("topic", "create", f"{name}-1")
+    tenants.sync()
+    tenants.certificate("acme/dave").cli("produce", f"{name}-1", "one")
+    assert [message.value() for message in consume(acme, f"{name}-1")] == [b"one"]
+    acme.cli("acl", "remove", "--topic", name, "--prefix")
+    tenants.sync()
+    everything = AclBindingFilter(
+        ResourceType.ANY, None, ResourcePatternType.ANY, "User:dave", None, AclOperation.ANY, allow
+    )
+    assert client.describe_acls(everything).result(60) == []
+
+
+def test_invalid_input_is_explained(tenants, acme):
+    for code, text, line in (
+        (64, "did you mean 'storage'", "quota set storag=1"),
+        (64, "--topic a- --prefix", "acl add --deny bob --producer --topic a-*"),
+        (1, "not to users", "quota set --for-user bob storage=1GiB"),
+        (1, "invalid tenant name", "tenant create Acme"),
+        (1, "already exists", "tenant create acme"),
+        (1, "does not exist", "tenant suspend missing"),
+        (1, "permanent", "tenant delete default"),
+        (1, "no ACL of tenant acme matches", "acl remove --tenant acme --allow nobody"),
+    ):
+        fails(tenants.admin, code, text, line)
+    # An unset shell variable must not select the default tenant.
+    assert tenants.admin.cli("acl", "list", "--tenant", "", check=False).returncode == 64
+    added = acme.cli("acl", "add", "--deny", "eve", "--operation", "read", "--group", "a\x1b[2J")
+    assert "a\\x1b[2J" in added.stdout
