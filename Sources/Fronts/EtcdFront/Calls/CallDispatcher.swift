@@ -23,6 +23,7 @@ final class CallDispatcher {
     private let responses: ResponseWriter
     private let kv: KVHandler
     private let cluster: ClusterHandler
+    private let tenants: TenantsHandler
 
     /// The handler of each method, indexed by the method's raw value.
     private let handlers: [any CallHandler]
@@ -45,6 +46,7 @@ final class CallDispatcher {
         kv = KVHandler(calls, responses)
         watch = WatchHandler(calls)
         cluster = ClusterHandler(calls)
+        tenants = TenantsHandler(calls, responses)
         let byFamily: [APIFamily: any CallHandler] = [
             .kv: kv, .watch: watch, .cluster: cluster,
             .lease: LeaseHandler(calls, responses, authenticator),
@@ -52,7 +54,7 @@ final class CallDispatcher {
             .maintenance: MaintenanceHandler(calls, responses),
             .keyspaces: KeyspacesHandler(calls, responses),
             .kafkaUsers: KafkaUsersHandler(calls, responses),
-            .tenants: TenantsHandler(calls, responses),
+            .tenants: tenants,
             .concurrency: ConcurrencyHandler(calls, recipes),
             .health: HealthHandler(calls),
             .reflection: ReflectionHandler(calls),
@@ -93,6 +95,9 @@ final class CallDispatcher {
             head.group != .defaultKeyspace || context.access.isRequired
         {
             cluster.setAuthority(metadata.keyspaceAuthority, of: call)
+        }
+        if head.method == .setSecurity {
+            tenants.setCertificateName(metadata.certificateName, of: call)
         }
         if head.method.streamsRequests {
             handler(of: call).beginStream(call, token: call.login == .server ? nil : metadata.token)

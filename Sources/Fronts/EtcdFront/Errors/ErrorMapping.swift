@@ -138,7 +138,7 @@ enum ErrorMapping {
                 .invalidArgument,
                 "martlet: invalid SCRAM credential"
             )
-        case .tenancy(let error): GRPCStatus(.failedPrecondition, "martlet: \(error)")
+        case .tenancy(let error): status(of: error)
         case .tooManyUsers(let limit):
             GRPCStatus(.resourceExhausted, "martlet: the limit of \(limit) users is reached")
         case .topicNameMalformed, .topicExists, .topicNotFound, .tooManyTopics,

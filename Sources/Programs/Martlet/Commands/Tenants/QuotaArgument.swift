@@ -51,7 +51,7 @@ enum QuotaArgument {
     private static func limit(_ argument: String) throws(CLIError) -> QuotaLimit {
         let parts = argument.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         let kind = try kind(named: String(parts[0]))
-        var text = parts.dropFirst().joined().trimmingPrefix(while: \.isWhitespace)
+        var text = parts.count == 2 ? parts[1].drop(while: \.isWhitespace) : ""
         if kind.isRate, text.hasSuffix("/s") { text = text.dropLast(2) }
         // `Mb` and `Mb/s` usually mean bits.
         let isBits = text.hasSuffix("b") && text.contains(where: \.isUppercase)

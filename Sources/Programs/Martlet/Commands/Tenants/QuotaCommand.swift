@@ -1,5 +1,6 @@
 import ArgumentParser
 import Client
+import Controller
 import KeyspaceModel
 import NodeSettings
 

@@ -1,0 +1,190 @@
+internal import Bytes
+internal import Controller
+internal import KeyspaceModel
+internal import Model
+
+// Conversions between the messages of the Tenants service and the controller's records.
+
+extension TenantSummary {
+    init(_ tenant: TenantRecord, in image: MetadataImage) {
+        self.init(tenant, in: image, userCount: image.users(of: tenant).count)
+        userQuotas = tenant.userQuotas.map {
+            UserQuotaLimits(
+                user: $0.user == UserQuotas.everyUser ? UserQuotaLimits.everyUser : $0.user,
+                limits: $0.quotas.limits
+            )
+        }
+    }
+
+    /// Sorted by name, and without the users' quotas; the users are counted in one pass.
+    static func list(_ tenants: [TenantRecord], in image: MetadataImage) -> [TenantSummary] {
+        var userCounts: [TenantID: Int] = [:]
+        for user in image.users.users {
+            if let id = image.identity(ofLogin: user.name)?.tenant {
+                userCounts[id, default: 0] += 1
+            }
+        }
+        return tenants.sorted { $0.name < $1.name }.map {
+            TenantSummary($0, in: image, userCount: userCounts[$0.id] ?? 0)
+        }
+    }
+
+    private init(_ tenant: TenantRecord, in image: MetadataImage, userCount: Int) {
+        let topics = image.topics(of: tenant)
+        self.init(
+            name: tenant.name,
+            id: UInt64(tenant.id.number),
+            isSuspended: tenant.isSuspended,
+            admins: tenant.admins,
+            regions: tenant.regions,
+            quotas: tenant.quotas.limits,
+            keyspaceCount: Int64(image.keyspaces(of: tenant).count),
+            topicCount: Int64(topics.count),
+            partitionCount: Int64(topics.reduce(0) { $0 + $1.partitions.count }),
+            userCount: Int64(userCount),
+            aclCount: Int64(tenant.acls.count)
+        )
+    }
+}
+
+extension UserQuotaLimits {
+    static let everyUser = "*"
+}
+
+extension QuotaLimit {
+    /// For the audit log.
+    var text: String { "\(name)=\(value)" }
+}
+
+extension QuotaKind {
+    init(named name: String) throws(GRPCStatus) {
+        guard let kind = Self.allCases.first(where: { $0.name == name }) else {
+            throw ErrorMapping.unknown("quota", name, among: Self.allCases.map(\.name))
+        }
+        self = kind
+    }
+}
+
+extension Quotas {
+    /// Zero is rejected: a client could mean "nothing" by it, but the controller would store "unlimited".
+    init(validating limits: [QuotaLimit]) throws(GRPCStatus) {
+        self.init()
+        for limit in limits {
+            let kind = try QuotaKind(named: limit.name)
+            guard (1...UInt64(Int64.max)).contains(limit.value) else {
+                throw ErrorMapping.invalid(quota: kind)
+            }
+            self[kind] = limit.value
+        }
+    }
+
+    var limits: [QuotaLimit] { kinds.map { QuotaLimit(name: $0.name, value: self[$0] ?? 0) } }
+}
+
+extension TenantACL {
+    private static let userPrefix = ACLBinding.principal(of: "")
+
+    init(_ acl: ACLBinding) {
+        self.init(
+            resourceType: acl.type.name,
+            resourceName: acl.name.text,
+            isPrefix: acl.pattern == .prefixed,
+            user: acl.principal,
+            host: acl.host,
+            operation: acl.operation.name,
+            isDeny: !acl.isAllowed
+        )
+        user = userName
+    }
+
+    /// The user without Kafka's prefix.
+    var userName: String { String(user.trimmingPrefix(Self.userPrefix)) }
+
+    /// Equal for two messages that stand for the same ACL.
+    var key: [String] {
+        let isCluster = resourceType == ACLResourceType.cluster.name
+        return [
+            resourceType, isCluster ? "" : resourceName, "\(isPrefix)", userName, host, operation,
+            "\(isDeny)",
+        ]
+    }
+
+    /// For the audit log, such as `allow bob read on topic orders from *`.
+    var text: String {
+        "\(isDeny ? "deny" : "allow") \(user) \(operation) on \(resourceType) "
+            + "\(isPrefix ? "prefix " : "")\(resourceName) from \(host)"
+    }
+}
+
+extension ACLBinding {
+    init(validating acl: TenantACL) throws(GRPCStatus) {
+        let (types, operations) = (ACLResourceType.allCases, ACLOperation.allCases)
+        guard let type = types.first(where: { $0.name == acl.resourceType }) else {
+            throw ErrorMapping.unknown("resource type", acl.resourceType, among: types.map(\.name))
+        }
+        guard let operation = operations.first(where: { $0.name == acl.operation }) else {
+            throw ErrorMapping.unknown("operation", acl.operation, among: operations.map(\.name))
+        }
+        self.init(
+            type,
+            type == .cluster ? ACLResource.cluster.name : ByteSlice(acl.resourceName),
+            pattern: acl.isPrefix ? .prefixed : .literal,
+            principal: Self.principal(of: acl.user),
+            host: acl.host,
+            operation: operation,
+            isAllowed: !acl.isDeny
+        )
+        if let problem { throw ErrorMapping.status(of: TenancyError.invalidACL(problem)) }
+    }
+}
+
+extension ACLFilter {
+    init(exactly acl: ACLBinding) {
+        self.init(
+            type: acl.type,
+            pattern: acl.pattern == .prefixed ? .prefixed : .literal,
+            name: acl.name,
+            principal: acl.principal,
+            host: acl.host,
+            operation: acl.operation,
+            isAllowed: acl.isAllowed
+        )
+    }
+}
+
+extension ACLResourceType {
+    /// The value of `TenantACL.resourceType`.
+    var name: String {
+        switch self {
+        case .topic: "topic"
+        case .group: "group"
+        case .cluster: "cluster"
+        case .transactionalID: "transactional-id"
+        case .delegationToken: "delegation-token"
+        case .user: "user"
+        case .keyspace: "keyspace"
+        }
+    }
+}
+
+extension ACLOperation {
+    /// The value of `TenantACL.operation`.
+    var name: String {
+        switch self {
+        case .all: "all"
+        case .read: "read"
+        case .write: "write"
+        case .create: "create"
+        case .delete: "delete"
+        case .alter: "alter"
+        case .describe: "describe"
+        case .clusterAction: "cluster-action"
+        case .describeConfigs: "describe-configs"
+        case .alterConfigs: "alter-configs"
+        case .idempotentWrite: "idempotent-write"
+        case .createTokens: "create-tokens"
+        case .describeTokens: "describe-tokens"
+        case .twoPhaseCommit: "two-phase-commit"
+        }
+    }
+}
