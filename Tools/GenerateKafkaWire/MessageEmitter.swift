@@ -22,8 +22,10 @@ struct MessageEmitter {
 
     private func emit(_ structure: Structure, into lines: inout Lines) {
         let isMessage = structure.name.isEmpty
+        let isThrottled = structure.fields.contains { $0.name == "throttleTimeMs" }
+        let messageProtocol = isThrottled ? "ThrottledResponse" : "KafkaMessage"
         let protocolName =
-            isMessage ? (api == nil ? "KafkaPayload" : "KafkaMessage") : "KafkaStructure"
+            isMessage ? (api == nil ? "KafkaPayload" : messageProtocol) : "KafkaStructure"
         lines.comment(structure.comment)
         lines.block("public struct \(isMessage ? message.name : structure.name): \(protocolName)") {
             if isMessage { constants(into: &$0) }

@@ -121,4 +121,19 @@ public enum Limits {
 
     /// Keys in a FindCoordinator request that can be deferred.
     static let coordinatorsAwaitedMax = 10
+
+    /// The size above which a Produce request is bulk work, which an overloaded shard postpones first.
+    static let bulkRequestBytes = 64 << 10
+
+    /// The longest that a quota delays one request; clients time out after 30 seconds.
+    static let throttleNanosecondsMax: UInt64 = 20_000_000_000
+
+    /// How often a delayed request is checked, because its quota may have been raised.
+    static let throttleRecheckNanoseconds: UInt64 = 500_000_000
+
+    /// Callers whose visible topics are cached for their subscription patterns.
+    static let visibleCatalogsMax = 1_000
+
+    /// Characters of an audit event's resource, which clients choose.
+    static let auditResourceLengthMax = 1_024
 }

@@ -48,10 +48,10 @@ public final class CoordinatorService {
         return coordinatorIDs
     }
 
-    /// The current topics, for requests that subscribe to them.
-    public var catalog: TopicCatalog {
+    /// A tenant's current topics, for requests that subscribe to them.
+    public func catalog(of tenant: String) -> TopicCatalog {
         refreshMetadata()
-        return catalogCache.catalog
+        return catalogCache.catalog(of: tenant)
     }
 
     /// The Raft group that coordinates a key, or nil if there are no coordinators yet.

@@ -6,35 +6,41 @@ internal import Coordinators
 struct TopicCatalogCache {
     private var records: SortedRecords<TopicRecord> = []
 
-    /// Sorted by name.
-    private var topics: [CatalogTopic] = []
-    private var version: UInt64 = 0
+    /// By tenant name; each list has the tenant's own names for its topics, sorted.
+    private var tenants: [String: (version: UInt64, topics: [CatalogTopic])] = [:]
 
-    /// Its version changes only when a topic is created, deleted or given more partitions.
-    var catalog: TopicCatalog { TopicCatalog(version: version, topics) }
+    /// Its version changes only when one of the tenant's topics is created, deleted or given more partitions.
+    func catalog(of tenant: String) -> TopicCatalog {
+        TopicCatalog(version: tenants[tenant]?.version ?? 0, tenants[tenant]?.topics ?? [])
+    }
 
-    /// Returns the names of the deleted topics, including those that were created again.
+    /// Returns the stored names of the deleted topics, including those that were created again.
     mutating func update(_ current: SortedRecords<TopicRecord>, version: UInt64) -> [ByteSlice] {
         var deleted: [ByteSlice] = []
         for (old, new) in current.changes(since: records) {
             guard old?.id != new?.id || old?.partitions.count != new?.partitions.count,
-                let name = (old ?? new).map({ ByteSlice($0.name) })
+                let stored = (old ?? new)?.name
             else { continue }
-            if let old, old.id != new?.id { deleted.append(name) }
+            if let old, old.id != new?.id { deleted.append(ByteSlice(stored)) }
+            let (tenant, local) = TenantName.split(stored) ?? (TenantName.ofDefault, stored)
+            let name = ByteSlice(local)
             let added = new.map {
                 let count = Int32(clamping: $0.partitions.count)
                 return [CatalogTopic(name: name, id: $0.id.catalogID, partitionCount: count)]
             }
-            let index = position(of: name)
+            var topics = tenants.removeValue(forKey: tenant)?.topics ?? []
+            let index = Self.position(of: name, in: topics)
             topics.replaceSubrange(index..<index + (old == nil ? 0 : 1), with: added ?? [])
-            self.version = version
+            if !topics.isEmpty || tenant == TenantName.ofDefault {
+                tenants[tenant] = (version, topics)
+            }
         }
         records = current
         return deleted
     }
 
     /// The index of the first topic whose name is not less than `name`.
-    private func position(of name: ByteSlice) -> Int {
+    private static func position(of name: ByteSlice, in topics: [CatalogTopic]) -> Int {
         var (lower, upper) = (0, topics.count)
         while lower < upper {
             let middle = (lower + upper) / 2

@@ -25,6 +25,11 @@ public protocol KafkaMessage: KafkaStructure {
     static var api: KafkaAPI { get }
 }
 
+/// A response that can tell its client to pause because of a quota (KIP-219).
+public protocol ThrottledResponse: KafkaMessage {
+    var throttleTimeMs: Int32 { get set }
+}
+
 extension KafkaMessage {
     /// A message that is all of the bytes.
     public init(decoding bytes: ByteSlice, version: Int16) throws(DecodeError) {

@@ -27,7 +27,7 @@ import Testing
                 partitionCount: Int32($0.partitions.count)
             )
         }
-        #expect(cache.catalog == TopicCatalog(version: 2, expected))
+        #expect(cache.catalog(of: "default") == TopicCatalog(version: 2, expected))
     }
 
     @Test func settingsDoNotChangeTheVersion() {
@@ -36,6 +36,6 @@ import Testing
         #expect(cache.update([record], version: 1).isEmpty)
         record.settings = [TopicSetting(name: "retention.ms", value: "1")]
         #expect(cache.update([record], version: 2).isEmpty)
-        #expect(cache.catalog.version == 1)
+        #expect(cache.catalog(of: "default").version == 1)
     }
 }

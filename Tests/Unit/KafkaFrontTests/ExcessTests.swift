@@ -56,10 +56,12 @@ import Testing
         let call = Call(
             client: try #require(client.session.client),
             request: 0,
+            api: .fetch,
             version: 12,
             correlation: 1,
             clientID: nil,
-            context: try Admission().admit(.anonymous, at: .zero)
+            context: try Admission().admit(.anonymous, at: .zero),
+            scope: CallerScope(.anonymous, from: "", in: Tenancy())
         )
         let batch = ByteSlice([UInt8](repeating: 0, count: 1 << 20))
         let records = RecordsPayload([ByteSlice](repeating: batch, count: 257))

@@ -67,11 +67,16 @@ public struct TopicCatalog: Sendable, Equatable {
     /// Sorted by name.
     let topics: [CatalogTopic]
 
+    /// Topics that no regular expression matches, because its member may not see them.
+    public var hidden: Set<ByteSlice> = []
+
     /// Of topics that are sorted by name.
     public init(version: UInt64, _ topics: [CatalogTopic]) {
         self.version = version
         self.topics = topics
     }
+
+    public var topicNames: [ByteSlice] { topics.map(\.name) }
 
     public func topic(_ name: ByteSlice) -> CatalogTopic? {
         var range = 0..<topics.count

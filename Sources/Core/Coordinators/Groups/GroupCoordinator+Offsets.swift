@@ -158,7 +158,7 @@ extension GroupCoordinator {
         let results = places.map {
             PartitionResult(
                 place: $0,
-                error: group.mayRead($0.topic) ? .groupSubscribedToTopic : nil
+                error: group.mayRead($0.subscriptionName) ? .groupSubscribedToTopic : nil
             )
         }
         let free = results.filter { $0.error == nil }.map(\.place)
@@ -180,7 +180,7 @@ extension GroupCoordinator {
         let results = places.map { place in
             PartitionResult(
                 place: place,
-                error: subscribed.contains(place.topic) ? .groupSubscribedToTopic : nil
+                error: subscribed.contains(place.subscriptionName) ? .groupSubscribedToTopic : nil
             )
         }
         let free = results.filter { $0.error == nil }.map(\.place)
@@ -219,6 +219,14 @@ extension OffsetCommit {
             return .offsetMetadataTooLarge
         }
         return place.topic.count <= Limits.nameBytesMax ? nil : .invalidRequest
+    }
+}
+
+extension TopicPartition {
+    /// The topic as members subscribe to it; offsets are stored under its name with the tenant's prefix.
+    fileprivate var subscriptionName: ByteSlice {
+        let slash = (0..<topic.count).first { topic[$0] == UInt8(ascii: "/") }
+        return slash.map { topic[$0 + 1..<topic.count] } ?? topic
     }
 }
 

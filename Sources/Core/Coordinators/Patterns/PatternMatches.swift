@@ -22,7 +22,7 @@ struct PatternMatches: Sendable {
         version = catalog.version
         guard var pattern else { return 0 }
         var found: [ByteSlice] = []
-        for topic in catalog.topics {
+        for topic in catalog.topics where !catalog.hidden.contains(topic.name) {
             if pattern.matches(topic.name) { found.append(topic.name) }
             isTooCostly = pattern.work > Limits.patternWorkMax
             if isTooCostly { return Limits.patternWorkMax }

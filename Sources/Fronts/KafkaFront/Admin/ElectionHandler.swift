@@ -4,6 +4,7 @@ internal import Coordinators
 internal import Groups
 internal import KafkaWire
 internal import Model
+internal import Sessions
 
 /// Serves ElectLeaders (KIP-460) on the home shard.
 ///
@@ -28,6 +29,7 @@ struct ElectionHandler: RequestHandler {
         if !pending.isEmpty {
             shard.propose(.leadersWanted(pending.map(\.group)))
             context.requestTurn()
+            authorizer(call).record(.succeeded, "\(pending.count) partitions")
         }
         let isDone = {
             pending.removeAll { shard.leader(of: $0.group)?.node == $0.preferred }
@@ -51,9 +53,9 @@ struct ElectionHandler: RequestHandler {
     private func plan(_ request: ElectLeadersRequest) -> (ElectLeadersResponse, [Election]) {
         let wanted =
             request.topicPartitions
-            ?? topics.entries.map { entry in
+            ?? allTopics.entries.map { entry in
                 ElectLeadersRequest.TopicPartitions(
-                    name: entry.name,
+                    name: entry.storedName,
                     partitions: entry.topic.partitions.indices.map(Int32.init)
                 )
             }
@@ -66,7 +68,7 @@ struct ElectionHandler: RequestHandler {
             where seen.insert(TopicPartition(topic: topic.name, partition: index)).inserted {
                 var result = ElectLeadersResponse.Partition(index: index, errorMessage: nil)
                 do throws(AdminError) {
-                    let record = topics[topic.name]?.group(of: index)
+                    let record = allTopics[topic.name]?.group(of: index)
                     let (group, preferred) = try target(
                         record,
                         isUnclean: request.electionType == 1

@@ -12,7 +12,7 @@ struct LogDirHandler: RequestHandler {
     unowned let context: HandlerContext
 
     func describeLogDirs(_ request: DescribeLogDirsRequest, _ call: Call) {
-        let listed = requestedPartitions(request)
+        let listed = requestedPartitions(request, call)
         context.router.scatter(listed.flatMap(\.partitions)) { front, partitions, completion in
             completion(partitions.map(LogDirHandler(context: front.context).describe))
         } completion: { (partitions: [DescribeLogDirsResponse.Partition?]) in
@@ -27,12 +27,13 @@ struct LogDirHandler: RequestHandler {
 
     /// The existing partitions that the request names, or all; their fields are their indexes.
     private func requestedPartitions(
-        _ request: DescribeLogDirsRequest
+        _ request: DescribeLogDirsRequest,
+        _ call: Call
     ) -> [(name: ByteSlice, partitions: [RequestedPartition<Int32>])] {
         let named = request.topics.map { topics in
             Dictionary(topics.map { ($0.name, Set($0.partitions)) }) { $0.union($1) }
         }
-        return topics.entries.compactMap { entry in
+        return authorizer(call).topics(for: .describe).compactMap { entry in
             let wanted = named?[entry.name]
             guard named == nil || wanted != nil else { return nil }
             let partitions = zip(Int32(0)..., entry.topic.partitions)
@@ -54,7 +55,7 @@ struct LogDirHandler: RequestHandler {
     /// From version 4 the response has the disk's size (KIP-827), which a worker reads as it can block.
     private func respond(with directory: DescribeLogDirsResponse.LogDir, to call: Call) {
         let isMeasuring =
-            call.version >= 4
+            call.version >= 4 && call.scope.tenant.isDefault
             && context.router.offload(to: context.environment.workers) {
                 var measured = directory
                 if let disk = DiskStatistics(of: directory.logDir) {

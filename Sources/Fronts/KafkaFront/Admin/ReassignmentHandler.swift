@@ -6,7 +6,8 @@ internal import Model
 
 /// Serves the partition reassignment APIs (KIP-455) on the home shard.
 ///
-/// A reassignment is only recorded here; the partition's leader carries it out.
+/// A reassignment is only recorded here; the partition's leader carries it out. Cluster admins name other
+/// tenants' topics by their stored names, such as `acme/orders`.
 struct ReassignmentHandler: RequestHandler {
     unowned let context: HandlerContext
 
@@ -15,7 +16,7 @@ struct ReassignmentHandler: RequestHandler {
         let changes = wanted.map { name, partition in
             move(name, partition, mayChangeCount: request.allowReplicationFactorChange)
         }
-        MetadataProposer(context: context).propose(changes) { errors in
+        MetadataProposer(context: context, call: call).propose(changes) { errors in
             var left = errors[...]
             let topics = request.topics.map { topic in
                 AlterPartitionReassignmentsResponse.Topic(
@@ -46,7 +47,7 @@ struct ReassignmentHandler: RequestHandler {
         _ partition: AlterPartitionReassignmentsRequest.Partition,
         mayChangeCount: Bool
     ) -> MetadataProposer.Change {
-        guard let group = topics[name]?.group(of: partition.index) else {
+        guard let group = allTopics[name]?.group(of: partition.index) else {
             return .failure(
                 AdminError(
                     .partitionNotFound(topic: name.text, partition: Int(partition.index))
@@ -71,17 +72,28 @@ struct ReassignmentHandler: RequestHandler {
     }
 
     func listReassignments(_ request: ListPartitionReassignmentsRequest, _ call: Call) {
+        let (seesAll, authorizer) = (call.scope.permissions.isClusterAdmin, authorizer(call))
         let wanted = request.topics.map { topics in
-            topics.compactMap { topic in self.topics[topic.name].map { ($0, topic.partitions) } }
+            topics.compactMap { topic in
+                let entry = seesAll ? allTopics[topic.name] : authorizer.topic(named: topic.name)
+                return entry.map { ($0, topic.partitions) }
+            }
         }
-        let all = wanted ?? topics.entries.map { ($0, $0.topic.partitions.indices.map(Int32.init)) }
+        let all =
+            wanted
+            ?? (seesAll ? allTopics.entries : authorizer.topics(for: .describe)).map {
+                ($0, $0.topic.partitions.indices.map(Int32.init))
+            }
         let moving = all.compactMap { entry, partitions in
             let moves = partitions.compactMap { index in
                 entry.group(of: index).flatMap { describeMove(of: $0, index) }
             }
             return moves.isEmpty
                 ? nil
-                : ListPartitionReassignmentsResponse.Topic(name: entry.name, partitions: moves)
+                : ListPartitionReassignmentsResponse.Topic(
+                    name: seesAll ? entry.storedName : entry.name,
+                    partitions: moves
+                )
         }
         reply(ListPartitionReassignmentsResponse(errorMessage: nil, topics: moving), to: call)
     }

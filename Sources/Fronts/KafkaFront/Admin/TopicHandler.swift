@@ -14,12 +14,14 @@ struct TopicHandler: RequestHandler {
     /// Waits for current metadata even without a control leader: a proposal made from stale cluster
     /// settings could be committed later.
     func createTopics(_ request: CreateTopicsRequest, _ call: Call) {
-        context.syncMetadata { createTopics(request, call, isMetadataCurrent: $0) }
+        context.syncMetadata {
+            createTopics(request, context.reauthorized(call), isMetadataCurrent: $0)
+        }
     }
 
     private func createTopics(_ request: CreateTopicsRequest, _ call: Call, isMetadataCurrent: Bool)
     {
-        var changes = request.topics.map { creation(of: $0) }
+        var changes = request.topics.map { creation(of: $0, call) }
         // A repeated name is ambiguous, so all its occurrences fail.
         let repeated = request.topics.map(\.name).repeated
         for (slot, topic) in request.topics.enumerated() where repeated.contains(topic.name) {
@@ -36,7 +38,7 @@ struct TopicHandler: RequestHandler {
             }
         }
         let creations = changes.map { try? $0.get() }
-        MetadataProposer(context: context).propose(records) { errors in
+        MetadataProposer(context: context, call: call).propose(records) { errors in
             replyCreated(request, creations, errors, call)
         }
     }
@@ -47,8 +49,10 @@ struct TopicHandler: RequestHandler {
     }
 
     private func creation(
-        of topic: CreateTopicsRequest.Topic
+        of topic: CreateTopicsRequest.Topic,
+        _ call: Call
     ) -> Result<TopicCreation, AdminError> {
+        if let error = denial(ofCreating: topic.name, call) { return .failure(error) }
         let placement: [[NodeID]]
         switch self.placement(of: topic) {
         case .success(let found): placement = found
@@ -68,14 +72,14 @@ struct TopicHandler: RequestHandler {
         }
         if let error = placementError(in: settings) { return .failure(error) }
         let creation = creation(
-            topic.name,
+            call.scope.storedName(ofTopic: topic.name),
             partitions: placement.isEmpty ? Int(topic.numPartitions) : placement.count,
             replicas: placement.first?.count ?? Int(topic.replicationFactor),
             at: placement,
             settings
         )
         let error =
-            rejection(ofName: topic.name) ?? missingListener
+            rejection(ofName: topic.name, call) ?? missingListener
             ?? validator.conflict(in: settings, replicas: creation.replicationFactor)
         return error.map { .failure($0) } ?? .success(creation)
     }
@@ -114,21 +118,29 @@ struct TopicHandler: RequestHandler {
         )
     }
 
-    /// Why a well-formed name cannot be given to a new topic, or nil if it can.
-    func rejection(ofName name: ByteSlice) -> AdminError? {
-        InternalTopics.rejection(of: name) ?? collision(of: name)
+    private func denial(ofCreating name: ByteSlice, _ call: Call) -> AdminError? {
+        authorizer(call).authorizeCreation(ofTopic: name) ? nil : .denied(.create, .topic(name))
+    }
+
+    /// Why a name cannot be given to a new topic, or nil if it can.
+    func rejection(ofName name: ByteSlice, _ call: Call) -> AdminError? {
+        guard TopicName.isSound(name.text) else {
+            return AdminError(.topicNameMalformed(name.text))
+        }
+        return InternalTopics.rejection(of: name) ?? collision(of: name, call)
     }
 
     /// Kafka treats periods and underscores as equal, so two such topics could not both be copied to it.
     ///
     /// Two that are created at the same time may both pass, which does no harm here.
-    private func collision(of name: ByteSlice) -> AdminError? {
-        topics.collision(with: name).map {
-            AdminError(
-                .invalidTopicException,
-                "'\(name)' collides with topic '\($0)': '.' and '_' count as the same"
-            )
-        }
+    private func collision(of name: ByteSlice, _ call: Call) -> AdminError? {
+        allTopics.collision(with: call.scope.storedName(ofTopic: name)).map(TenantName.localName)
+            .map {
+                AdminError(
+                    .invalidTopicException,
+                    "'\(name)' collides with topic '\($0)': '.' and '_' count as the same"
+                )
+            }
     }
 
     /// The replicas of each partition; empty if the client leaves the placement to the cluster.
@@ -239,39 +251,54 @@ struct TopicHandler: RequestHandler {
     }
 
     /// Creates topics with the default settings, for a Metadata request, and reports their errors.
-    func createTopics(named names: [ByteSlice], completion: @escaping ([AdminError?]) -> Void) {
+    func createTopics(
+        named names: [ByteSlice],
+        _ call: Call,
+        completion: @escaping ([AdminError?]) -> Void
+    ) {
         let changes = names.map { name -> MetadataProposer.Change in
-            (rejection(ofName: name) ?? missingListener).map { .failure($0) }
-                ?? .success(.topicCreated(creation(name)))
+            let error =
+                denial(ofCreating: name, call) ?? rejection(ofName: name, call) ?? missingListener
+            if let error { return .failure(error) }
+            return .success(.topicCreated(creation(call.scope.storedName(ofTopic: name))))
         }
-        MetadataProposer(context: context).propose(changes, completion: completion)
+        MetadataProposer(context: context, call: call).propose(changes, completion: completion)
     }
 
     func deleteTopics(_ request: DeleteTopicsRequest, _ call: Call) {
         let wanted =
             call.version >= 6
             ? request.topics : request.topicNames.map { DeleteTopicsRequest.Topic(name: $0) }
-        let found = wanted.map { topic in
-            topic.name.map { topics[$0] } ?? topics[topic.topicID.topicID]
+        let lookups = wanted.map {
+            authorizer(call).topic(
+                $0.name ?? .empty,
+                $0.topicID,
+                byID: $0.name == nil,
+                for: .delete
+            )
         }
+        let found = lookups.map(\.entry)
         let repeated = found.compactMap { $0?.name }.repeated
-        let changes = zip(wanted, found).map { topic, entry -> MetadataProposer.Change in
+        let changes = zip(wanted, lookups).map { topic, lookup -> MetadataProposer.Change in
             guard (topic.name == nil) != (topic.topicID == .zero) else {
                 return .failure(
                     AdminError(.invalidRequest, "specify either the topic's name or its ID")
                 )
             }
-            guard let entry else {
+            guard !lookup.isDenied else {
+                return .failure(.denied(.delete, .topic(topic.name ?? "with this ID")))
+            }
+            guard let entry = lookup.entry else {
                 return .failure(
                     topic.name == nil
                         ? AdminError(.unknownTopicID, "no topic has this ID")
                         : AdminError(.topicNotFound(topic.name?.text ?? ""))
                 )
             }
-            if repeated.contains(entry.name) { return .failure(.duplicate(entry.topic.name)) }
+            if repeated.contains(entry.name) { return .failure(.duplicate(entry.name.text)) }
             return .success(.topicDropped(entry.topic.name))
         }
-        MetadataProposer(context: context).propose(changes) { errors in
+        MetadataProposer(context: context, call: call).propose(changes) { errors in
             var response = DeleteTopicsResponse()
             for (slot, error) in errors.enumerated() {
                 response.topics.append(
@@ -292,12 +319,17 @@ struct TopicHandler: RequestHandler {
         let repeated = request.topics.map(\.name).repeated
         let changes = request.topics.map { topic -> MetadataProposer.Change in
             if repeated.contains(topic.name) { return .failure(.duplicate(topic.name.text)) }
+            let lookup = authorizer(call).topic(topic.name, for: .alter)
+            if lookup.isDenied { return .failure(.denied(.alter, .topic(topic.name))) }
             if let missingListener { return .failure(missingListener) }
+            guard let entry = lookup.entry else {
+                return .failure(AdminError(.topicNotFound(topic.name.text)))
+            }
             let record: ClusterRecord
             switch placement((topic.assignments ?? []).map(\.brokerIDs)) {
             case .success(let placement):
                 record = .partitionsAdded(
-                    topic: topic.name.text,
+                    topic: entry.topic.name,
                     count: max(0, Int(topic.count)),
                     placement: placement
                 )
@@ -306,7 +338,7 @@ struct TopicHandler: RequestHandler {
             guard request.validateOnly else { return .success(record) }
             return dryRun(record).map { .failure($0) } ?? .success(nil)
         }
-        MetadataProposer(context: context).propose(changes) { errors in
+        MetadataProposer(context: context, call: call).propose(changes) { errors in
             let topics = zip(request.topics, errors).map { topic, error in
                 CreatePartitionsResponse.Topic(
                     name: topic.name,

@@ -8,12 +8,20 @@ internal import Model
 
 /// Serves the SCRAM credential APIs (KIP-554) on the home shard.
 ///
-/// Clients send salted passwords, never the passwords themselves.
+/// Clients send salted passwords, never the passwords themselves. Names are relative to the caller's tenant,
+/// so a cluster admin can also change `acme/alice`.
 struct UserHandler: RequestHandler {
     unowned let context: HandlerContext
 
     func describeUsers(_ request: DescribeUserSCRAMCredentialsRequest, _ call: Call) {
-        let table = shard.metadata?.users ?? UserTable()
+        let prefixCount = call.scope.topicPrefix.count
+        let users = (shard.metadata?.users(of: call.scope.tenant) ?? []).map {
+            UserRecord(
+                name: String(decoding: $0.name.utf8.dropFirst(prefixCount), as: UTF8.self),
+                credentials: $0.credentials
+            )
+        }
+        let table = UserTable(users: users)
         // No list and an empty one mean all.
         let wanted = (request.users ?? []).map(\.name)
         let repeated = wanted.repeated
@@ -66,7 +74,9 @@ struct UserHandler: RequestHandler {
         guard named.count <= Limits.usersAlteredAtOnceMax else {
             return reply(AlterUserSCRAMCredentialsResponse(users: names.map(tooMany)), to: call)
         }
-        MetadataProposer(context: context).propose(names.map { change(of: $0, in: request) }) {
+        MetadataProposer(context: context, call: call).propose(
+            names.map { change(of: $0, in: request, call) }
+        ) {
             errors in
             let users = zip(names, errors).map { name, error in
                 AlterUserSCRAMCredentialsResponse.User(
@@ -89,7 +99,8 @@ struct UserHandler: RequestHandler {
 
     private func change(
         of name: String,
-        in request: AlterUserSCRAMCredentialsRequest
+        in request: AlterUserSCRAMCredentialsRequest,
+        _ call: Call
     ) -> MetadataProposer.Change {
         let deletions = request.deletions.filter { $0.name == name }
         let upsertions = request.upsertions.filter { $0.name == name }
@@ -110,7 +121,7 @@ struct UserHandler: RequestHandler {
         return .success(
             .userChanged(
                 UserChange(
-                    name: name,
+                    name: call.scope.tenant.qualify(name),
                     credentials: upsertions.compactMap(credential),
                     removed: deletions.compactMap { SCRAMMechanism($0.mechanism) },
                     seed: random.bytes(32)

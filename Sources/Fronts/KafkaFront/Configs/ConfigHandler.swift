@@ -11,6 +11,14 @@ enum ConfigResource: Int8 {
     case brokerLogger = 8
     case clientMetrics = 16
     case group = 32
+
+    func aclResource(named name: String) -> ACLResource {
+        switch self {
+        case .topic: .topic(ByteSlice(name))
+        case .group: .group(ByteSlice(name))
+        case .broker, .brokerLogger, .clientMetrics: .cluster
+        }
+    }
 }
 
 extension DescribeConfigsRequest.Resource {
@@ -28,23 +36,32 @@ struct ConfigHandler: RequestHandler {
 
     func describeConfigs(_ request: DescribeConfigsRequest, _ call: Call) {
         let resources = request.resources.once { "\($0.resourceType) \($0.resourceName)" }
-            .map { describe($0, request) }
+            .map { describe($0, request, call) }
         reply(DescribeConfigsResponse(resources: resources), to: call)
     }
 
     private func describe(
         _ wanted: DescribeConfigsRequest.Resource,
-        _ request: DescribeConfigsRequest
+        _ request: DescribeConfigsRequest,
+        _ call: Call
     ) -> DescribeConfigsResponse.Resource {
         var answer = DescribeConfigsResponse.Resource(
             errorMessage: nil,
             resourceType: wanted.resourceType,
             resourceName: wanted.resourceName
         )
-        switch ConfigResource(rawValue: wanted.resourceType) {
+        let type = ConfigResource(rawValue: wanted.resourceType)
+        if let resource = type?.aclResource(named: wanted.resourceName),
+            !authorizer(call).authorize(.describeConfigs, resource)
+        {
+            let error = AdminError.denied(.describeConfigs, resource)
+            (answer.errorCode, answer.errorMessage) = (error.code, error.message)
+            return answer
+        }
+        switch type {
         case .topic:
-            guard let entry = topics[ByteSlice(wanted.resourceName)] else {
-                answer.errorCode = topics.errorCode(forMissing: ByteSlice(wanted.resourceName))
+            guard let entry = authorizer(call).topic(named: ByteSlice(wanted.resourceName)) else {
+                answer.errorCode = .missingTopic(ByteSlice(wanted.resourceName))
                 answer.errorMessage = "topic '\(wanted.resourceName)' does not exist"
                 break
             }
@@ -55,7 +72,7 @@ struct ConfigHandler: RequestHandler {
         case .broker: BrokerConfigs(context: context).describe(wanted, request, &answer)
         case .group:
             do throws(AdminError) {
-                let group = try GroupSetting.groupID(wanted.resourceName)
+                let group = call.scope.storedID(try GroupSetting.groupID(wanted.resourceName))
                 let overrides = shard.metadata?.settings(ofGroup: group) ?? []
                 answer.configs = GroupSetting.allCases.filter { wanted.includes($0.rawValue) }
                     .map { describe($0, overrides).response(to: request) }
@@ -96,9 +113,10 @@ struct ConfigHandler: RequestHandler {
     func alterConfigs(_ request: AlterConfigsRequest, _ call: Call) {
         let changes = records(
             for: request.resources.map { ConfigAlteration($0) },
-            isDryRun: request.validateOnly
+            isDryRun: request.validateOnly,
+            call
         )
-        MetadataProposer(context: context).propose(changes) { errors in
+        MetadataProposer(context: context, call: call).propose(changes) { errors in
             let resources = zip(request.resources, errors).map { resource, error in
                 AlterConfigsResponse.Resource(
                     errorCode: error?.code ?? .none,
@@ -115,9 +133,10 @@ struct ConfigHandler: RequestHandler {
     func alterIncrementally(_ request: IncrementalAlterConfigsRequest, _ call: Call) {
         let changes = records(
             for: request.resources.map { ConfigAlteration($0) },
-            isDryRun: request.validateOnly
+            isDryRun: request.validateOnly,
+            call
         )
-        MetadataProposer(context: context).propose(changes) { errors in
+        MetadataProposer(context: context, call: call).propose(changes) { errors in
             let resources = zip(request.resources, errors).map { resource, error in
                 IncrementalAlterConfigsResponse.Resource(
                     errorCode: error?.code ?? .none,
@@ -142,17 +161,19 @@ struct ConfigHandler: RequestHandler {
         }
         var response = ListConfigResourcesResponse()
         if isWanted(.topic) {
-            response.configResources += topics.entries.map {
+            response.configResources += authorizer(call).topics(for: .describe).map {
                 ListConfigResourcesResponse.ConfigResource(
-                    resourceName: $0.topic.name,
+                    resourceName: $0.name.text,
                     resourceType: ConfigResource.topic.rawValue
                 )
             }
         }
         if isWanted(.group) {
-            response.configResources += (shard.metadata?.groupConfigs ?? []).map {
+            response.configResources += (shard.metadata?.groupConfigs ?? []).compactMap {
+                call.scope.visibleID($0.group, as: .group)
+            }.map {
                 ListConfigResourcesResponse.ConfigResource(
-                    resourceName: $0.group.text,
+                    resourceName: $0.text,
                     resourceType: ConfigResource.group.rawValue
                 )
             }
@@ -170,7 +191,8 @@ struct ConfigHandler: RequestHandler {
 
     private func records(
         for alterations: [ConfigAlteration],
-        isDryRun: Bool
+        isDryRun: Bool,
+        _ call: Call
     ) -> [MetadataProposer.Change] {
         let repeated = alterations.map(\.resource).repeated
         return alterations.map { alteration -> MetadataProposer.Change in
@@ -178,7 +200,7 @@ struct ConfigHandler: RequestHandler {
                 return .failure(.duplicate(alteration.resource.name))
             }
             do throws(AdminError) {
-                let change = try record(for: alteration)
+                let change = try record(for: alteration, call)
                 return .success(isDryRun ? nil : change)
             } catch {
                 return .failure(error)
@@ -186,18 +208,34 @@ struct ConfigHandler: RequestHandler {
         }
     }
 
-    private func record(for alteration: ConfigAlteration) throws(AdminError) -> ClusterRecord? {
-        switch ConfigResource(rawValue: alteration.resource.type) {
-        case .topic: return try topicRecord(for: alteration)
+    private func record(
+        for alteration: ConfigAlteration,
+        _ call: Call
+    ) throws(AdminError) -> ClusterRecord? {
+        let type = ConfigResource(rawValue: alteration.resource.type)
+        if let resource = type?.aclResource(named: alteration.resource.name) {
+            let authorizer = authorizer(call)
+            let isAllowed =
+                resource == .cluster
+                ? authorizer.authorizeOnNodes(.alterConfigs)
+                : authorizer.authorize(.alterConfigs, resource)
+            guard isAllowed else { throw .denied(.alterConfigs, resource) }
+        }
+        switch type {
+        case .topic: return try topicRecord(for: alteration, call)
         case .broker: return try BrokerConfigs(context: context).record(for: alteration)
-        case .group: return try GroupSetting.record(for: alteration)
+        case .group: return try GroupSetting.record(for: alteration, in: call.scope)
         case .brokerLogger, .clientMetrics, nil: throw Self.unsupportedResource
         }
     }
 
-    private func topicRecord(for alteration: ConfigAlteration) throws(AdminError) -> ClusterRecord {
+    private func topicRecord(
+        for alteration: ConfigAlteration,
+        _ call: Call
+    ) throws(AdminError) -> ClusterRecord {
         let operations = try alteration.operations()
-        guard let topic = topics[ByteSlice(alteration.resource.name)]?.topic else {
+        guard let topic = authorizer(call).topic(named: ByteSlice(alteration.resource.name))?.topic
+        else {
             throw AdminError(.topicNotFound(alteration.resource.name))
         }
         let validator = TopicSettingValidator(context: context)

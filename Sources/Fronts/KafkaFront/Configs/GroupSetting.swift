@@ -81,8 +81,12 @@ enum GroupSetting: String, CaseIterable {
     }
 
     /// Validates an alteration and returns the control record that applies it.
-    static func record(for alteration: ConfigAlteration) throws(AdminError) -> ClusterRecord {
-        var config = GroupConfig(group: try groupID(alteration.resource.name), settings: [])
+    static func record(
+        for alteration: ConfigAlteration,
+        in scope: CallerScope
+    ) throws(AdminError) -> ClusterRecord {
+        let group = scope.storedID(try groupID(alteration.resource.name))
+        var config = GroupConfig(group: group, settings: [])
         var removed = alteration.replacesAll ? allCases.map(\.rawValue) : []
         for (name, operation) in try alteration.operations() {
             guard let setting = GroupSetting(rawValue: name) else {

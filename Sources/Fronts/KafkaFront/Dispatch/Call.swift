@@ -1,4 +1,5 @@
 internal import Bytes
+internal import KafkaWire
 internal import Model
 internal import Sessions
 internal import Synchronization
@@ -37,10 +38,15 @@ struct Call: Sendable {
 
     /// Its position in the connection's response order.
     let request: UInt64
+    let api: KafkaAPI
     let version: Int16
     let correlation: Int32
     let clientID: ByteSlice?
     let context: RequestContext
+    var scope: CallerScope
+
+    /// How long the response asks the client to pause because of a quota.
+    var throttleMilliseconds: Int32 = 0
 
     /// Whether an earlier request of the connection was still pending when this one started.
     var isPipelined = false

@@ -21,6 +21,7 @@ final class HandlerContext {
     let sessions: SessionRegistry
     let metadata: MetadataCache
     let deferred = DeferredRequests()
+    private let catalogs = VisibleCatalogs()
     var counters = KafkaCounters()
     private(set) var admission = Admission()
 
@@ -45,6 +46,22 @@ final class HandlerContext {
     }
 
     var isHome: Bool { router.shard == .home }
+
+    var quotas: QuotaEnforcer { environment.quotas }
+
+    /// The topics that a member of one of the caller's groups can subscribe to.
+    func catalog(for call: Call) -> TopicCatalog {
+        catalogs.restrict(coordinators.catalog(of: call.scope.tenant.name), to: call.scope)
+    }
+
+    /// The call under this shard's current ACLs, for a request that has waited for the metadata.
+    func reauthorized(_ call: Call) -> Call {
+        var call = call
+        if case let tenancy = quotas.tenancy, tenancy.version != call.scope.tenancyVersion {
+            call.scope = CallerScope(call.scope.identity, from: call.scope.host, in: tenancy)
+        }
+        return call
+    }
 
     var coordinators: CoordinatorService {
         precondition(isHome, "coordinators run on the home shard")
@@ -90,7 +107,12 @@ final class HandlerContext {
     func reply(_ response: some KafkaMessage, to call: Call, files: [FileBytes] = []) {
         guard !call.client.isClosed else { return }
         var writer = KafkaWriter()
-        writer.response(response, correlationID: call.correlation, version: call.version)
+        if call.throttleMilliseconds > 0, var throttled = response as? any ThrottledResponse {
+            throttled.throttleTimeMs = call.throttleMilliseconds
+            writer.response(throttled, correlationID: call.correlation, version: call.version)
+        } else {
+            writer.response(response, correlationID: call.correlation, version: call.version)
+        }
         guard !writer.isOverfull else { return disconnect(call) }
         finish(call, with: Reply(pieces: writer.take(), files: files))
     }
@@ -155,7 +177,9 @@ extension RequestHandler {
     var now: Instant { context.now }
     var random: any RandomSource { context.environment.random }
     var settings: KafkaFrontSettings { context.shared.settings }
-    var topics: TopicIndex { context.metadata.topics }
+
+    /// The topics of all tenants; a client's request uses ``authorizer(_:)`` instead.
+    var allTopics: TopicIndex { context.metadata.topics }
     var brokers: BrokerIndex { context.metadata.brokers }
     var clusterSettings: ClusterSettings { context.metadata.clusterSettings }
     var coordinators: CoordinatorService { context.coordinators }

@@ -16,6 +16,9 @@ struct RequestDispatcher {
         let header: KafkaRequestHeader
         let api: KafkaAPI
         let number: UInt64
+
+        /// Nil for a request that precedes a login.
+        let cost: RequestCost?
     }
 
     /// The protocol has no response for the request.
@@ -43,7 +46,13 @@ struct RequestDispatcher {
             return session.rejectRequest()
         }
         let number = session.beginRequest(api, byteCount: bytes.count)
-        let incoming = Incoming(body: reader, header: header, api: api, number: number)
+        let incoming = Incoming(
+            body: reader,
+            header: header,
+            api: api,
+            number: number,
+            cost: RequestCost(of: bytes)
+        )
         do throws(Rejection) {
             guard api.versions.contains(header.version) else {
                 guard api == .apiVersions else { throw Rejection() }
@@ -68,10 +77,12 @@ struct RequestDispatcher {
         let call = Call(
             client: client,
             request: session.beginRequest(.saslAuthenticate, byteCount: 0),
+            api: .saslAuthenticate,
             version: 0,
             correlation: 0,
             clientID: nil,
-            context: admitted
+            context: admitted,
+            scope: session.scope(of: .anonymous)
         )
         front.login.authenticate(SASLAuthenticateRequest(authBytes: token), call)
     }
@@ -145,7 +156,7 @@ struct RequestDispatcher {
         switch incoming.api {
         case .metadata: try home(incoming) { MetadataHandler(context: $0).metadata($1, $2) }
         case .findCoordinator:
-            try home(incoming) { MetadataHandler(context: $0).findCoordinator($1, $2) }
+            try home(incoming) { FindCoordinatorHandler(context: $0).findCoordinator($1, $2) }
         case .describeCluster:
             try home(incoming) { MetadataHandler(context: $0).describeCluster($1, $2) }
         case .describeTopicPartitions:
@@ -173,26 +184,28 @@ struct RequestDispatcher {
             try admin(incoming) { UserHandler(context: $0).describeUsers($1, $2) }
         case .alterUserSCRAMCredentials:
             try admin(incoming) { UserHandler(context: $0).alterUsers($1, $2) }
+        case .describeACLs: try admin(incoming) { ACLHandler(context: $0).describeACLs($1, $2) }
+        case .createACLs: try admin(incoming) { ACLHandler(context: $0).createACLs($1, $2) }
+        case .deleteACLs: try admin(incoming) { ACLHandler(context: $0).deleteACLs($1, $2) }
+        case .describeClientQuotas:
+            try admin(incoming) { ClientQuotaHandler(context: $0).describeQuotas($1, $2) }
+        case .alterClientQuotas:
+            try admin(incoming) { ClientQuotaHandler(context: $0).alterQuotas($1, $2) }
         default: throw Rejection()
         }
     }
 
     /// Runs a handler on this shard; `timeout` returns the request's own timeout in milliseconds.
-    private func local<Request: KafkaMessage>(
+    private func local<Request: PolicedRequest>(
         _ incoming: Incoming,
         timeout: (Request) -> Int32? = { _ in nil },
         _ handler: (Request, Call) -> Void
     ) throws(Rejection) {
-        var body = incoming.body
-        let version = incoming.header.version
-        // Like Kafka, this ignores trailing bytes: librdkafka 2.16 leaves three when it asks for all topics.
-        guard let request = try? Request(decoding: &body, version: version) else {
-            throw Rejection()
-        }
-        handler(request, try admit(incoming, version: version, timeout: timeout(request)))
+        let (request, call) = try decode(incoming, timeout: timeout)
+        if context.satisfiesPolicy(request, call) { handler(request, call) }
     }
 
-    private func home<Request: KafkaMessage>(
+    private func home<Request: PolicedRequest>(
         _ incoming: Incoming,
         _ handler: @escaping HomeHandler<Request>
     ) throws(Rejection) {
@@ -201,46 +214,92 @@ struct RequestDispatcher {
         }
     }
 
-    /// Runs a handler on the home shard once that has applied all committed metadata changes.
+    /// Authorizes a request and runs its handler on the home shard, once that has applied all committed
+    /// metadata changes.
     ///
     /// Kafka forwards changes to its controller, so clients expect any broker to know a topic that was just
     /// created through another. Without a control leader the handler runs on the local metadata.
-    private func admin<Request: KafkaMessage>(
+    private func admin<Request: PolicedRequest>(
         _ incoming: Incoming,
         _ handler: @escaping HomeHandler<Request>
     ) throws(Rejection) {
-        try home(incoming) { (context, request: Request, call) in
-            // A pipelined request must not overtake an earlier one that is still waiting.
-            if context.shard.status(.control)?.leader == nil, !call.isPipelined {
-                return handler(context, request, call)
+        let (request, admitted): (Request, Call) = try decode(incoming) { _ in nil }
+        context.router.send(to: .home) { front in
+            let run = { [unowned context = front.context] in
+                let call = context.reauthorized(admitted)
+                if context.satisfiesPolicy(request, call) { handler(context, request, call) }
             }
-            context.syncMetadata { [unowned context] _ in handler(context, request, call) }
+            // A pipelined request must not overtake an earlier one that is still waiting.
+            if front.context.shard.status(.control)?.leader == nil, !admitted.isPipelined {
+                return run()
+            }
+            front.context.syncMetadata { _ in run() }
         }
     }
 
+    private func decode<Request: PolicedRequest>(
+        _ incoming: Incoming,
+        timeout: (Request) -> Int32?
+    ) throws(Rejection) -> (Request, Call) {
+        var body = incoming.body
+        let version = incoming.header.version
+        // Like Kafka, this ignores trailing bytes: librdkafka 2.16 leaves three when it asks for all topics.
+        guard let request = try? Request(decoding: &body, version: version) else {
+            throw Rejection()
+        }
+        let call = try admit(incoming, version: version, timeout: timeout(request))
+        return (request, call)
+    }
+
+    /// Admits a request and charges it to its caller's quotas.
     private func admit(
         _ incoming: Incoming,
         version: Int16,
         timeout milliseconds: Int32? = nil
     ) throws(Rejection) -> Call {
-        let api = incoming.api
-        let precedesLogin = api == .apiVersions || api == .saslHandshake || api == .saslAuthenticate
-        guard
-            let admitted = try? context.admission.admit(
-                session.login.identity(at: context.now),
-                requiresAuthentication: session.listener.requiresPassword && !precedesLogin,
-                timeoutNanoseconds: milliseconds.map { UInt64(max(0, $0)) * 1_000_000 },
-                at: context.now
-            )
-        else { throw Rejection() }
-        return Call(
+        let isOpen = incoming.cost == nil
+        let (identity, quotas) = (session.login.identity(at: context.now), context.quotas)
+        let admitted = try? context.admission.admit(
+            identity,
+            under: isOpen ? nil : quotas.tenancy,
+            requiresAuthentication: !isOpen && session.requiresLogin,
+            timeoutNanoseconds: milliseconds.map { UInt64(max(0, $0)) * 1_000_000 },
+            at: context.now
+        )
+        guard let admitted, isOpen || session.claimConnection(for: identity) else {
+            throw Rejection()
+        }
+        var call = Call(
             client: client,
             request: incoming.number,
+            api: incoming.api,
             version: version,
             correlation: incoming.header.correlationID,
             clientID: incoming.header.clientID,
             context: admitted,
+            scope: session.scope(of: identity),
             isPipelined: session.pendingRequestCount > 1
         )
+        if let cost = incoming.cost {
+            quotas.charge(identity, cost.priority, cost.transfer)
+            call.throttleMilliseconds = quotas.throttleMilliseconds(
+                identity,
+                cost.priority,
+                cost.transfer
+            )
+        }
+        return call
+    }
+}
+
+extension HandlerContext {
+    /// Responds with a denial and returns false if the caller lacks what the request's policy requires.
+    fileprivate func satisfiesPolicy(_ request: some PolicedRequest, _ call: Call) -> Bool {
+        let authorizer = Authorizer(context: self, call: call)
+        guard let denial = request.policy(version: call.version).denial(by: authorizer) else {
+            return true
+        }
+        reply(denial, to: call)
+        return false
     }
 }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import Environment
 internal import Groups
 internal import KafkaWire
@@ -161,7 +162,9 @@ final class FetchHandler: RequestHandler {
         let pass = plan(operation)
         operation.options.bytesMax = min(
             max(0, Int(operation.request.maxBytes)),
-            Limits.fetchBytesMax
+            Limits.fetchBytesMax,
+            // A larger response would cause a pause of more than a second.
+            operation.call.scope.readRate
         )
         operation.options.mayReturnRecords = true
         limitToAllowance(&operation.options)
@@ -189,17 +192,19 @@ final class FetchHandler: RequestHandler {
     private func plan(_ operation: FetchOperation) -> Pass {
         var pass = Pass()
         let byID = operation.call.version >= 13
+        // An ACL may have been removed while the fetch was waiting.
+        let authorizer = authorizer(context.reauthorized(operation.call))
         guard let session = operation.session, operation.options.isIncremental else {
             for topic in operation.request.topics {
-                let entry = topics.entry(topic.name, topic.topicID, byID: byID)
-                pass.partitions += topic.partitions.lazy.map { PartitionFetch($0, of: entry) }
+                let lookup = authorizer.topic(topic.name, topic.topicID, byID: byID, for: .read)
+                pass.partitions += topic.partitions.lazy.map { PartitionFetch($0, of: lookup) }
             }
             return pass
         }
-        sessionCache.rescanIfDue(session, context)
+        sessionCache.rescanIfDue(session, authorizer)
         session.forEachDirty { mark, wanted in
-            let entry = topics.entry(mark.key.topic, mark.key.topicID, byID: byID)
-            pass.partitions.append(PartitionFetch(wanted, of: entry))
+            let lookup = authorizer.topic(mark.key.topic, mark.key.topicID, byID: byID, for: .read)
+            pass.partitions.append(PartitionFetch(wanted, of: lookup))
             pass.marks.append(mark)
         }
         return pass
@@ -225,14 +230,25 @@ final class FetchHandler: RequestHandler {
             || options.diskReads != nil || assembled.satisfies(minBytes: operation.request.minBytes)
         {
             stopWaiting(operation, as: .finished)
-            context.counters.fetchedBytes &+= UInt64(assembled.byteCount)
-            operation.session?.recordSent(assembled.response.topics)
-            return context.reply(assembled.response, to: operation.call, files: assembled.files)
+            return respond(with: assembled, to: operation)
         } else {
             startWaiting(operation, pass)
         }
         operation.state = .waiting
         if isStale { read(operation) }
+    }
+
+    private func respond(with assembled: FetchAssembler, to operation: FetchOperation) {
+        var call = operation.call
+        context.counters.fetchedBytes &+= UInt64(assembled.byteCount)
+        context.quotas.charge(call.context.identity, readBytes: assembled.byteCount)
+        call.throttleMilliseconds = context.quotas.throttleMilliseconds(
+            call.context.identity,
+            .bulk,
+            .read
+        )
+        operation.session?.recordSent(assembled.response.topics)
+        context.reply(assembled.response, to: call, files: assembled.files)
     }
 
     private func assemble(

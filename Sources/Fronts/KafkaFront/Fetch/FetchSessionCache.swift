@@ -54,7 +54,7 @@ final class FetchSessionCache {
             )
             let count = request.topics.reduce(0) { $0 + $1.partitions.count }
             guard insert(session, partitionCount: count) else { return nil }
-            update(session, from: request, context)
+            update(session, from: request, Authorizer(context: context, call: call))
             return session
         }
         guard let session = existing else { throw PartitionError(.fetchSessionIDNotFound) }
@@ -65,7 +65,7 @@ final class FetchSessionCache {
             throw PartitionError(.fetchSessionTopicIDError)
         }
         session.advanceEpoch()
-        update(session, from: request, context)
+        update(session, from: request, Authorizer(context: context, call: call))
         guard partitionCount <= partitionsMax else {
             close(session)
             throw PartitionError(.fetchSessionIDNotFound)
@@ -98,14 +98,15 @@ final class FetchSessionCache {
     }
 
     /// Marks all of a session's partitions dirty if the metadata has changed or its rescan is due.
-    func rescanIfDue(_ session: FetchSession, _ context: HandlerContext) {
+    func rescanIfDue(_ session: FetchSession, _ authorizer: Authorizer) {
+        let context = authorizer.context
         let version = context.shard.metadataVersion
         let isOutdated = session.metadataVersion != version
         guard isOutdated || context.now >= session.nextRescan else { return }
         session.metadataVersion = version
         session.nextRescan = context.now + Limits.fetchSessionRescanNanoseconds
         for key in session.keys {
-            if isOutdated { resolve(key, in: session, context) }
+            if isOutdated { resolve(key, in: session, authorizer) }
             session.markDirty(key)
         }
     }
@@ -113,9 +114,9 @@ final class FetchSessionCache {
     private func update(
         _ session: FetchSession,
         from request: FetchRequest,
-        _ context: HandlerContext
+        _ authorizer: Authorizer
     ) {
-        session.lastUsed = context.now
+        session.lastUsed = authorizer.context.now
         for topic in request.topics {
             let name = topic.name.compacted
             for partition in topic.partitions {
@@ -128,7 +129,7 @@ final class FetchSessionCache {
                 session.put(partition, as: key)
                 guard isNew else { continue }
                 partitionCount += 1
-                resolve(key, in: session, context)
+                resolve(key, in: session, authorizer)
             }
         }
         let forgotten = request.forgottenTopics.flatMap { topic in
@@ -143,13 +144,11 @@ final class FetchSessionCache {
     private func resolve(
         _ key: FetchSession.Key,
         in session: FetchSession,
-        _ context: HandlerContext
+        _ authorizer: Authorizer
     ) {
-        let topic = context.metadata.topics.entry(
-            key.topic,
-            key.topicID,
-            byID: session.usesTopicIDs
-        )
+        let topic =
+            session.usesTopicIDs
+            ? authorizer.topic(withID: key.topicID) : authorizer.topic(named: key.topic)
         let (old, new) = (session.group(of: key), topic?.groupID(of: key.index))
         guard old != new else { return }
         session.setGroup(new, of: key)

@@ -11,10 +11,12 @@ struct PartitionFetch: PartitionWork {
     let wanted: FetchRequest.Partition
     let topic: TopicIndex.Entry?
     let group: GroupID?
+    let isDenied: Bool
 
-    init(_ wanted: FetchRequest.Partition, of topic: TopicIndex.Entry?) {
+    init(_ wanted: FetchRequest.Partition, of lookup: Authorizer.Lookup) {
         self.wanted = wanted
-        self.topic = topic
+        topic = lookup.entry
+        isDenied = lookup.isDenied
         group = topic?.groupID(of: wanted.index)
     }
 }
@@ -129,6 +131,7 @@ final class PartitionReader: RequestHandler {
         into result: inout PartitionFetchResult,
         _ usedBytes: inout Int
     ) throws(PartitionError) {
+        guard !fetch.isDenied else { throw PartitionError(.topicAuthorizationFailed) }
         guard let group = fetch.group else {
             let isUnknownID = options.call.version >= 13 && fetch.topic == nil
             throw PartitionError(isUnknownID ? .unknownTopicID : .unknownTopicOrPartition)

@@ -15,8 +15,9 @@ struct ConsumerGroupHandler: RequestHandler {
         let isNameless =
             call.version == 0 && request.memberID.isEmpty
             && request.memberEpoch == ConsumerEpoch.joining
+        let group = call.scope.storedID(request.groupID)
         let beat = ConsumerHeartbeatRequest(
-            group: request.groupID,
+            group: group,
             member: isNameless
                 ? GroupHandler(context: context).newMember(call, request.instanceID)
                 : request.memberID,
@@ -36,9 +37,9 @@ struct ConsumerGroupHandler: RequestHandler {
                     }
                 }
             },
-            catalog: coordinators.catalog
+            catalog: context.catalog(for: call)
         )
-        let error = coordinators.submit(.consumerHeartbeat(beat), forGroup: request.groupID) {
+        let error = coordinators.submit(.consumerHeartbeat(beat), forGroup: group) {
             answer in
             guard case .consumerHeartbeat(let answer) = answer else { return }
             reply(ConsumerGroupHeartbeatResponse(answer), to: call)
@@ -47,21 +48,34 @@ struct ConsumerGroupHandler: RequestHandler {
     }
 
     func describeGroups(_ request: ConsumerGroupDescribeRequest, _ call: Call) {
-        var groups = request.groupIDs.once.map { describeConsumers($0) }
+        var groups = request.groupIDs.once.map { describeConsumers($0, call) }
         for index in groups.indices
         where request.includeAuthorizedOperations && groups[index].errorCode == .none {
-            groups[index].authorizedOperations = AuthorizedOperations.group
+            groups[index].authorizedOperations = call.scope.authorizedOperations(
+                on: .group(groups[index].groupID)
+            )
         }
         reply(ConsumerGroupDescribeResponse(groups: groups), to: call)
     }
 
-    private func describeConsumers(_ group: ByteSlice) -> ConsumerGroupDescribeResponse.Group {
+    private func describeConsumers(
+        _ name: ByteSlice,
+        _ call: Call
+    ) -> ConsumerGroupDescribeResponse.Group {
+        let authorizer = authorizer(call)
+        guard authorizer.authorize(.describe, .group(name)) else {
+            return ConsumerGroupDescribeResponse.Group(
+                errorCode: .groupAuthorizationFailed,
+                groupID: name
+            )
+        }
+        let group = call.scope.storedID(name)
         var found: ConsumerGroupDescription?
         let error = coordinators.submit(.describeConsumers(group: group), forGroup: group) {
             answer in
             if case .describeConsumers(let description) = answer { found = description }
         }
-        var answer = ConsumerGroupDescribeResponse.Group(groupID: group)
+        var answer = ConsumerGroupDescribeResponse.Group(groupID: name)
         guard let found, error == nil, found.error == nil else {
             answer.errorCode = (error ?? found?.error).code
             answer.errorMessage = (error ?? found?.error)?.advice
@@ -72,6 +86,20 @@ struct ConsumerGroupHandler: RequestHandler {
         answer.assignmentEpoch = found.assignmentEpoch
         answer.assignorName = found.assignor.text
         answer.members = found.members.map { describe($0) }
+        let assigned = answer.members.flatMap {
+            $0.assignment.topicPartitions + $0.targetAssignment.topicPartitions
+        }
+        guard
+            assigned.allSatisfy({
+                $0.name.isEmpty || authorizer.authorize(.describe, .topic($0.name))
+            })
+        else {
+            return ConsumerGroupDescribeResponse.Group(
+                errorCode: .topicAuthorizationFailed,
+                errorMessage: "the group reads topics that the caller may not describe",
+                groupID: name
+            )
+        }
         return answer
     }
 
@@ -100,7 +128,7 @@ struct ConsumerGroupHandler: RequestHandler {
                 let id = TopicID(catalogID: topic)
                 return ConsumerGroupDescribeResponse.TopicPartitions(
                     topicID: KafkaUUID(id),
-                    name: topics[id]?.name ?? .empty,
+                    name: allTopics[id]?.name ?? .empty,
                     partitions: partitions
                 )
             }

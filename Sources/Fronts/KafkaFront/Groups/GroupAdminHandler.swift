@@ -15,17 +15,23 @@ struct GroupAdminHandler: RequestHandler {
         var groups = request.groups.once.map { describe($0, call) }
         for index in groups.indices
         where request.includeAuthorizedOperations && groups[index].errorCode == .none {
-            groups[index].authorizedOperations = AuthorizedOperations.group
+            groups[index].authorizedOperations = call.scope.authorizedOperations(
+                on: .group(groups[index].groupID)
+            )
         }
         reply(DescribeGroupsResponse(groups: groups), to: call)
     }
 
-    private func describe(_ group: ByteSlice, _ call: Call) -> DescribeGroupsResponse.Group {
+    private func describe(_ name: ByteSlice, _ call: Call) -> DescribeGroupsResponse.Group {
+        guard authorizer(call).authorize(.describe, .group(name)) else {
+            return DescribeGroupsResponse.Group(errorCode: .groupAuthorizationFailed, groupID: name)
+        }
+        let group = call.scope.storedID(name)
         var found: GroupDescription?
         let error = coordinators.submit(.describe(group: group), forGroup: group) { answer in
             if case .describe(let description) = answer { found = description }
         }
-        var answer = DescribeGroupsResponse.Group(groupID: group)
+        var answer = DescribeGroupsResponse.Group(groupID: name)
         guard let found, error == nil else {
             answer.errorCode = error?.code ?? .unknownServerError
             return answer
@@ -33,7 +39,7 @@ struct GroupAdminHandler: RequestHandler {
         // From version 6 on a group that is not there is an error, and before a dead one (KIP-1043).
         if let error = found.error, call.version >= 6 {
             answer.errorCode = error.code
-            answer.errorMessage = "group '\(group)' does not exist"
+            answer.errorMessage = "group '\(name)' does not exist"
         }
         answer.groupState = found.phase.rawValue
         answer.protocolType = found.protocolType
@@ -54,10 +60,18 @@ struct GroupAdminHandler: RequestHandler {
     /// Lists the groups that this node coordinates; clients ask every broker.
     func listGroups(_ request: ListGroupsRequest, _ call: Call) {
         var response = ListGroupsResponse()
+        let scope = call.scope
+        let seesAll = scope.permissions.allows(.describe, .cluster)
         for coordinator in coordinators.coordinators {
             let error = coordinators.submit(.list, to: coordinator) { answer in
                 guard case .list(let groups) = answer else { return }
-                response.groups += groups.map { ListGroupsResponse.Group($0) }
+                response.groups += groups.compactMap { group in
+                    let name =
+                        seesAll
+                        ? scope.tenant.id.localID(of: group.group)
+                        : scope.visibleID(group.group, as: .group)
+                    return name.map { ListGroupsResponse.Group(group, named: $0) }
+                }
             }
             if error == .coordinatorLoadInProgress { response.errorCode = error.code }
         }
@@ -76,10 +90,17 @@ struct GroupAdminHandler: RequestHandler {
             }
             reply(DeleteGroupsResponse(groups: groups), to: call)
         }
-        for (slot, group) in request.groups.enumerated() {
+        for (slot, name) in request.groups.enumerated() {
+            guard authorizer(call).authorize(.delete, .group(name)) else {
+                collector.set(.groupAuthorizationFailed, at: slot)
+                continue
+            }
+            let group = call.scope.storedID(name)
             let error = coordinators.submit(.deleteGroups([group]), forGroup: group) { answer in
                 guard case .deleteGroups(let results) = answer else { return }
-                collector.set(results.first?.error.code ?? .none, at: slot)
+                let code = results.first?.error.code ?? .none
+                authorizer(call).record(code == .none ? .succeeded : .failed, "group \(name)")
+                collector.set(code, at: slot)
             }
             if let error { collector.set(error.code, at: slot) }
         }
@@ -92,9 +113,9 @@ extension [String] {
 }
 
 extension ListGroupsResponse.Group {
-    fileprivate init(_ group: ListedGroup) {
+    fileprivate init(_ group: ListedGroup, named name: ByteSlice) {
         self.init(
-            groupID: group.group,
+            groupID: name,
             protocolType: group.protocolType,
             groupState: group.phase.rawValue,
             groupType: group.phase.protocolName

@@ -11,8 +11,9 @@ struct GroupHandler: RequestHandler {
     unowned let context: HandlerContext
 
     func joinGroup(_ request: JoinGroupRequest, _ call: Call) {
+        let group = call.scope.storedID(request.groupID)
         let join = JoinRequest(
-            group: request.groupID,
+            group: group,
             member: request.memberID,
             newMember: newMember(call, request.groupInstanceID),
             instance: request.groupInstanceID,
@@ -24,9 +25,9 @@ struct GroupHandler: RequestHandler {
             protocols: request.protocols.map { JoinProtocol(name: $0.name, metadata: $0.metadata) },
             mustKnowItsID: call.version >= 4,
             canSkipAssignment: call.version >= 9,
-            catalog: coordinators.catalog
+            catalog: context.catalog(for: call)
         )
-        let error = coordinators.submit(.join(join), forGroup: request.groupID) { answer in
+        let error = coordinators.submit(.join(join), forGroup: group) { answer in
             guard case .join(let answer) = answer else { return }
             reply(JoinGroupResponse(answer, call.version), to: call)
         }
@@ -50,9 +51,10 @@ struct GroupHandler: RequestHandler {
     }
 
     func syncGroup(_ request: SyncGroupRequest, _ call: Call) {
+        let group = call.scope.storedID(request.groupID)
         let sync = SyncRequest(
             identity: MemberIdentity(
-                group: request.groupID,
+                group: group,
                 member: request.memberID,
                 instance: request.groupInstanceID,
                 generation: GroupGeneration(request.generationID)
@@ -63,7 +65,7 @@ struct GroupHandler: RequestHandler {
                 MemberAssignment(member: $0.memberID, assignment: $0.assignment)
             }
         )
-        let error = coordinators.submit(.sync(sync), forGroup: request.groupID) { answer in
+        let error = coordinators.submit(.sync(sync), forGroup: group) { answer in
             guard case .sync(let answer) = answer else { return }
             let response = SyncGroupResponse(
                 errorCode: answer.error.code,
@@ -81,13 +83,14 @@ struct GroupHandler: RequestHandler {
     }
 
     func heartbeat(_ request: HeartbeatRequest, _ call: Call) {
+        let group = call.scope.storedID(request.groupID)
         let identity = MemberIdentity(
-            group: request.groupID,
+            group: group,
             member: request.memberID,
             instance: request.groupInstanceID,
             generation: GroupGeneration(request.generationID)
         )
-        let error = coordinators.submit(.heartbeat(identity), forGroup: request.groupID) { answer in
+        let error = coordinators.submit(.heartbeat(identity), forGroup: group) { answer in
             guard case .heartbeat(let error) = answer else { return }
             reply(HeartbeatResponse(errorCode: error.code), to: call)
         }
@@ -98,14 +101,15 @@ struct GroupHandler: RequestHandler {
     }
 
     func leaveGroup(_ request: LeaveGroupRequest, _ call: Call) {
+        let group = call.scope.storedID(request.groupID)
         let members =
             call.version >= 3
             ? request.members.map {
                 LeavingMember(member: $0.memberID, instance: $0.groupInstanceID)
             } : [LeavingMember(member: request.memberID)]
         let error = coordinators.submit(
-            .leave(group: request.groupID, members),
-            forGroup: request.groupID
+            .leave(group: group, members),
+            forGroup: group
         ) { answer in
             guard case .leave(let error, let results) = answer else { return }
             // Before several could leave at once, the only one's error was the answer's.

@@ -4,6 +4,7 @@ internal import CoordinatorService
 internal import Coordinators
 internal import KafkaWire
 internal import Model
+internal import Sessions
 
 /// Serves OffsetCommit, OffsetFetch and OffsetDelete on the home shard.
 struct GroupOffsetHandler: RequestHandler {
@@ -12,15 +13,15 @@ struct GroupOffsetHandler: RequestHandler {
     func commitOffsets(_ request: OffsetCommitRequest, _ call: Call) {
         // A topic that is not there has no offsets to keep.
         let known = request.topics.map {
-            topics.entry($0.name, $0.topicID, byID: call.version >= 10)
+            authorizer(call).topic($0.name, $0.topicID, byID: call.version >= 10, for: .read)
         }
         var commits: [OffsetCommit] = []
-        for (topic, entry) in zip(request.topics, known) {
-            guard let entry else { continue }
+        for (topic, lookup) in zip(request.topics, known) {
+            guard let entry = lookup.entry else { continue }
             for partition in topic.partitions where entry.group(of: partition.index) != nil {
                 commits.append(
                     OffsetCommit(
-                        place: TopicPartition(topic: entry.name, partition: partition.index),
+                        place: TopicPartition(topic: entry.storedName, partition: partition.index),
                         offset: Offset(partition.committedOffset),
                         leaderEpoch: LeaderEpoch(partition.committedLeaderEpoch),
                         metadata: partition.committedMetadata ?? .empty
@@ -28,15 +29,16 @@ struct GroupOffsetHandler: RequestHandler {
                 )
             }
         }
+        let group = call.scope.storedID(request.groupID)
         let identity = MemberIdentity(
-            group: request.groupID,
+            group: group,
             member: request.memberID,
             instance: request.groupInstanceID,
             generation: GroupGeneration(request.generationIDOrMemberEpoch)
         )
         var commit = CommitOffsetsRequest(identity: identity, commits: commits)
         commit.reportsMissingGroup = call.version >= 9
-        let error = coordinators.submit(.commitOffsets(commit), forGroup: request.groupID) {
+        let error = coordinators.submit(.commitOffsets(commit), forGroup: group) {
             answer in
             guard case .commitOffsets(let results) = answer else { return }
             let codes = results.codesByPartition
@@ -52,7 +54,7 @@ struct GroupOffsetHandler: RequestHandler {
 
     func fetchOffsets(_ request: OffsetFetchRequest, _ call: Call) {
         let names = call.version >= 8 ? request.groups.map(\.groupID) : [request.groupID]
-        coordinators.confirmLeadership(for: names) { isConfirmed in
+        coordinators.confirmLeadership(for: names.map(call.scope.storedID)) { isConfirmed in
             answerOffsets(request, isConfirmed: isConfirmed, call)
         }
     }
@@ -95,104 +97,111 @@ struct GroupOffsetHandler: RequestHandler {
         _ call: Call
     ) -> OffsetFetchResponse.Group {
         var answer = OffsetFetchResponse.Group(groupID: group.groupID)
+        let authorizer = authorizer(call)
+        guard authorizer.authorize(.describe, .group(group.groupID)) else {
+            answer.errorCode = .groupAuthorizationFailed
+            return answer
+        }
         guard isConfirmed else {
             answer.errorCode = .notCoordinator
             return answer
         }
-        let places = group.topics.map { topics in
-            topics.flatMap { topic -> [TopicPartition] in
-                let name = self.topics.entry(topic.name, topic.topicID, byID: call.version >= 10)?
-                    .name
-                return topic.partitions.map {
-                    TopicPartition(topic: name ?? topic.name, partition: $0)
-                }
-            }
+        let byID = call.version >= 10
+        let wanted = group.topics?.map {
+            ($0, authorizer.topic($0.name, $0.topicID, byID: byID, for: .describe))
+        }
+        // A missing name simply has no offsets, but a missing ID is an error.
+        let isFailed = { (lookup: Authorizer.Lookup) in
+            lookup.isDenied || byID && lookup.entry == nil
+        }
+        let places = wanted?.filter { !isFailed($0.1) }.flatMap { topic, lookup in
+            let name = lookup.entry?.storedName ?? call.scope.storedName(ofTopic: topic.name)
+            return topic.partitions.map { TopicPartition(topic: name, partition: $0) }
         }
         let fetch = FetchOffsetsRequest(
-            group: group.groupID,
+            group: call.scope.storedID(group.groupID),
             places: places,
             requiresStable: requiresStable,
             member: group.memberID ?? .empty,
             epoch: group.memberEpoch
         )
         var found: (error: CoordinatorError?, offsets: [FetchedOffset]) = (nil, [])
-        let error = coordinators.submit(.fetchOffsets(fetch), forGroup: group.groupID) { answer in
+        let error = coordinators.submit(.fetchOffsets(fetch), forGroup: fetch.group) { answer in
             if case .fetchOffsets(let error, let offsets) = answer { found = (error, offsets) }
         }
         answer.errorCode = (error ?? found.error).code
-        for offset in found.offsets {
-            let partition = OffsetFetchResponse.Partition(
-                index: offset.place.partition,
-                committedOffset: offset.offset.number,
-                committedLeaderEpoch: offset.leaderEpoch.number,
-                metadata: offset.metadata,
-                errorCode: offset.error.code
-            )
-            if answer.topics.last?.name == offset.place.topic {
-                answer.topics[answer.topics.count - 1].partitions.append(partition)
-            } else {
-                let id = topics[offset.place.topic].map { KafkaUUID($0.topic.id) } ?? .zero
-                answer.topics.append(
-                    OffsetFetchResponse.Topic(
-                        name: offset.place.topic,
-                        topicID: id,
-                        partitions: [partition]
-                    )
-                )
-            }
+        answer.topics = describe(found.offsets, call).filter {
+            authorizer.allows(.describe, .topic($0.name)) && !(byID && $0.topicID == .zero)
         }
-        if call.version >= 10, answer.errorCode == .none {
-            answer.topics.removeAll { $0.topicID == .zero }
-            answer.topics += unknownTopicIDs(in: group)
+        for (topic, lookup) in wanted ?? [] where isFailed(lookup) && answer.errorCode == .none {
+            let code: KafkaErrorCode = lookup.isDenied ? .topicAuthorizationFailed : .unknownTopicID
+            let partitions = topic.partitions.map {
+                OffsetFetchResponse.Partition(index: $0, committedOffset: -1, errorCode: code)
+            }
+            answer.topics.append(
+                OffsetFetchResponse.Topic(
+                    name: topic.name,
+                    topicID: topic.topicID,
+                    partitions: partitions
+                )
+            )
         }
         return answer
     }
 
-    private func unknownTopicIDs(in group: OffsetFetchRequest.Group) -> [OffsetFetchResponse.Topic]
-    {
-        (group.topics ?? []).filter { topics[$0.topicID.topicID] == nil }.map { topic in
-            OffsetFetchResponse.Topic(
-                topicID: topic.topicID,
-                partitions: topic.partitions.map {
-                    OffsetFetchResponse.Partition(
-                        index: $0,
-                        committedOffset: -1,
-                        errorCode: .unknownTopicID
-                    )
-                }
+    private func describe(_ offsets: [FetchedOffset], _ call: Call) -> [OffsetFetchResponse.Topic] {
+        var topics: [OffsetFetchResponse.Topic] = []
+        for offset in offsets {
+            let name = call.scope.localName(ofTopic: offset.place.topic)
+            if topics.last?.name != name {
+                let id = allTopics[offset.place.topic].map { KafkaUUID($0.topic.id) } ?? .zero
+                topics.append(OffsetFetchResponse.Topic(name: name, topicID: id))
+            }
+            topics[topics.count - 1].partitions.append(
+                OffsetFetchResponse.Partition(
+                    index: offset.place.partition,
+                    committedOffset: offset.offset.number,
+                    committedLeaderEpoch: offset.leaderEpoch.number,
+                    metadata: offset.metadata,
+                    errorCode: offset.error.code
+                )
             )
         }
+        return topics
     }
 
     func deleteOffsets(_ request: OffsetDeleteRequest, _ call: Call) {
-        let places = request.topics.flatMap { topic in
-            topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.index) }
+        let wanted = request.topics.map { ($0, authorizer(call).topic($0.name, for: .read)) }
+        let known = wanted.flatMap { topic, lookup in
+            topic.partitions.filter { lookup.error(ofPartition: $0.index) == nil }.map {
+                TopicPartition(
+                    topic: call.scope.storedName(ofTopic: topic.name),
+                    partition: $0.index
+                )
+            }
         }
-        let known = places.filter { topics[$0.topic]?.group(of: $0.partition) != nil }
-        let error = coordinators.submit(
-            .deleteOffsets(group: request.groupID, known),
-            forGroup: request.groupID
-        ) { answer in
+        let group = call.scope.storedID(request.groupID)
+        let error = coordinators.submit(.deleteOffsets(group: group, known), forGroup: group) {
+            answer in
             guard case .deleteOffsets(let error, let results) = answer else { return }
             var response = OffsetDeleteResponse(errorCode: error.code)
             let codes = results.codesByPartition
-            for topic in request.topics where error == nil {
-                response.topics.append(
-                    OffsetDeleteResponse.Topic(
-                        name: topic.name,
-                        partitions: topic.partitions.map { partition in
-                            let place = TopicPartition(
-                                topic: topic.name,
-                                partition: partition.index
-                            )
-                            return OffsetDeleteResponse.Partition(
-                                index: partition.index,
-                                errorCode: codes[place] ?? .unknownTopicOrPartition
-                            )
-                        }
+            for (topic, lookup) in wanted where error == nil {
+                let name = call.scope.storedName(ofTopic: topic.name)
+                let partitions = topic.partitions.map {
+                    let code =
+                        lookup.error(ofPartition: $0.index)
+                        ?? codes[TopicPartition(topic: name, partition: $0.index)]
+                    return OffsetDeleteResponse.Partition(
+                        index: $0.index,
+                        errorCode: code ?? .unknownTopicOrPartition
                     )
+                }
+                response.topics.append(
+                    OffsetDeleteResponse.Topic(name: topic.name, partitions: partitions)
                 )
             }
+            authorizer(call).record(error == nil ? .succeeded : .failed, "group \(request.groupID)")
             reply(response, to: call)
         }
         if let error { reply(OffsetDeleteResponse(errorCode: error.code), to: call) }
@@ -202,22 +211,19 @@ struct GroupOffsetHandler: RequestHandler {
 extension OffsetCommitResponse {
     fileprivate init(
         _ request: OffsetCommitRequest,
-        _ known: [TopicIndex.Entry?],
+        _ known: [Authorizer.Lookup],
         _ version: Int16,
         _ code: (TopicPartition) -> KafkaErrorCode
     ) {
         self.init()
-        for (topic, entry) in zip(request.topics, known) {
+        for (topic, lookup) in zip(request.topics, known) {
             let partitions = topic.partitions.map { partition in
-                guard let entry, entry.group(of: partition.index) != nil else {
-                    return Partition(
-                        index: partition.index,
-                        errorCode: entry == nil && version >= 10
-                            ? .unknownTopicID : .unknownTopicOrPartition
-                    )
-                }
-                let place = TopicPartition(topic: entry.name, partition: partition.index)
-                return Partition(index: partition.index, errorCode: code(place))
+                let error = lookup.error(ofPartition: partition.index, byID: version >= 10)
+                let place = TopicPartition(
+                    topic: lookup.entry?.storedName ?? .empty,
+                    partition: partition.index
+                )
+                return Partition(index: partition.index, errorCode: error ?? code(place))
             }
             topics.append(Topic(name: topic.name, topicID: topic.topicID, partitions: partitions))
         }

@@ -1,6 +1,7 @@
 internal import Controller
 internal import Coordinators
 internal import Groups
+internal import Model
 
 /// Views of one shard's copy of the cluster metadata; each is current whenever it is read.
 ///
@@ -9,6 +10,7 @@ final class MetadataCache {
     private let shard: Shard
     private let groupDefaults: GroupSettings
     private var version: UInt64?
+    private var lacksOwnMember = false
 
     private let topicIndex = TopicIndex()
     private var brokerIndex = (source: [NodeRecord](), value: BrokerIndex())
@@ -24,6 +26,14 @@ final class MetadataCache {
     var topics: TopicIndex {
         refresh()
         return topicIndex
+    }
+
+    /// Whether this node is joining and has not yet applied its own addition.
+    ///
+    /// Its metadata may then predate the authentication requirement.
+    var isJoining: Bool {
+        refresh()
+        return lacksOwnMember
     }
 
     var brokers: BrokerIndex {
@@ -50,6 +60,9 @@ final class MetadataCache {
         let current = shard.metadataVersion
         guard current != version, let image = shard.metadata else { return }
         version = current
+        lacksOwnMember =
+            image.isFounded && image.member(shard.node) == nil
+            && !image.removed.contains { $0.id == shard.node }
         if image.clusterSettings != settings.stored {
             settings = ClusterSettings(image.clusterSettings)
         }

@@ -1,12 +1,11 @@
 internal import Bytes
 internal import Controller
-internal import CoordinatorService
 internal import Groups
 internal import KafkaWire
 internal import Model
 internal import Sessions
 
-/// Serves Metadata, DescribeCluster, DescribeTopicPartitions and FindCoordinator on the home shard.
+/// Serves Metadata, DescribeCluster and DescribeTopicPartitions on the home shard.
 struct MetadataHandler: RequestHandler {
     unowned let context: HandlerContext
 
@@ -29,26 +28,38 @@ struct MetadataHandler: RequestHandler {
         // No list means all topics; in version 0 an empty one does.
         guard let all = request.topics, call.version > 0 || !all.isEmpty else {
             let listener = call.listener
-            let described = topics.entries.map { describe($0, on: listener, call) }
-            return reply(describe(described, request, on: listener), to: call)
+            let described = authorizer(call).topics(for: .describe).map {
+                describe($0, on: listener, call)
+            }
+            return reply(describe(described, request, call), to: call)
         }
-        guard !missingNames(in: request).isEmpty else { return replyMetadata(request, to: call) }
+        guard !missingNames(in: request, call).isEmpty else {
+            return replyMetadata(request, to: call)
+        }
         // This node may not have applied the topic's creation yet, or a change of the cluster settings.
-        context.syncMetadata { isCurrent in
+        context.syncMetadata { [admitted = call] isCurrent in
+            let call = context.reauthorized(admitted)
             guard isCurrent, mayCreateTopics(for: request) else {
                 return replyMetadata(request, to: call)
             }
-            let names = missingNames(in: request)
-            TopicHandler(context: context).createTopics(named: names) { errors in
-                let overLimit = zip(names, errors).filter { $0.1?.code == .policyViolation }
-                replyMetadata(request, to: call, overLimit: Set(overLimit.map(\.0)))
+            let names = missingNames(in: request, call)
+            TopicHandler(context: context).createTopics(named: names, call) { errors in
+                var rejections: [ByteSlice: KafkaErrorCode] = [:]
+                for case (let name, let error?) in zip(names, errors)
+                where error.code == .policyViolation || error.code == .topicAuthorizationFailed {
+                    rejections[name] = error.code
+                }
+                replyMetadata(request, to: call, rejections: rejections)
             }
         }
     }
 
-    private func missingNames(in request: MetadataRequest) -> [ByteSlice] {
-        (request.topics ?? []).once { TopicKey($0) }
-            .filter { entry($0) == nil }.compactMap(\.name).filter { !$0.isEmpty }
+    private func missingNames(in request: MetadataRequest, _ call: Call) -> [ByteSlice] {
+        let authorizer = authorizer(call)
+        return (request.topics ?? []).compactMap(\.name).once.filter {
+            !$0.isEmpty && authorizer.topic(named: $0) == nil
+                && authorizer.allows(.describe, .topic($0))
+        }
     }
 
     private func mayCreateTopics(for request: MetadataRequest) -> Bool {
@@ -57,36 +68,41 @@ struct MetadataHandler: RequestHandler {
 
     /// Responds with the current state of the requested topics, including those that are still missing.
     ///
-    /// `overLimit` names the topics whose automatic creation would have exceeded a limit of the cluster.
+    /// `rejections` has the topics whose automatic creation exceeded a limit or was not authorized.
     private func replyMetadata(
         _ request: MetadataRequest,
         to call: Call,
-        overLimit: Set<ByteSlice> = []
+        rejections: [ByteSlice: KafkaErrorCode] = [:]
     ) {
         let wanted = (request.topics ?? []).once { TopicKey($0) }
-        let listener = call.listener
         let answers = wanted.map { topic in
-            entry(topic).map { describe($0, on: listener, call) }
-                ?? describe(
-                    missing: topic,
-                    mayCreate: mayCreateTopics(for: request),
-                    overLimit: overLimit
+            switch lookUp(topic, call) {
+            case .found(let entry): describe(entry, on: call.listener, call)
+            case .denied:
+                MetadataResponse.Topic(
+                    errorCode: .topicAuthorizationFailed,
+                    name: topic.name,
+                    topicID: topic.topicID
                 )
+            case .missing:
+                describe(missing: topic, mayCreate: mayCreateTopics(for: request), rejections, call)
+            }
         }
-        reply(describe(answers, request, on: listener), to: call)
+        reply(describe(answers, request, call), to: call)
     }
 
-    private func entry(_ wanted: MetadataRequest.Topic) -> TopicIndex.Entry? {
+    private func lookUp(_ wanted: MetadataRequest.Topic, _ call: Call) -> Authorizer.Lookup {
         switch TopicKey(wanted) {
-        case .name(let name): topics[name]
-        case .id(let id): topics[id.topicID]
+        case .name(let name): authorizer(call).topic(name, for: .describe)
+        case .id(let id): authorizer(call).topic(.empty, id, byID: true, for: .describe)
         }
     }
 
     private func describe(
         missing wanted: MetadataRequest.Topic,
         mayCreate: Bool,
-        overLimit: Set<ByteSlice>
+        _ rejections: [ByteSlice: KafkaErrorCode],
+        _ call: Call
     ) -> MetadataResponse.Topic {
         guard case .name(let name) = TopicKey(wanted) else {
             return MetadataResponse.Topic(
@@ -96,12 +112,13 @@ struct MetadataHandler: RequestHandler {
             )
         }
         // A retriable error would leave the client waiting for a topic that is never created.
-        if overLimit.contains(name) {
-            return MetadataResponse.Topic(errorCode: .policyViolation, name: name)
+        if let code = rejections[name] {
+            return MetadataResponse.Topic(errorCode: code, name: name)
         }
-        let isRejected = mayCreate && TopicHandler(context: context).rejection(ofName: name) != nil
+        let isRejected =
+            mayCreate && TopicHandler(context: context).rejection(ofName: name, call) != nil
         return MetadataResponse.Topic(
-            errorCode: isRejected ? .invalidTopicException : topics.errorCode(forMissing: name),
+            errorCode: isRejected ? .invalidTopicException : KafkaErrorCode.missingTopic(name),
             name: name
         )
     }
@@ -109,8 +126,9 @@ struct MetadataHandler: RequestHandler {
     private func describe(
         _ topics: [MetadataResponse.Topic],
         _ request: MetadataRequest,
-        on listener: String
+        _ call: Call
     ) -> MetadataResponse {
+        let listener = call.listener
         var response = MetadataResponse(
             brokers: liveBrokers(on: listener).map {
                 MetadataResponse.Broker(
@@ -125,10 +143,13 @@ struct MetadataHandler: RequestHandler {
             topics: topics
         )
         if request.includeClusterAuthorizedOperations {
-            response.clusterAuthorizedOperations = AuthorizedOperations.cluster
+            response.clusterAuthorizedOperations = call.scope.authorizedOperations(on: .cluster)
         }
         for index in topics.indices where request.includeTopicAuthorizedOperations {
-            response.topics[index].topicAuthorizedOperations = AuthorizedOperations.topic
+            guard let name = topics[index].name else { continue }
+            response.topics[index].topicAuthorizedOperations = call.scope.authorizedOperations(
+                on: .topic(name)
+            )
         }
         return response
     }
@@ -149,6 +170,7 @@ struct MetadataHandler: RequestHandler {
         return MetadataResponse.Topic(
             name: entry.name,
             topicID: KafkaUUID(entry.topic.id),
+            isInternal: entry.isInternal,
             partitions: partitions
         )
     }
@@ -185,7 +207,8 @@ struct MetadataHandler: RequestHandler {
     func describeTopicPartitions(_ request: DescribeTopicPartitionsRequest, _ call: Call) {
         let names =
             request.topics.isEmpty
-            ? topics.entries.map(\.name) : Set(request.topics.map(\.name)).sorted()
+            ? authorizer(call).topics(for: .describe).map(\.name)
+            : Set(request.topics.map(\.name)).sorted()
         let start = request.cursor
         if let start,
             start.partitionIndex < 0 || !(request.topics.isEmpty || names.contains(start.topicName))
@@ -203,8 +226,10 @@ struct MetadataHandler: RequestHandler {
                 response.nextCursor = DescribeTopicPartitionsResponse.Cursor(topicName: name)
                 break
             }
-            guard let entry = topics[name] else {
-                let code = topics.errorCode(forMissing: name)
+            let lookup = authorizer(call).topic(name, for: .describe)
+            guard let entry = lookup.entry else {
+                let code: KafkaErrorCode =
+                    lookup.isDenied ? .topicAuthorizationFailed : .missingTopic(name)
                 response.topics.append(
                     DescribeTopicPartitionsResponse.Topic(errorCode: code, name: name)
                 )
@@ -216,12 +241,13 @@ struct MetadataHandler: RequestHandler {
                 DescribeTopicPartitionsResponse.Topic(
                     name: name,
                     topicID: KafkaUUID(entry.topic.id),
+                    isInternal: entry.isInternal,
                     partitions: page.map { index, partition in
                         DescribeTopicPartitionsResponse.Partition(
                             describe(partition, Int32(index), on: call.listener)
                         )
                     },
-                    topicAuthorizedOperations: AuthorizedOperations.topic
+                    topicAuthorizedOperations: call.scope.authorizedOperations(on: .topic(name))
                 )
             )
             room -= page.count
@@ -267,7 +293,7 @@ struct MetadataHandler: RequestHandler {
             }
         )
         if request.includeClusterAuthorizedOperations {
-            response.clusterAuthorizedOperations = AuthorizedOperations.cluster
+            response.clusterAuthorizedOperations = call.scope.authorizedOperations(on: .cluster)
         }
         reply(response, to: call)
     }
@@ -289,77 +315,6 @@ struct MetadataHandler: RequestHandler {
         let leader = brokers.endpoint(of: shard.leader(of: .control)?.node, on: listener)
         return (leader ?? brokers.endpoint(of: node, on: listener))?.id.number
             ?? BrokerID.none.number
-    }
-
-    /// The request waits while a coordinator elects its leader.
-    ///
-    /// librdkafka may drop a request whose coordinator was unavailable, and its caller then waits forever.
-    func findCoordinator(_ request: FindCoordinatorRequest, _ call: Call) {
-        if shard.metadata?.coordinators.isEmpty ?? true {
-            shard.propose(.coordinatorsFounded)
-            context.requestTurn()
-        }
-        let mayWait = request.keys(call.version).count <= Limits.coordinatorsAwaitedMax
-        let isReady = { !mayWait || isEachCoordinatorKnown(request, call) }
-        context.deferred.run(when: isReady, by: now + Limits.deferralNanoseconds) {
-            answer(request, call)
-        }
-    }
-
-    private func isEachCoordinatorKnown(_ request: FindCoordinatorRequest, _ call: Call) -> Bool {
-        request.keys(call.version).allSatisfy { coordinatingBroker(of: $0, call) != nil }
-    }
-
-    private func coordinatingBroker(of key: ByteSlice, _ call: Call) -> BrokerIndex.Endpoint? {
-        brokers.endpoint(of: coordinators.leader(for: key), on: call.listener)
-    }
-
-    private func unavailability(ofCoordinatorFor key: ByteSlice, _ call: Call) -> String {
-        guard let broker = brokers.broker(of: coordinators.leader(for: key)) else {
-            return "the coordinator has no leader yet: retry"
-        }
-        return "the coordinator, broker \(broker.id.number), has no listener named "
-            + "'\(call.listener)': configure this listener on every node"
-    }
-
-    private func answer(_ request: FindCoordinatorRequest, _ call: Call) {
-        let found = request.keys(call.version).map { key in
-            guard request.keyType == 0 || request.keyType == 1 else {
-                return FindCoordinatorResponse.Coordinator(
-                    key: key,
-                    nodeID: -1,
-                    port: -1,
-                    errorCode: .invalidRequest,
-                    errorMessage: "unsupported key type: expected group (0) or transaction (1)"
-                )
-            }
-            let broker = coordinatingBroker(of: key, call)
-            return FindCoordinatorResponse.Coordinator(
-                key: key,
-                nodeID: broker?.id.number ?? -1,
-                host: broker?.host ?? "",
-                port: broker?.port ?? -1,
-                errorCode: broker == nil ? .coordinatorNotAvailable : .none,
-                errorMessage: broker == nil ? unavailability(ofCoordinatorFor: key, call) : nil
-            )
-        }
-        guard call.version < 4, let only = found.first else {
-            return reply(FindCoordinatorResponse(coordinators: found), to: call)
-        }
-        let response = FindCoordinatorResponse(
-            errorCode: only.errorCode,
-            errorMessage: only.errorMessage,
-            nodeID: only.nodeID,
-            host: only.host,
-            port: only.port
-        )
-        reply(response, to: call)
-    }
-}
-
-extension FindCoordinatorRequest {
-    fileprivate func keys(_ version: Int16) -> [ByteSlice] {
-        version >= 4 ? coordinatorKeys : [key]
     }
 }
 

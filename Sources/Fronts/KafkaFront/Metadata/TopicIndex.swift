@@ -7,15 +7,24 @@ internal import Model
 final class TopicIndex {
     /// An immutable snapshot of a topic, which requests carry to other shards.
     final class Entry: Sendable {
+        /// The name in its tenant, which is the only one that clients see.
         let name: ByteSlice
+
+        /// The name in the metadata, in offsets and in transactions: `tenantPrefix` and `name`.
+        let storedName: ByteSlice
+        let tenantPrefix: ByteSlice
         let topic: TopicRecord
         let settings: TopicSettings
 
         fileprivate init(_ topic: TopicRecord, defaults: TopicSettings) {
-            name = ByteSlice(topic.name)
+            storedName = ByteSlice(topic.name)
+            name = ByteSlice(TenantName.localName(of: topic.name))
+            tenantPrefix = storedName[0..<storedName.count - name.count]
             self.topic = topic
             settings = TopicSettings(topic.settings, defaults: defaults)
         }
+
+        var isInternal: Bool { SystemTopic.isReserved(bytes: storedName) }
 
         /// The replicas of a partition, or nil if there is no such partition.
         func group(of partition: Int32) -> ReplicatedGroup? {
@@ -53,19 +62,10 @@ final class TopicIndex {
     /// All topics, sorted by name.
     var entries: [Entry] { records.compactMap { byID[$0.id] } }
 
+    /// Finds a topic by its stored name.
     subscript(name: ByteSlice) -> Entry? { byName[name] }
 
     subscript(id: TopicID) -> Entry? { byID[id] }
-
-    /// Finds a topic of an API whose later versions name topics by ID.
-    func entry(_ name: ByteSlice, _ id: KafkaUUID, byID: Bool) -> Entry? {
-        byID ? self[id.topicID] : self[name]
-    }
-
-    /// The error for a name that no topic has.
-    func errorCode(forMissing name: ByteSlice) -> KafkaErrorCode {
-        TopicName.isSound(name.text) ? .unknownTopicOrPartition : .invalidTopicException
-    }
 
     /// A topic whose name differs from an unused one only in periods and underscores.
     func collision(with name: ByteSlice) -> String? {
@@ -73,9 +73,9 @@ final class TopicIndex {
     }
 
     private func insert(_ entry: Entry) {
-        byName[entry.name] = entry
+        byName[entry.storedName] = entry
         byID[entry.topic.id] = entry
-        if let key = entry.name.underscored {
+        if let key = entry.storedName.underscored {
             lookalikes[key, default: []].append(entry.topic.name)
         }
     }
@@ -96,5 +96,12 @@ extension ByteSlice {
         let underscore = UInt8(ascii: "_")
         let bytes = array.map { $0 == UInt8(ascii: ".") ? underscore : $0 }
         return bytes.contains(underscore) ? ByteSlice(bytes) : nil
+    }
+}
+
+extension KafkaErrorCode {
+    /// The error for a name that no topic has.
+    static func missingTopic(_ name: ByteSlice) -> KafkaErrorCode {
+        TopicName.isSound(name.text) ? .unknownTopicOrPartition : .invalidTopicException
     }
 }

@@ -55,7 +55,8 @@ struct VersionsHandler: RequestHandler {
         .alterUserSCRAMCredentials, .alterPartitionReassignments, .listPartitionReassignments,
         .electLeaders, .describeQuorum,
         .consumerGroupHeartbeat, .consumerGroupDescribe, .describeTopicPartitions, .describeLogDirs,
-        .listConfigResources,
+        .listConfigResources, .describeACLs, .createACLs, .deleteACLs, .describeClientQuotas,
+        .alterClientQuotas,
     ]
 
     private static let versions: [APIVersionsResponse.APIVersion] = served.map { api in

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import Coordinators
 internal import Groups
 internal import KafkaWire
@@ -25,8 +26,9 @@ struct OffsetHandler: RequestHandler {
         let duplicates = request.topics.flatMap { topic in
             topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.index) }
         }.repeated
-        let lookups = request.topics.flatMap { topic in
-            let entry = topics[topic.name]
+        let found = request.topics.map { ($0, authorizer(call).topic($0.name, for: .describe)) }
+        let lookups = found.flatMap { topic, lookup in
+            let entry = lookup.entry
             return topic.partitions.map {
                 let partition = TopicPartition(topic: topic.name, partition: $0.index)
                 let group = entry?.groupID(of: $0.index)
@@ -37,16 +39,20 @@ struct OffsetHandler: RequestHandler {
             let owner = OffsetHandler(context: front.context)
             owner.whenServing(lookups) { owner.lookUp(lookups, request, call, completion) }
         } completion: { (partitions: [ListOffsetsResponse.Partition]) in
-            let topics = partitions.grouped(by: request.topics, count: { $0.partitions.count }) {
-                ListOffsetsResponse.Topic(name: $0.name, partitions: $1)
+            let topics = partitions.grouped(by: found, count: { $0.0.partitions.count }) {
+                ListOffsetsResponse.Topic(
+                    name: $0.0.name,
+                    partitions: $0.1.applyDenial(to: $1, \.errorCode)
+                )
             }
             reply(ListOffsetsResponse(topics: topics), to: call)
         }
     }
 
     func offsetForLeaderEpoch(_ request: OffsetForLeaderEpochRequest, _ call: Call) {
-        let queries = request.topics.flatMap { topic in
-            let entry = topics[topic.name]
+        let found = request.topics.map { ($0, authorizer(call).topic($0.name, for: .describe)) }
+        let queries = found.flatMap { topic, lookup in
+            let entry = lookup.entry
             return topic.partitions.map {
                 RequestedPartition(fields: $0, group: entry?.groupID(of: $0.index))
             }
@@ -55,16 +61,20 @@ struct OffsetHandler: RequestHandler {
             let owner = OffsetHandler(context: front.context)
             owner.whenServing(queries) { completion(queries.map(owner.epochEnd)) }
         } completion: { (partitions: [OffsetForLeaderEpochResponse.Partition]) in
-            let topics = partitions.grouped(by: request.topics, count: { $0.partitions.count }) {
-                OffsetForLeaderEpochResponse.Topic(name: $0.name, partitions: $1)
+            let topics = partitions.grouped(by: found, count: { $0.0.partitions.count }) {
+                OffsetForLeaderEpochResponse.Topic(
+                    name: $0.0.name,
+                    partitions: $0.1.applyDenial(to: $1, \.errorCode)
+                )
             }
             reply(OffsetForLeaderEpochResponse(topics: topics), to: call)
         }
     }
 
     func deleteRecords(_ request: DeleteRecordsRequest, _ call: Call) {
-        let deletions = request.topics.flatMap { topic in
-            let entry = topics[topic.name]
+        let found = request.topics.map { ($0, authorizer(call).topic($0.name, for: .delete)) }
+        let deletions = found.flatMap { topic, lookup in
+            let entry = lookup.entry
             let isAllowed = entry?.settings.allowsDeleteRecords == true
             return topic.partitions.map {
                 Deletion(fields: ($0, isAllowed), group: entry?.groupID(of: $0.index))
@@ -76,8 +86,14 @@ struct OffsetHandler: RequestHandler {
                 OffsetHandler(context: front.context).delete(deletion) { results.set($0, at: slot) }
             }
         } completion: { (partitions: [DeleteRecordsResponse.Partition]) in
-            let topics = partitions.grouped(by: request.topics, count: { $0.partitions.count }) {
-                DeleteRecordsResponse.Topic(name: $0.name, partitions: $1)
+            let topics = partitions.grouped(by: found, count: { $0.0.partitions.count }) {
+                DeleteRecordsResponse.Topic(
+                    name: $0.0.name,
+                    partitions: $0.1.applyDenial(to: $1, \.errorCode)
+                )
+            }
+            for topic in topics where topic.partitions.contains(where: { $0.errorCode == .none }) {
+                authorizer(call).record(.succeeded, "topic \(topic.name)")
             }
             reply(DeleteRecordsResponse(topics: topics), to: call)
         }

@@ -70,6 +70,7 @@ final class PartitionAppender: RequestHandler {
         as slot: Int,
         of request: AppendRequest
     ) throws(ProduceError) -> PendingAppend {
+        if let rejection = append.rejection { throw rejection }
         guard let topic = append.topic, let record = topic.group(of: append.index) else {
             let isUnknownID = request.options.call.version >= 13 && append.topic == nil
             throw .code(isUnknownID ? .unknownTopicID : .unknownTopicOrPartition)

@@ -12,6 +12,7 @@ enum ProduceError: Error {
     case batch(BatchError)
     case notLeader(GroupID)
     case lowDiskSpace(NodeID)
+    case storageQuotaExceeded
 }
 
 /// The batches of one Produce request that belong to one shard.
@@ -50,6 +51,10 @@ final class AppendRequest {
             result.response.errorMessage =
                 "broker \(context.metadata.brokers.number(of: node)) is low on disk space: "
                 + "delete topics, shorten their retention or add space"
+        case .storageQuotaExceeded:
+            result.response.errorCode = .policyViolation
+            result.response.errorMessage =
+                "the tenant's storage quota is used up: delete data, or ask for a higher quota"
         case .notLeader(let group):
             result.response.errorCode = .notLeaderOrFollower
             result.leader = LeaderHint(of: group, listener: options.call.listener, context: context)

@@ -1,6 +1,8 @@
 internal import Bytes
+internal import Controller
 internal import KafkaWire
 internal import Model
+internal import Sessions
 
 /// One partition's batch in a Produce request.
 struct PartitionAppend: PartitionWork {
@@ -8,6 +10,9 @@ struct PartitionAppend: PartitionWork {
     let index: Int32
     let group: GroupID?
     let records: RecordsPayload?
+
+    /// Why the caller may not write it; `topic` is then nil.
+    let rejection: ProduceError?
 }
 
 /// The fields of a Produce request that apply to all its partitions.
@@ -32,15 +37,26 @@ struct ProduceHandler: RequestHandler {
 
     func produce(_ request: ProduceRequest, _ call: Call) {
         let layout = request.topics.map { ($0.name, $0.topicID, $0.partitions.count) }
+        let authorizer = authorizer(call)
+        let commonRejection = rejection(of: request, authorizer)
         let appends = request.topics.flatMap { topic in
-            let entry = topics.entry(topic.name, topic.topicID, byID: call.version >= 13)
+            let lookup = authorizer.topic(
+                topic.name,
+                topic.topicID,
+                byID: call.version >= 13,
+                for: .write
+            )
+            let rejection =
+                commonRejection ?? (lookup.isDenied ? .code(.topicAuthorizationFailed) : nil)
+            let entry = rejection == nil ? lookup.entry : nil
             return topic.partitions.map {
                 let group = entry?.groupID(of: $0.index)
                 return PartitionAppend(
                     topic: entry,
                     index: $0.index,
                     group: group,
-                    records: $0.records
+                    records: $0.records,
+                    rejection: rejection
                 )
             }
         }
@@ -58,7 +74,7 @@ struct ProduceHandler: RequestHandler {
         }
         let options = AppendOptions(
             call: call,
-            transactionalID: request.transactionalID,
+            transactionalID: request.transactionalID.map(call.scope.storedID),
             requiresAllReplicas: request.acks == -1
         )
         let expectsResponse = request.acks != 0
@@ -70,6 +86,17 @@ struct ProduceHandler: RequestHandler {
             let hasFailed = results.contains { $0.response.errorCode != .none }
             context.finish(call, with: nil, closing: hasFailed)
         }
+    }
+
+    /// The reason to reject all of the request's batches, if there is one.
+    private func rejection(of request: ProduceRequest, _ authorizer: Authorizer) -> ProduceError? {
+        if let id = request.transactionalID, !authorizer.authorize(.write, .transactionalID(id)) {
+            return .code(.transactionalIDAuthorizationFailed)
+        }
+        let identity = authorizer.call.context.identity
+        guard context.quotas.isStorageExceeded(for: identity) else { return nil }
+        context.quotas.noteThrottled(identity)
+        return .storageQuotaExceeded
     }
 
     private func respond(

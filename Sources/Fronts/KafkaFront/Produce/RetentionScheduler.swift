@@ -64,7 +64,7 @@ final class RetentionScheduler: RequestHandler {
     private func checkAllPartitions() {
         let wallTime = context.wallTime
         var (partitionCount, storedBytes) = (0, 0)
-        for entry in topics.entries {
+        for entry in allTopics.entries {
             partitionCount += entry.topic.partitions.count
             for group in ownGroups(of: entry.topic) {
                 check(group, of: entry, wallTime)
@@ -79,7 +79,7 @@ final class RetentionScheduler: RequestHandler {
     /// Replicas need their roll policy before their first flush, so that all of them end their segments at
     /// the same offsets and a lagging one can be sent only what it lacks.
     private func configureNewReplicas() {
-        let index = topics
+        let index = allTopics
         let former = configured
         configured = (index.records, index.defaults.rollPolicy, shard.groupCount)
         let changed = index.records.changes(since: former.topics).compactMap(\.new)
@@ -146,7 +146,7 @@ final class RetentionScheduler: RequestHandler {
     }
 
     private func clean(_ group: GroupID, of topic: TopicID, _ wallTime: Int64) {
-        guard let settings = topics[topic]?.settings else { return }
+        guard let settings = allTopics[topic]?.settings else { return }
         shard.setRollPolicy(settings.rollPolicy, of: group)
         let cleanup = cleanup(of: group, settings, wallTime)
         for command in cleanup.commands {
@@ -170,7 +170,7 @@ final class RetentionScheduler: RequestHandler {
         guard !shard.isScanningForRetention(scan.group) else { return }
         runningScan = nil
         scannedGroups.remove(scan.group)
-        guard let entry = topics[scan.topic] else { return }
+        guard let entry = allTopics[scan.topic] else { return }
         if cleanup(of: scan.group, entry.settings, context.wallTime).advancesLogStart {
             dueCleanups[scan.group] = scan.topic
         }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import Environment
 internal import KafkaWire
 internal import Model
@@ -31,6 +32,10 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     private var channel: (any SessionChannel)?
     private var phase = Phase.serving
     var login = Login()
+    private var gate = SessionGate()
+
+    /// The client's IP address.
+    private var host = ""
 
     /// Whether the connection is encrypted or stays on this machine.
     private(set) var isPrivate: Bool
@@ -77,6 +82,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         else { return channel.close() }
         self.client = client
         self.channel = channel
+        host = channel.peer?.host ?? ""
         isPrivate = isPrivate || channel.peer?.isLoopback == true
         idleDeadline = context.now + Limits.idleNanosecondsMax
         loginDeadline = context.now + Limits.loginNanosecondsMax
@@ -100,7 +106,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
             needsLogin ? Limits.unauthenticatedRequestBytesMax : Limits.requestBytesMax
         do throws(RequestFrames.BadLength) {
             try frames.receive(bytes) { request in
-                if backlog.isEmpty, canStartRequest {
+                if backlog.isEmpty, canStartRequest, !mustWait(request) {
                     start(request)
                 } else {
                     backlog.append(request)
@@ -148,8 +154,23 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         if isReadPaused { channel.resumeReading() }
     }
 
-    /// Whether the listener requires a login and the client has no valid one.
-    var needsLogin: Bool { listener.requiresPassword && !login.isValid(at: context.now) }
+    /// Whether the listener or the cluster rejects anonymous requests.
+    var requiresLogin: Bool {
+        listener.requiresPassword || context.quotas.tenancy.requiresAuthentication
+            || context.metadata.isJoining
+    }
+
+    /// Whether a login is required and the client has no valid one.
+    var needsLogin: Bool { login.identity(at: context.now).isAnonymous && requiresLogin }
+
+    func scope(of identity: Identity) -> CallerScope {
+        gate.scope(of: identity, from: host, in: context.quotas.tenancy)
+    }
+
+    /// Returns false if the caller already has as many connections as its quota allows.
+    func claimConnection(for identity: Identity) -> Bool {
+        gate.claimConnection(for: identity, context.quotas)
+    }
 
     /// The number of requests that have started and have no response yet.
     var pendingRequestCount: Int { replies.openCount }
@@ -228,6 +249,18 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
             && replies.openBytes < Limits.unansweredBytesMax
             && replies.waitingBytes + reservedBytes < Limits.queuedBytesMax
             && !(isProducer && front.appender.shouldPauseProducers)
+            && !gate.isHolding(at: context.now)
+    }
+
+    /// Whether a quota or overload delays the request; shutdown waits for neither.
+    private func mustWait(_ request: ByteSlice) -> Bool {
+        !login.isRaw && !context.admission.isShuttingDown
+            && gate.holds(
+                request,
+                of: login.identity(at: context.now),
+                context.quotas,
+                at: context.now
+            )
     }
 
     private var hasUnprocessedRequests: Bool { !backlog.isEmpty || replies.openProduceCount > 0 }
@@ -239,9 +272,8 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
 
     /// Returns whether a request was taken from the backlog.
     private func startBackloggedRequest() -> Bool {
-        guard !backlog.isEmpty, canStartRequest, let request = backlog.popFirst() else {
-            return false
-        }
+        guard let request = backlog.first, canStartRequest, !mustWait(request) else { return false }
+        backlog.removeFirst()
         if channel != nil || RequestDispatcher.api(of: request) != .fetch { start(request) }
         return true
     }
@@ -297,6 +329,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         guard let client else { return }
         front.fetches.cancel(client)
         context.sessions.remove(client)
+        gate.releaseConnection()
         self.client = nil
         channel = nil
         phase = .lingering

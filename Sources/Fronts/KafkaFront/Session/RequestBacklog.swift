@@ -16,9 +16,7 @@ struct RequestBacklog {
         byteCount += request.count
     }
 
-    mutating func popFirst() -> ByteSlice? {
-        guard let request = requests.popFirst() else { return nil }
-        byteCount -= request.count
-        return request
-    }
+    var first: ByteSlice? { requests.first }
+
+    mutating func removeFirst() { byteCount -= requests.removeFirst().count }
 }

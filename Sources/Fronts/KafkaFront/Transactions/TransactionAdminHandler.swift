@@ -5,6 +5,7 @@ internal import Coordinators
 internal import Groups
 internal import KafkaWire
 internal import Model
+internal import Sessions
 internal import Streams
 
 /// Serves the APIs that find and abort hanging transactions (KIP-664).
@@ -19,25 +20,33 @@ struct TransactionAdminHandler: RequestHandler {
 
     func describeTransactions(_ request: DescribeTransactionsRequest, _ call: Call) {
         let ids = request.transactionalIDs.once
-        coordinators.confirmLeadership(for: ids) { isConfirmed in
-            let transactions = ids.map { describe(transaction: $0, isConfirmed: isConfirmed) }
+        coordinators.confirmLeadership(for: ids.map(call.scope.storedID)) { isConfirmed in
+            let transactions = ids.map { describe(transaction: $0, isConfirmed: isConfirmed, call) }
             reply(DescribeTransactionsResponse(transactions: transactions), to: call)
         }
     }
 
     /// Unless `isConfirmed`, this node may have been replaced as its coordinator.
     private func describe(
-        transaction id: ByteSlice,
-        isConfirmed: Bool
+        transaction name: ByteSlice,
+        isConfirmed: Bool,
+        _ call: Call
     ) -> DescribeTransactionsResponse.Transaction {
         var answer = DescribeTransactionsResponse.Transaction(
             errorCode: isConfirmed ? .coordinatorNotAvailable : .notCoordinator,
-            transactionalID: id
+            transactionalID: name
         )
+        guard authorizer(call).authorize(.describe, .transactionalID(name)) else {
+            answer.errorCode = .transactionalIDAuthorizationFailed
+            return answer
+        }
+        let id = call.scope.storedID(name)
         guard isConfirmed, let group = coordinators.coordinator(for: id) else { return answer }
         coordinators.submitUnconfirmed(.describe(transactionalID: id), to: group) { outcome in
             answer.errorCode = outcome.error.code
-            if case .success(.describe(nil, let record?)) = outcome { answer.show(record) }
+            if case .success(.describe(nil, let record?)) = outcome {
+                answer.show(record, in: call.scope)
+            }
         }
         return answer
     }
@@ -65,9 +74,11 @@ struct TransactionAdminHandler: RequestHandler {
                     response.errorCode = .coordinatorLoadInProgress
                 }
                 guard case .success(.list(let found)) = outcome else { return }
-                response.transactions += found.map {
-                    ListTransactionsResponse.Transaction(
-                        transactionalID: $0.transactionalID,
+                response.transactions += found.compactMap {
+                    guard let id = call.scope.visibleID($0.transactionalID, as: .transactionalID)
+                    else { return nil }
+                    return ListTransactionsResponse.Transaction(
+                        transactionalID: id,
                         producerID: $0.producer.number,
                         transactionState: $0.phase.name
                     )
@@ -85,8 +96,11 @@ struct TransactionAdminHandler: RequestHandler {
     func describeProducers(_ request: DescribeProducersRequest, _ call: Call) {
         var seen: Set<TopicPartition> = []
         let listed = request.topics.map { topic in
-            let entry = topics[topic.name]
-            let code = entry == nil ? topics.errorCode(forMissing: topic.name) : nil
+            let lookup = authorizer(call).topic(topic.name, for: .read)
+            let entry = lookup.entry
+            let code: KafkaErrorCode? =
+                lookup.isDenied
+                ? .topicAuthorizationFailed : entry == nil ? .missingTopic(topic.name) : nil
             let partitions = topic.partitions
                 .filter { seen.insert(TopicPartition(topic: topic.name, partition: $0)).inserted }
                 .map { ProducerQuery(fields: ($0, code), group: entry?.groupID(of: $0)) }
@@ -135,13 +149,15 @@ struct TransactionAdminHandler: RequestHandler {
                 isEpochOwn: false
             )
             return wanted.topics.flatMap { topic in
-                let entry = topics[topic.name]
+                let entry = authorizer(call).topic(named: topic.name)
                 return topic.partitions.map {
                     MarkerWrite(marker: marker, group: entry?.groupID(of: $0), isFromClient: true)
                 }
             }
         }
         MarkerWriter(context: context).write(writes) {
+            let outcome: AuditEvent.Outcome = $0.allSatisfy { $0 == .none } ? .succeeded : .failed
+            authorizer(call).record(outcome, "markers in \(writes.count) partitions")
             reply(WriteTxnMarkersResponse(request, $0), to: call)
         }
     }
@@ -161,19 +177,21 @@ extension ListTransactionsResponse {
 }
 
 extension DescribeTransactionsResponse.Transaction {
-    fileprivate mutating func show(_ record: TransactionRecord) {
+    fileprivate mutating func show(_ record: TransactionRecord, in scope: CallerScope) {
         transactionState = record.phase.name
         transactionTimeoutMs = record.timeout
         transactionStartTimeMs = record.startedAt
         producerID = record.producer.number
         producerEpoch = record.epoch.number
         for place in record.partitions {
-            if topics.last?.name == place.topic {
+            let name = scope.localName(ofTopic: place.topic)
+            guard scope.permissions.allows(.describe, .topic(name)) else { continue }
+            if topics.last?.name == name {
                 topics[topics.count - 1].partitions.append(place.partition)
             } else {
                 topics.append(
                     DescribeTransactionsResponse.Topic(
-                        name: place.topic,
+                        name: name,
                         partitions: [place.partition]
                     )
                 )
@@ -184,7 +202,7 @@ extension DescribeTransactionsResponse.Transaction {
 
 extension WriteTxnMarkersResponse {
     /// One code for each partition, in their order.
-    fileprivate init(_ request: WriteTxnMarkersRequest, _ codes: [KafkaErrorCode]) {
+    init(_ request: WriteTxnMarkersRequest, _ codes: [KafkaErrorCode]) {
         var codes = codes[...]
         let markers = request.markers.map { marker in
             Marker(

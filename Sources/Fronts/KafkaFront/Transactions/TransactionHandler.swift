@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import CoordinatorService
 internal import Coordinators
 internal import Environment
@@ -11,10 +12,14 @@ struct TransactionHandler: RequestHandler {
     unowned let context: HandlerContext
 
     func initProducerID(_ request: InitProducerIDRequest, _ call: Call) {
-        guard let id = request.transactionalID else { return replyIdempotentProducer(to: call) }
+        guard let name = request.transactionalID else { return replyIdempotentProducer(to: call) }
         let answerError = { (code: KafkaErrorCode) -> Void in
             reply(InitProducerIDResponse(errorCode: code, producerEpoch: -1), to: call)
         }
+        guard authorizer(call).authorize(.write, .transactionalID(name)) else {
+            return answerError(.transactionalIDAuthorizationFailed)
+        }
+        let id = call.scope.storedID(name)
         guard (request.producerID < 0) == (request.producerEpoch < 0) else {
             return answerError(.invalidRequest)
         }
@@ -48,6 +53,15 @@ struct TransactionHandler: RequestHandler {
     /// Partitions forget a producer after a day. With a million producers a day, the probability of any
     /// collision is below one in a million.
     private func replyIdempotentProducer(to call: Call) {
+        guard
+            call.scope.permissions.allows(.write, onAny: .topic)
+                || authorizer(call).authorize(.idempotentWrite, .cluster)
+        else {
+            return reply(
+                InitProducerIDResponse(errorCode: .clusterAuthorizationFailed, producerEpoch: -1),
+                to: call
+            )
+        }
         let first = Limits.idempotentProducersFirst
         let response = InitProducerIDResponse(
             producerID: first + Int64(random.next() % UInt64(first)),
@@ -85,19 +99,29 @@ struct TransactionHandler: RequestHandler {
         _ call: Call,
         _ completion: @escaping ([KafkaErrorCode]) -> Void
     ) {
+        let authorizer = authorizer(call)
         let places = transaction.topics.flatMap { topic in
-            topic.partitions.map { TopicPartition(topic: topic.name, partition: $0) }
+            let name = call.scope.storedName(ofTopic: topic.name)
+            return topic.partitions.map { TopicPartition(topic: name, partition: $0) }
         }
-        let isKnown = places.map { topics[$0.topic]?.group(of: $0.partition) != nil }
-        guard transaction.verifyOnly || !isKnown.contains(false) else {
-            return completion(
-                isKnown.map { $0 ? .operationNotAttempted : .unknownTopicOrPartition }
-            )
+        guard authorizer.authorize(.write, .transactionalID(transaction.transactionalID)) else {
+            return completion(places.map { _ in .transactionalIDAuthorizationFailed })
+        }
+        let errors = transaction.topics.flatMap { topic in
+            let lookup = authorizer.topic(topic.name, for: .write)
+            return topic.partitions.map { lookup.error(ofPartition: $0) }
+        }
+        guard
+            errors.allSatisfy({
+                $0 == nil || transaction.verifyOnly && $0 == .unknownTopicOrPartition
+            })
+        else {
+            return completion(errors.map { $0 ?? .operationNotAttempted })
         }
         let peerRequest = TransactionPeerRequest(
             kind: transaction.verifyOnly ? .verify : .add,
             identity: ProducerIdentity(
-                transactionalID: transaction.transactionalID,
+                transactionalID: call.scope.storedID(transaction.transactionalID),
                 producer: ProducerID(transaction.producerID),
                 epoch: ProducerEpoch(transaction.producerEpoch)
             ),
@@ -112,14 +136,14 @@ struct TransactionHandler: RequestHandler {
     func addOffsets(_ request: AddOffsetsToTxnRequest, _ call: Call) {
         let add = AddToTransactionRequest(
             identity: ProducerIdentity(
-                transactionalID: request.transactionalID,
+                transactionalID: call.scope.storedID(request.transactionalID),
                 producer: ProducerID(request.producerID),
                 epoch: ProducerEpoch(request.producerEpoch)
             ),
-            groups: [request.groupID],
+            groups: [call.scope.storedID(request.groupID)],
             raisesEpoch: false
         )
-        coordinators.submit(.add(add), forTransaction: request.transactionalID) { outcome in
+        coordinators.submit(.add(add), forTransaction: add.identity.transactionalID) { outcome in
             let code = outcome.error.code.ofProducer(call, fencedSince: 2)
             reply(AddOffsetsToTxnResponse(errorCode: code), to: call)
         }
@@ -128,7 +152,7 @@ struct TransactionHandler: RequestHandler {
     func endTransaction(_ request: EndTxnRequest, _ call: Call) {
         let end = EndTransactionRequest(
             identity: ProducerIdentity(
-                transactionalID: request.transactionalID,
+                transactionalID: call.scope.storedID(request.transactionalID),
                 producer: ProducerID(request.producerID),
                 epoch: ProducerEpoch(request.producerEpoch)
             ),
@@ -139,7 +163,7 @@ struct TransactionHandler: RequestHandler {
         guard !coordinators.isStale(end, on: call.client.id) else {
             return context.disconnect(call)
         }
-        coordinators.submit(.end(end), forTransaction: request.transactionalID) { outcome in
+        coordinators.submit(.end(end), forTransaction: end.identity.transactionalID) { outcome in
             var response = EndTxnResponse()
             if case .success(.end(let answer)) = outcome, answer.error == nil {
                 response.producerID = answer.producer.number
@@ -153,15 +177,25 @@ struct TransactionHandler: RequestHandler {
 
     /// Serves TxnOffsetCommit, whose offsets take effect when their transaction commits.
     func commitOffsets(_ request: TxnOffsetCommitRequest, _ call: Call) {
-        let group = request.groupID
-        if let error = coordinators.unavailability(for: group) {
-            return reply(request.response { _ in error.code }, to: call)
+        let group = call.scope.storedID(request.groupID)
+        let denied = Set(
+            request.topics.map(\.name).filter { !authorizer(call).authorize(.read, .topic($0)) }
+        )
+        let fail = { (code: KafkaErrorCode) in
+            reply(
+                request.response { denied.contains($0.topic) ? .topicAuthorizationFailed : code },
+                to: call
+            )
         }
+        guard denied.isEmpty || request.topics.contains(where: { !denied.contains($0.name) }) else {
+            return fail(.topicAuthorizationFailed)
+        }
+        if let error = coordinators.unavailability(for: group) { return fail(error.code) }
         let peerRequest = TransactionPeerRequest(
             // From version 5 on the group joins the transaction by this very request.
             kind: call.version >= 5 ? .add : .verify,
             identity: ProducerIdentity(
-                transactionalID: request.transactionalID,
+                transactionalID: call.scope.storedID(request.transactionalID),
                 producer: ProducerID(request.producerID),
                 epoch: ProducerEpoch(request.producerEpoch)
             ),
@@ -170,23 +204,30 @@ struct TransactionHandler: RequestHandler {
         )
         coordinators.peers.sendToCoordinator(peerRequest) { response in
             let code = (response.codes.first ?? .unknownServerError).ofOffsets(call.version)
-            guard code == .none else { return reply(request.response { _ in code }, to: call) }
-            commit(request, response.stamp, call)
+            guard code == .none else { return fail(code) }
+            if let error = commit(request, except: denied, response.stamp, call) {
+                fail(error.code)
+            }
         }
     }
 
     /// Commits the offsets once the group is known to be part of the transaction.
+    ///
+    /// It responds unless it returns an error.
     private func commit(
         _ request: TxnOffsetCommitRequest,
+        except denied: Set<ByteSlice>,
         _ stamp: TransactionStamp,
         _ call: Call
-    ) {
-        let known = request.commits.filter {
-            topics[$0.place.topic]?.group(of: $0.place.partition) != nil
+    ) -> CoordinatorError? {
+        let scope = call.scope
+        let known = request.commits(in: scope, except: denied).filter {
+            allTopics[$0.place.topic]?.group(of: $0.place.partition) != nil
         }
+        let group = scope.storedID(request.groupID)
         let commit = TransactionalCommitRequest(
             identity: MemberIdentity(
-                group: request.groupID,
+                group: group,
                 member: request.memberID,
                 instance: request.groupInstanceID,
                 generation: GroupGeneration(request.generationID)
@@ -198,23 +239,31 @@ struct TransactionHandler: RequestHandler {
                 stamp: stamp
             )
         )
-        let error = coordinators.submit(.commitInTransaction(commit), forGroup: request.groupID) {
+        return coordinators.submit(.commitInTransaction(commit), forGroup: group) {
             answer in
             guard case .commitOffsets(let results) = answer else { return }
             let codes = results.codesByPartition
-            let response = request.response { codes[$0] ?? .unknownTopicOrPartition }
+            let response = request.response {
+                guard !denied.contains($0.topic) else { return .topicAuthorizationFailed }
+                let place = TopicPartition(
+                    topic: scope.storedName(ofTopic: $0.topic),
+                    partition: $0.partition
+                )
+                return codes[place] ?? .unknownTopicOrPartition
+            }
             reply(response, to: call)
         }
-        if let error { reply(request.response { _ in error.code }, to: call) }
     }
 }
 
 extension TxnOffsetCommitRequest {
-    fileprivate var commits: [OffsetCommit] {
-        topics.flatMap { topic in
-            topic.partitions.map { partition in
+    fileprivate func commits(in scope: CallerScope, except denied: Set<ByteSlice>) -> [OffsetCommit]
+    {
+        topics.filter { !denied.contains($0.name) }.flatMap { topic in
+            let name = scope.storedName(ofTopic: topic.name)
+            return topic.partitions.map { partition in
                 OffsetCommit(
-                    place: TopicPartition(topic: topic.name, partition: partition.index),
+                    place: TopicPartition(topic: name, partition: partition.index),
                     offset: Offset(partition.committedOffset),
                     leaderEpoch: LeaderEpoch(partition.committedLeaderEpoch),
                     metadata: partition.committedMetadata ?? .empty
@@ -223,7 +272,7 @@ extension TxnOffsetCommitRequest {
         }
     }
 
-    fileprivate func response(
+    func response(
         _ code: (TopicPartition) -> KafkaErrorCode
     ) -> TxnOffsetCommitResponse {
         TxnOffsetCommitResponse(

@@ -167,6 +167,15 @@ public final class QuotaEnforcer {
         return shard.tickNanoseconds
     }
 
+    /// The part of ``delay(_:_:_:)`` that is due to the caller's quotas.
+    public func rateDelay(
+        _ identity: Identity,
+        _ priority: RequestPriority,
+        _ transfer: Transfer
+    ) -> UInt64 {
+        rateDelay(caller(identity), priority, transfer)
+    }
+
     /// Counts a request that the front has delayed or rejected by itself.
     public func noteThrottled(_ identity: Identity) {
         caller(identity).meter.usage.throttledRequests += 1

@@ -33,7 +33,7 @@ public struct APIVersionsRequest: KafkaMessage {
     }
 }
 
-public struct APIVersionsResponse: KafkaMessage {
+public struct APIVersionsResponse: ThrottledResponse {
     public static let api = KafkaAPI.apiVersions
     public static let leastBytes = 6
 

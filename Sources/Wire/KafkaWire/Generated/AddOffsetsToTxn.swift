@@ -46,7 +46,7 @@ public struct AddOffsetsToTxnRequest: KafkaMessage {
     }
 }
 
-public struct AddOffsetsToTxnResponse: KafkaMessage {
+public struct AddOffsetsToTxnResponse: ThrottledResponse {
     public static let api = KafkaAPI.addOffsetsToTxn
     public static let leastBytes = 6
 

@@ -125,7 +125,7 @@ extension AddPartitionsToTxnRequest {
     }
 }
 
-public struct AddPartitionsToTxnResponse: KafkaMessage {
+public struct AddPartitionsToTxnResponse: ThrottledResponse {
     public static let api = KafkaAPI.addPartitionsToTxn
     public static let leastBytes = 6
 

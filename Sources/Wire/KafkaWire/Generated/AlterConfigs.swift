@@ -93,7 +93,7 @@ extension AlterConfigsRequest {
     }
 }
 
-public struct AlterConfigsResponse: KafkaMessage {
+public struct AlterConfigsResponse: ThrottledResponse {
     public static let api = KafkaAPI.alterConfigs
     public static let leastBytes = 6
 

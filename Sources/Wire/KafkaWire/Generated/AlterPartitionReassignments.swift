@@ -97,7 +97,7 @@ extension AlterPartitionReassignmentsRequest {
     }
 }
 
-public struct AlterPartitionReassignmentsResponse: KafkaMessage {
+public struct AlterPartitionReassignmentsResponse: ThrottledResponse {
     public static let api = KafkaAPI.alterPartitionReassignments
     public static let leastBytes = 9
 

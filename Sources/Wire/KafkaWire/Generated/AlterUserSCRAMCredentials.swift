@@ -107,7 +107,7 @@ extension AlterUserSCRAMCredentialsRequest {
     }
 }
 
-public struct AlterUserSCRAMCredentialsResponse: KafkaMessage {
+public struct AlterUserSCRAMCredentialsResponse: ThrottledResponse {
     public static let api = KafkaAPI.alterUserSCRAMCredentials
     public static let leastBytes = 6
 

@@ -33,7 +33,7 @@ public struct ConsumerGroupDescribeRequest: KafkaMessage {
     }
 }
 
-public struct ConsumerGroupDescribeResponse: KafkaMessage {
+public struct ConsumerGroupDescribeResponse: ThrottledResponse {
     public static let api = KafkaAPI.consumerGroupDescribe
     public static let leastBytes = 6
 

@@ -107,7 +107,7 @@ extension ConsumerGroupHeartbeatRequest {
     }
 }
 
-public struct ConsumerGroupHeartbeatResponse: KafkaMessage {
+public struct ConsumerGroupHeartbeatResponse: ThrottledResponse {
     public static let api = KafkaAPI.consumerGroupHeartbeat
     public static let leastBytes = 18
 

@@ -97,7 +97,7 @@ extension CreatePartitionsRequest {
     }
 }
 
-public struct CreatePartitionsResponse: KafkaMessage {
+public struct CreatePartitionsResponse: ThrottledResponse {
     public static let api = KafkaAPI.createPartitions
     public static let leastBytes = 6
 

@@ -138,7 +138,7 @@ extension CreateTopicsRequest {
     }
 }
 
-public struct CreateTopicsResponse: KafkaMessage {
+public struct CreateTopicsResponse: ThrottledResponse {
     public static let api = KafkaAPI.createTopics
     public static let leastBytes = 6
 

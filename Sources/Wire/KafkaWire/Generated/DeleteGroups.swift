@@ -29,7 +29,7 @@ public struct DeleteGroupsRequest: KafkaMessage {
     }
 }
 
-public struct DeleteGroupsResponse: KafkaMessage {
+public struct DeleteGroupsResponse: ThrottledResponse {
     public static let api = KafkaAPI.deleteGroups
     public static let leastBytes = 6
 

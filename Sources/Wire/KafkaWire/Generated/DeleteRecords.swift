@@ -89,7 +89,7 @@ extension DeleteRecordsRequest {
     }
 }
 
-public struct DeleteRecordsResponse: KafkaMessage {
+public struct DeleteRecordsResponse: ThrottledResponse {
     public static let api = KafkaAPI.deleteRecords
     public static let leastBytes = 6
 

@@ -66,7 +66,7 @@ extension DeleteTopicsRequest {
     }
 }
 
-public struct DeleteTopicsResponse: KafkaMessage {
+public struct DeleteTopicsResponse: ThrottledResponse {
     public static let api = KafkaAPI.deleteTopics
     public static let leastBytes = 6
 

@@ -41,7 +41,7 @@ public struct DescribeClusterRequest: KafkaMessage {
     }
 }
 
-public struct DescribeClusterResponse: KafkaMessage {
+public struct DescribeClusterResponse: ThrottledResponse {
     public static let api = KafkaAPI.describeCluster
     public static let leastBytes = 18
 

@@ -79,7 +79,7 @@ extension DescribeConfigsRequest {
     }
 }
 
-public struct DescribeConfigsResponse: KafkaMessage {
+public struct DescribeConfigsResponse: ThrottledResponse {
     public static let api = KafkaAPI.describeConfigs
     public static let leastBytes = 6
 

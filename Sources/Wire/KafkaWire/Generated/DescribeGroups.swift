@@ -33,7 +33,7 @@ public struct DescribeGroupsRequest: KafkaMessage {
     }
 }
 
-public struct DescribeGroupsResponse: KafkaMessage {
+public struct DescribeGroupsResponse: ThrottledResponse {
     public static let api = KafkaAPI.describeGroups
     public static let leastBytes = 4
 

@@ -58,7 +58,7 @@ extension DescribeLogDirsRequest {
     }
 }
 
-public struct DescribeLogDirsResponse: KafkaMessage {
+public struct DescribeLogDirsResponse: ThrottledResponse {
     public static let api = KafkaAPI.describeLogDirs
     public static let leastBytes = 6
 

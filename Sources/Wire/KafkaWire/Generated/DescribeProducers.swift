@@ -58,7 +58,7 @@ extension DescribeProducersRequest {
     }
 }
 
-public struct DescribeProducersResponse: KafkaMessage {
+public struct DescribeProducersResponse: ThrottledResponse {
     public static let api = KafkaAPI.describeProducers
     public static let leastBytes = 6
 

@@ -89,7 +89,7 @@ extension DescribeTopicPartitionsRequest {
     }
 }
 
-public struct DescribeTopicPartitionsResponse: KafkaMessage {
+public struct DescribeTopicPartitionsResponse: ThrottledResponse {
     public static let api = KafkaAPI.describeTopicPartitions
     public static let leastBytes = 7
 

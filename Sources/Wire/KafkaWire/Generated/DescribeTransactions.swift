@@ -29,7 +29,7 @@ public struct DescribeTransactionsRequest: KafkaMessage {
     }
 }
 
-public struct DescribeTransactionsResponse: KafkaMessage {
+public struct DescribeTransactionsResponse: ThrottledResponse {
     public static let api = KafkaAPI.describeTransactions
     public static let leastBytes = 6
 

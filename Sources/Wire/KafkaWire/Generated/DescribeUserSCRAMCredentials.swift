@@ -54,7 +54,7 @@ extension DescribeUserSCRAMCredentialsRequest {
     }
 }
 
-public struct DescribeUserSCRAMCredentialsResponse: KafkaMessage {
+public struct DescribeUserSCRAMCredentialsResponse: ThrottledResponse {
     public static let api = KafkaAPI.describeUserSCRAMCredentials
     public static let leastBytes = 9
 

@@ -70,7 +70,7 @@ extension ElectLeadersRequest {
     }
 }
 
-public struct ElectLeadersResponse: KafkaMessage {
+public struct ElectLeadersResponse: ThrottledResponse {
     public static let api = KafkaAPI.electLeaders
     public static let leastBytes = 8
 

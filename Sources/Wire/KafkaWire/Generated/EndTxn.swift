@@ -46,7 +46,7 @@ public struct EndTxnRequest: KafkaMessage {
     }
 }
 
-public struct EndTxnResponse: KafkaMessage {
+public struct EndTxnResponse: ThrottledResponse {
     public static let api = KafkaAPI.endTxn
     public static let leastBytes = 6
 

@@ -282,7 +282,7 @@ extension FetchRequest {
     }
 }
 
-public struct FetchResponse: KafkaMessage {
+public struct FetchResponse: ThrottledResponse {
     public static let api = KafkaAPI.fetch
     public static let leastBytes = 8
 

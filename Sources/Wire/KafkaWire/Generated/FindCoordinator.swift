@@ -42,7 +42,7 @@ public struct FindCoordinatorRequest: KafkaMessage {
     }
 }
 
-public struct FindCoordinatorResponse: KafkaMessage {
+public struct FindCoordinatorResponse: ThrottledResponse {
     public static let api = KafkaAPI.findCoordinator
     public static let leastBytes = 6
 

@@ -46,7 +46,7 @@ public struct HeartbeatRequest: KafkaMessage {
     }
 }
 
-public struct HeartbeatResponse: KafkaMessage {
+public struct HeartbeatResponse: ThrottledResponse {
     public static let api = KafkaAPI.heartbeat
     public static let leastBytes = 2
 

@@ -98,7 +98,7 @@ extension IncrementalAlterConfigsRequest {
     }
 }
 
-public struct IncrementalAlterConfigsResponse: KafkaMessage {
+public struct IncrementalAlterConfigsResponse: ThrottledResponse {
     public static let api = KafkaAPI.incrementalAlterConfigs
     public static let leastBytes = 6
 

@@ -46,7 +46,7 @@ public struct InitProducerIDRequest: KafkaMessage {
     }
 }
 
-public struct InitProducerIDResponse: KafkaMessage {
+public struct InitProducerIDResponse: ThrottledResponse {
     public static let api = KafkaAPI.initProducerID
     public static let leastBytes = 16
 

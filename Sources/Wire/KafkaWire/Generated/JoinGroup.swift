@@ -95,7 +95,7 @@ extension JoinGroupRequest {
     }
 }
 
-public struct JoinGroupResponse: KafkaMessage {
+public struct JoinGroupResponse: ThrottledResponse {
     public static let api = KafkaAPI.joinGroup
     public static let leastBytes = 15
 

@@ -52,6 +52,12 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
     case writeTxnMarkers = 27
     /// Stores how far a group has come, if its transaction commits.
     case txnOffsetCommit = 28
+    /// Lists the ACLs that match a filter.
+    case describeACLs = 29
+    /// Adds ACLs.
+    case createACLs = 30
+    /// Deletes the ACLs that match each filter.
+    case deleteACLs = 31
     /// The configuration of topics and brokers.
     case describeConfigs = 32
     /// Replaces the configuration of topics and brokers.
@@ -74,6 +80,10 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
     case listPartitionReassignments = 46
     /// Forgets how far a group has come in some partitions.
     case offsetDelete = 47
+    /// Lists client quotas.
+    case describeClientQuotas = 48
+    /// Sets and removes client quotas.
+    case alterClientQuotas = 49
     /// By which SCRAM mechanisms users can authenticate.
     case describeUserSCRAMCredentials = 50
     /// Sets and deletes SCRAM credentials.
@@ -125,6 +135,9 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .endTxn: "EndTxn"
         case .writeTxnMarkers: "WriteTxnMarkers"
         case .txnOffsetCommit: "TxnOffsetCommit"
+        case .describeACLs: "DescribeAcls"
+        case .createACLs: "CreateAcls"
+        case .deleteACLs: "DeleteAcls"
         case .describeConfigs: "DescribeConfigs"
         case .alterConfigs: "AlterConfigs"
         case .describeLogDirs: "DescribeLogDirs"
@@ -136,6 +149,8 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .alterPartitionReassignments: "AlterPartitionReassignments"
         case .listPartitionReassignments: "ListPartitionReassignments"
         case .offsetDelete: "OffsetDelete"
+        case .describeClientQuotas: "DescribeClientQuotas"
+        case .alterClientQuotas: "AlterClientQuotas"
         case .describeUserSCRAMCredentials: "DescribeUserScramCredentials"
         case .alterUserSCRAMCredentials: "AlterUserScramCredentials"
         case .describeQuorum: "DescribeQuorum"
@@ -178,6 +193,9 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .endTxn: 0...5
         case .writeTxnMarkers: 1...2
         case .txnOffsetCommit: 0...5
+        case .describeACLs: 1...3
+        case .createACLs: 1...3
+        case .deleteACLs: 1...3
         case .describeConfigs: 1...4
         case .alterConfigs: 0...2
         case .describeLogDirs: 1...5
@@ -189,6 +207,8 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .alterPartitionReassignments: 0...1
         case .listPartitionReassignments: 0...0
         case .offsetDelete: 0...0
+        case .describeClientQuotas: 0...1
+        case .alterClientQuotas: 0...1
         case .describeUserSCRAMCredentials: 0...0
         case .alterUserSCRAMCredentials: 0...0
         case .describeQuorum: 0...2
@@ -233,6 +253,9 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .endTxn: 0...5
         case .writeTxnMarkers: 1...2
         case .txnOffsetCommit: 0...5
+        case .describeACLs: 1...3
+        case .createACLs: 1...3
+        case .deleteACLs: 1...3
         case .describeConfigs: 1...4
         case .alterConfigs: 0...2
         case .describeLogDirs: 1...5
@@ -244,6 +267,8 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .alterPartitionReassignments: 0...1
         case .listPartitionReassignments: 0...0
         case .offsetDelete: 0...0
+        case .describeClientQuotas: 0...1
+        case .alterClientQuotas: 0...1
         case .describeUserSCRAMCredentials: 0...0
         case .alterUserSCRAMCredentials: 0...0
         case .describeQuorum: 0...2
@@ -286,6 +311,9 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .endTxn: 3
         case .writeTxnMarkers: 1
         case .txnOffsetCommit: 3
+        case .describeACLs: 2
+        case .createACLs: 2
+        case .deleteACLs: 2
         case .describeConfigs: 4
         case .alterConfigs: 2
         case .describeLogDirs: 2
@@ -297,6 +325,8 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .alterPartitionReassignments: 0
         case .listPartitionReassignments: 0
         case .offsetDelete: nil
+        case .describeClientQuotas: 1
+        case .alterClientQuotas: 1
         case .describeUserSCRAMCredentials: 0
         case .alterUserSCRAMCredentials: 0
         case .describeQuorum: 0

@@ -78,7 +78,7 @@ extension LeaveGroupRequest {
     }
 }
 
-public struct LeaveGroupResponse: KafkaMessage {
+public struct LeaveGroupResponse: ThrottledResponse {
     public static let api = KafkaAPI.leaveGroup
     public static let leastBytes = 2
 

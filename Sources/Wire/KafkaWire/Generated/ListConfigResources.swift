@@ -30,7 +30,7 @@ public struct ListConfigResourcesRequest: KafkaMessage {
     }
 }
 
-public struct ListConfigResourcesResponse: KafkaMessage {
+public struct ListConfigResourcesResponse: ThrottledResponse {
     public static let api = KafkaAPI.listConfigResources
     public static let leastBytes = 8
 

@@ -33,7 +33,7 @@ public struct ListGroupsRequest: KafkaMessage {
     }
 }
 
-public struct ListGroupsResponse: KafkaMessage {
+public struct ListGroupsResponse: ThrottledResponse {
     public static let api = KafkaAPI.listGroups
     public static let leastBytes = 6
 

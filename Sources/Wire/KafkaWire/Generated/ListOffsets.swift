@@ -107,7 +107,7 @@ extension ListOffsetsRequest {
     }
 }
 
-public struct ListOffsetsResponse: KafkaMessage {
+public struct ListOffsetsResponse: ThrottledResponse {
     public static let api = KafkaAPI.listOffsets
     public static let leastBytes = 4
 

@@ -62,7 +62,7 @@ extension ListPartitionReassignmentsRequest {
     }
 }
 
-public struct ListPartitionReassignmentsResponse: KafkaMessage {
+public struct ListPartitionReassignmentsResponse: ThrottledResponse {
     public static let api = KafkaAPI.listPartitionReassignments
     public static let leastBytes = 9
 

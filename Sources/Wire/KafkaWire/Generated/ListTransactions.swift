@@ -46,7 +46,7 @@ public struct ListTransactionsRequest: KafkaMessage {
     }
 }
 
-public struct ListTransactionsResponse: KafkaMessage {
+public struct ListTransactionsResponse: ThrottledResponse {
     public static let api = KafkaAPI.listTransactions
     public static let leastBytes = 9
 

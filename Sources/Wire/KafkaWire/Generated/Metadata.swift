@@ -76,7 +76,7 @@ extension MetadataRequest {
     }
 }
 
-public struct MetadataResponse: KafkaMessage {
+public struct MetadataResponse: ThrottledResponse {
     public static let api = KafkaAPI.metadata
     public static let leastBytes = 8
 

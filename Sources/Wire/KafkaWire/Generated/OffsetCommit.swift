@@ -135,7 +135,7 @@ extension OffsetCommitRequest {
     }
 }
 
-public struct OffsetCommitResponse: KafkaMessage {
+public struct OffsetCommitResponse: ThrottledResponse {
     public static let api = KafkaAPI.offsetCommit
     public static let leastBytes = 4
 

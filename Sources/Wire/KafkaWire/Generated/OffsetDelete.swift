@@ -79,7 +79,7 @@ extension OffsetDeleteRequest {
     }
 }
 
-public struct OffsetDeleteResponse: KafkaMessage {
+public struct OffsetDeleteResponse: ThrottledResponse {
     public static let api = KafkaAPI.offsetDelete
     public static let leastBytes = 10
 

@@ -124,7 +124,7 @@ extension OffsetFetchRequest {
     }
 }
 
-public struct OffsetFetchResponse: KafkaMessage {
+public struct OffsetFetchResponse: ThrottledResponse {
     public static let api = KafkaAPI.offsetFetch
     public static let leastBytes = 4
 

@@ -93,7 +93,7 @@ extension OffsetForLeaderEpochRequest {
     }
 }
 
-public struct OffsetForLeaderEpochResponse: KafkaMessage {
+public struct OffsetForLeaderEpochResponse: ThrottledResponse {
     public static let api = KafkaAPI.offsetForLeaderEpoch
     public static let leastBytes = 6
 

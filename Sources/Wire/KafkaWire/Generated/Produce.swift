@@ -111,7 +111,7 @@ extension ProduceRequest {
     }
 }
 
-public struct ProduceResponse: KafkaMessage {
+public struct ProduceResponse: ThrottledResponse {
     public static let api = KafkaAPI.produce
     public static let leastBytes = 6
 

@@ -93,7 +93,7 @@ extension SyncGroupRequest {
     }
 }
 
-public struct SyncGroupResponse: KafkaMessage {
+public struct SyncGroupResponse: ThrottledResponse {
     public static let api = KafkaAPI.syncGroup
     public static let leastBytes = 6
 

@@ -135,7 +135,7 @@ extension TxnOffsetCommitRequest {
     }
 }
 
-public struct TxnOffsetCommitResponse: KafkaMessage {
+public struct TxnOffsetCommitResponse: ThrottledResponse {
     public static let api = KafkaAPI.txnOffsetCommit
     public static let leastBytes = 6
 

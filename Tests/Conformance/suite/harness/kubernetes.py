@@ -44,7 +44,7 @@ class APIServer(Process):
             "profiling": "false",
         }
         command = [KUBE_APISERVER, *(f"--{name}={value}" for name, value in flags.items())]
-        super().__init__(command, cluster.folder / "kube-apiserver.log")
+        super().__init__(command, cluster.folder / f"kube-apiserver-{self._port}.log")
 
     def wait_ready(self):
         def is_ready():

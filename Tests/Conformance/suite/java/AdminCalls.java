@@ -7,11 +7,9 @@ import org.apache.kafka.clients.admin.ConfigEntry.ConfigSource;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.*;
-import org.apache.kafka.common.acl.AclBindingFilter;
 import org.apache.kafka.common.acl.AclOperation;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.*;
-import org.apache.kafka.common.quota.ClientQuotaFilter;
 
 /**
  * Makes every served Admin call and asserts the results. Usage: AdminCalls CLIENT_PROPERTIES PREFIX.
@@ -399,8 +397,7 @@ public class AdminCalls extends ClientTest {
 
     @SuppressWarnings({"deprecation", "removal"})
     private void unsupportedCalls() throws Exception {
-        fails(UnsupportedVersionException.class, admin.describeAcls(AclBindingFilter.ANY).values());
-        fails(UnsupportedVersionException.class, admin.describeClientQuotas(ClientQuotaFilter.all()).entities());
+        fails(UnsupportedVersionException.class, admin.describeDelegationToken().delegationTokens());
         equal(0, admin.listClientMetricsResources().all().get().size());
     }
 

@@ -1207,6 +1207,137 @@ extension TxnOffsetCommitResponse.Partition: RandomlyMade {
     }
 }
 
+extension DescribeACLsRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        resourceType = random.int8()
+        resourceName = random.optionalText()
+        patternType = random.int8()
+        principal = random.optionalString()
+        host = random.optionalString()
+        operation = random.int8()
+        permissionType = random.int8()
+    }
+}
+
+extension DescribeACLsResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        resources = random.structures(version)
+    }
+}
+
+extension DescribeACLsResponse.Resource: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        resourceType = random.int8()
+        resourceName = random.text()
+        patternType = random.int8()
+        entries = random.structures(version)
+    }
+}
+
+extension DescribeACLsResponse.Entry: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        principal = random.string()
+        host = random.string()
+        operation = random.int8()
+        permissionType = random.int8()
+    }
+}
+
+extension CreateACLsRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        creations = random.structures(version)
+    }
+}
+
+extension CreateACLsRequest.Creation: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        resourceType = random.int8()
+        resourceName = random.text()
+        patternType = random.int8()
+        principal = random.string()
+        host = random.string()
+        operation = random.int8()
+        permissionType = random.int8()
+    }
+}
+
+extension CreateACLsResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        results = random.structures(version)
+    }
+}
+
+extension CreateACLsResponse.Outcome: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+    }
+}
+
+extension DeleteACLsRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        filters = random.structures(version)
+    }
+}
+
+extension DeleteACLsRequest.Filter: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        resourceType = random.int8()
+        resourceName = random.optionalText()
+        patternType = random.int8()
+        principal = random.optionalString()
+        host = random.optionalString()
+        operation = random.int8()
+        permissionType = random.int8()
+    }
+}
+
+extension DeleteACLsResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        results = random.structures(version)
+    }
+}
+
+extension DeleteACLsResponse.Outcome: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        matches = random.structures(version)
+    }
+}
+
+extension DeleteACLsResponse.Match: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        resourceType = random.int8()
+        resourceName = random.text()
+        patternType = random.int8()
+        principal = random.string()
+        host = random.string()
+        operation = random.int8()
+        permissionType = random.int8()
+    }
+}
+
 extension DescribeConfigsRequest: RandomlyMade {
     init(random: inout RandomFields, version: Int16) {
         self.init()
@@ -1675,6 +1806,115 @@ extension OffsetDeleteResponse.Partition: RandomlyMade {
         self.init()
         index = random.int32()
         errorCode = random.error()
+    }
+}
+
+extension DescribeClientQuotasRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        components = random.structures(version)
+        strict = random.bool()
+    }
+}
+
+extension DescribeClientQuotasRequest.Component: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        entityType = random.string()
+        matchType = random.int8()
+        match = random.optionalString()
+    }
+}
+
+extension DescribeClientQuotasResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        entries = random.optionalStructures(version)
+    }
+}
+
+extension DescribeClientQuotasResponse.Entry: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        entity = random.structures(version)
+        values = random.structures(version)
+    }
+}
+
+extension DescribeClientQuotasResponse.Entity: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        entityType = random.string()
+        entityName = random.optionalString()
+    }
+}
+
+extension DescribeClientQuotasResponse.Value: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        key = random.string()
+        value = random.float64()
+    }
+}
+
+extension AlterClientQuotasRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        entries = random.structures(version)
+        validateOnly = random.bool()
+    }
+}
+
+extension AlterClientQuotasRequest.Entry: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        entity = random.structures(version)
+        operations = random.structures(version)
+    }
+}
+
+extension AlterClientQuotasRequest.Entity: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        entityType = random.string()
+        entityName = random.optionalString()
+    }
+}
+
+extension AlterClientQuotasRequest.Operation: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        key = random.string()
+        value = random.float64()
+        remove = random.bool()
+    }
+}
+
+extension AlterClientQuotasResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        entries = random.structures(version)
+    }
+}
+
+extension AlterClientQuotasResponse.Entry: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        entity = random.structures(version)
+    }
+}
+
+extension AlterClientQuotasResponse.Entity: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        entityType = random.string()
+        entityName = random.optionalString()
     }
 }
 

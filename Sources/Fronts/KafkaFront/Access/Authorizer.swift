@@ -1,0 +1,167 @@
+internal import Bytes
+internal import Controller
+internal import Groups
+internal import KafkaWire
+internal import Model
+internal import Sessions
+
+/// Checks one request's accesses, finds its topics within the caller's tenant, and writes the audit log.
+///
+/// Handlers reach topics only through this type, so that none can return another tenant's.
+struct Authorizer {
+    /// The result of looking for a topic; a denial does not say whether the topic exists.
+    enum Lookup {
+        case found(TopicIndex.Entry)
+        case missing
+        case denied
+
+        var entry: TopicIndex.Entry? { if case .found(let entry) = self { entry } else { nil } }
+
+        var isDenied: Bool { if case .denied = self { true } else { false } }
+
+        /// Replaces the errors of a denied topic's partitions, which were served as if it were missing.
+        func applyDenial<Partition>(
+            to partitions: [Partition],
+            _ errorCode: WritableKeyPath<Partition, KafkaErrorCode>
+        ) -> [Partition] {
+            guard isDenied else { return partitions }
+            var denied = partitions
+            for index in denied.indices {
+                denied[index][keyPath: errorCode] = .topicAuthorizationFailed
+            }
+            return denied
+        }
+
+        /// The error for one of the topic's partitions, or nil if it exists.
+        func error(ofPartition index: Int32, byID: Bool = false) -> KafkaErrorCode? {
+            switch self {
+            case .found(let entry): entry.group(of: index) == nil ? .unknownTopicOrPartition : nil
+            case .missing: byID ? .unknownTopicID : .unknownTopicOrPartition
+            case .denied: .topicAuthorizationFailed
+            }
+        }
+    }
+
+    unowned let context: HandlerContext
+    let call: Call
+
+    private var scope: CallerScope { call.scope }
+    private var index: TopicIndex { context.metadata.topics }
+
+    /// Whether the operation is allowed, for filtering a list; nothing is recorded.
+    func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
+        // Only the cluster writes the audit log, whatever the ACLs say.
+        if resource.type == .topic, scope.tenant.isDefault,
+            SystemTopic.isReserved(bytes: resource.name),
+            operation == .write || operation == .create || operation == .delete
+                || operation == .alter
+        {
+            return false
+        }
+        return scope.permissions.allows(operation, resource)
+    }
+
+    /// Whether the operation is allowed; a denial is recorded.
+    func authorize(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
+        if allows(operation, resource) { return true }
+        record(.denied, "\(operation) on \(resource.type) \(resource.name)")
+        return false
+    }
+
+    /// Authorizes an operation that affects the nodes, which no ACL of another tenant can grant.
+    func authorizeOnNodes(_ operation: ACLOperation) -> Bool {
+        guard !scope.tenant.isDefault else { return authorize(operation, .cluster) }
+        record(.denied, "\(operation) on the cluster's nodes")
+        return false
+    }
+
+    /// Create on the cluster stands for Create on every topic.
+    func authorizeCreation(ofTopic name: ByteSlice) -> Bool {
+        !SystemTopic.isReserved(bytes: name) && allows(.create, .cluster)
+            || authorize(.create, .topic(name))
+    }
+
+    func record(_ outcome: AuditEvent.Outcome, _ resource: String) {
+        context.environment.audit.record(
+            AuditEvent(
+                time: context.wallTime,
+                identity: scope.identity,
+                host: scope.host,
+                api: .kafka,
+                action: call.api.auditName,
+                resource: String(resource.unicodeScalars.prefix(Limits.auditResourceLengthMax)),
+                outcome: outcome
+            )
+        )
+    }
+
+    /// One of the caller's topics, without authorization.
+    func topic(named name: ByteSlice) -> TopicIndex.Entry? {
+        own(index[scope.topicPrefix.isEmpty ? name : scope.storedName(ofTopic: name)])
+    }
+
+    func topic(withID id: KafkaUUID) -> TopicIndex.Entry? { own(index[id.topicID]) }
+
+    func topic(_ name: ByteSlice, for operation: ACLOperation) -> Lookup {
+        guard authorize(operation, .topic(name)) else { return .denied }
+        return topic(named: name).map { .found($0) } ?? .missing
+    }
+
+    /// Finds a topic of an API whose later versions name topics by ID.
+    func topic(
+        _ name: ByteSlice,
+        _ id: KafkaUUID,
+        byID: Bool,
+        for operation: ACLOperation
+    ) -> Lookup {
+        guard byID else { return topic(name, for: operation) }
+        guard let entry = topic(withID: id) else { return .missing }
+        return authorize(operation, .topic(entry.name)) ? .found(entry) : .denied
+    }
+
+    /// The caller's topics on which it may perform the operation, sorted by name.
+    func topics(for operation: ACLOperation) -> [TopicIndex.Entry] {
+        let index = index
+        return (context.shard.metadata?.topics(of: scope.tenant) ?? [])
+            .compactMap { index[$0.id] }.filter { allows(operation, .topic($0.name)) }
+    }
+
+    private func own(_ entry: TopicIndex.Entry?) -> TopicIndex.Entry? {
+        entry?.tenantPrefix == scope.topicPrefix ? entry : nil
+    }
+}
+
+extension RequestHandler {
+    func authorizer(_ call: Call) -> Authorizer { Authorizer(context: context, call: call) }
+}
+
+extension KafkaAPI {
+    /// The API's name with a capital, as Kafka writes it.
+    fileprivate var auditName: String {
+        let name = "\(self)"
+        return name.prefix(1).uppercased() + name.dropFirst()
+    }
+}
+
+extension ACLResourceType {
+    /// Kafka's error for a denied access to this type of resource.
+    var denial: KafkaErrorCode {
+        switch self {
+        case .topic: .topicAuthorizationFailed
+        case .group: .groupAuthorizationFailed
+        case .transactionalID: .transactionalIDAuthorizationFailed
+        case .cluster, .delegationToken, .user, .keyspace: .clusterAuthorizationFailed
+        }
+    }
+}
+
+extension AdminError {
+    static func denied(_ operation: ACLOperation, _ resource: ACLResource) -> AdminError {
+        let subject =
+            resource.type == .cluster ? "the cluster" : "\(resource.type) '\(resource.name)'"
+        return AdminError(
+            resource.type.denial,
+            "not authorized to \(operation) \(subject): ask an administrator for an ACL"
+        )
+    }
+}

@@ -1,0 +1,27 @@
+internal import Bytes
+internal import KafkaWire
+internal import Sessions
+
+/// How a request counts against quotas and under overload; it is known before the request is decoded.
+struct RequestCost {
+    let priority: RequestPriority
+    let transfer: Transfer
+
+    /// Nil for a request that precedes a login or has no known API.
+    init?(of request: ByteSlice) {
+        guard request.count >= 2, request[0] == 0, let api = KafkaAPI(rawValue: Int16(request[1]))
+        else { return nil }
+        switch api {
+        case .apiVersions, .saslHandshake, .saslAuthenticate: return nil
+        case .produce:
+            priority = request.count > Limits.bulkRequestBytes ? .bulk : .interactive
+            transfer = .write(byteCount: request.count)
+        case .fetch: (priority, transfer) = (.bulk, .read)
+        case .listOffsets, .offsetForLeaderEpoch, .describeProducers, .initProducerID,
+            .addPartitionsToTxn, .addOffsetsToTxn:
+            (priority, transfer) = (.interactive, .none)
+        // Group membership, commits, metadata and administration.
+        default: (priority, transfer) = (.control, .none)
+        }
+    }
+}

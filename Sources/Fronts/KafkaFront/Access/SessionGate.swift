@@ -1,0 +1,77 @@
+internal import Bytes
+internal import Controller
+internal import Model
+internal import Sessions
+
+/// One connection's scope, its place in the connection quota, and the delay that quotas put on it.
+///
+/// Like Kafka, the front enforces a rate by not starting the connection's next request, and tells the client
+/// the expected delay in `throttle_time_ms`.
+struct SessionGate {
+    private var cachedScope: CallerScope?
+    private var permit: (identity: Identity, permit: QuotaPermit)?
+
+    /// When the next request began to wait, and when to look at it again; nil if none waits.
+    private var hold: (since: Instant, until: Instant)?
+
+    mutating func scope(
+        of identity: Identity,
+        from host: String,
+        in tenancy: Tenancy
+    ) -> CallerScope {
+        if let scope = cachedScope, scope.tenancyVersion == tenancy.version,
+            scope.identity == identity
+        {
+            return scope
+        }
+        let scope = CallerScope(identity, from: host, in: tenancy)
+        cachedScope = scope
+        return scope
+    }
+
+    /// Counts the connection for its caller, unless that would exceed the caller's quota.
+    mutating func claimConnection(for identity: Identity, _ quotas: QuotaEnforcer) -> Bool {
+        guard permit?.identity != identity else { return true }
+        permit = nil
+        permit = quotas.acquire(.connection, for: identity).map { (identity, $0) }
+        return permit != nil
+    }
+
+    mutating func releaseConnection() { permit = nil }
+
+    func isHolding(at now: Instant) -> Bool { hold.map { now < $0.until } ?? false }
+
+    /// Whether the connection's next request must wait; none waits so long that its client times out.
+    mutating func holds(
+        _ request: ByteSlice,
+        of identity: Identity,
+        _ quotas: QuotaEnforcer,
+        at now: Instant
+    ) -> Bool {
+        let since = hold?.since ?? now
+        guard let cost = RequestCost(of: request), now < since + Limits.throttleNanosecondsMax,
+            case let delay = quotas.delay(identity, cost.priority, cost.transfer), delay > 0
+        else {
+            hold = nil
+            return false
+        }
+        if hold == nil { quotas.noteThrottled(identity) }
+        hold = (since, now + min(delay, Limits.throttleRecheckNanoseconds))
+        return true
+    }
+}
+
+extension QuotaEnforcer {
+    /// The value of `throttle_time_ms` after a request has been charged.
+    func throttleMilliseconds(
+        _ identity: Identity,
+        _ priority: RequestPriority,
+        _ transfer: Transfer
+    ) -> Int32 {
+        let nanoseconds = min(
+            rateDelay(identity, priority, transfer),
+            Limits.throttleNanosecondsMax
+        )
+        return Int32((nanoseconds + 999_999) / 1_000_000)
+    }
+}

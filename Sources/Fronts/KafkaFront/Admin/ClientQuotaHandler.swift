@@ -1,0 +1,143 @@
+internal import Controller
+internal import Groups
+internal import KafkaWire
+internal import Model
+
+/// Serves the client quota APIs (KIP-546) for the users of the caller's tenant, on the home shard.
+///
+/// Client IDs and addresses cannot have quotas: any client can choose them, or share them with another tenant.
+struct ClientQuotaHandler: RequestHandler {
+    private static let userEntity = "user"
+
+    /// The first two are Kafka's keys.
+    private static let keys: [(name: String, kind: QuotaKind)] = [
+        ("producer_byte_rate", .writeBytesPerSecond), ("consumer_byte_rate", .readBytesPerSecond),
+        ("request_rate", .requestsPerSecond), ("connections", .connections), ("watches", .watches),
+    ]
+
+    unowned let context: HandlerContext
+
+    func describeQuotas(_ request: DescribeClientQuotasRequest, _ call: Call) {
+        let types = request.components.map(\.entityType)
+        guard types.repeated.isEmpty,
+            request.components.allSatisfy({ (0...2).contains($0.matchType) }),
+            types.allSatisfy([Self.userEntity, "client-id", "ip"].contains)
+        else {
+            let response = DescribeClientQuotasResponse(
+                errorCode: .invalidRequest,
+                errorMessage: "invalid filter: name each of user, client-id and ip at most once",
+                entries: nil
+            )
+            return reply(response, to: call)
+        }
+        let entries = call.scope.tenant.userQuotas.filter { entry in
+            // A strict filter matches only entities that have no other types than its own.
+            (!request.strict || !types.isEmpty)
+                && request.components.allSatisfy { Self.matches($0, user: entry.user) }
+        }
+        reply(
+            DescribeClientQuotasResponse(errorMessage: nil, entries: entries.map(Self.describe)),
+            to: call
+        )
+    }
+
+    func alterQuotas(_ request: AlterClientQuotasRequest, _ call: Call) {
+        let changes = request.entries.map { entry in
+            MetadataProposer.Change { () throws(AdminError) in
+                guard request.entries.count <= Limits.usersAlteredAtOnceMax else {
+                    throw AdminError(
+                        .policyViolation,
+                        "a request can change at most \(Limits.usersAlteredAtOnceMax) users"
+                    )
+                }
+                let record = try Self.record(for: entry, in: call.scope.tenant.id)
+                guard request.validateOnly else { return record }
+                if let error = shard.metadata?.preview(record).adminError { throw error }
+                return nil
+            }
+        }
+        MetadataProposer(context: context, call: call).propose(changes) {
+            reply(request.response($0), to: call)
+        }
+    }
+
+    private static func matches(
+        _ component: DescribeClientQuotasRequest.Component,
+        user: String
+    ) -> Bool {
+        guard component.entityType == userEntity else { return false }
+        switch component.matchType {
+        case 0: return user != UserQuotas.everyUser && component.match == user
+        case 1: return user == UserQuotas.everyUser
+        default: return true
+        }
+    }
+
+    private static func describe(_ entry: UserQuotas) -> DescribeClientQuotasResponse.Entry {
+        let name = entry.user == UserQuotas.everyUser ? nil : entry.user
+        return DescribeClientQuotasResponse.Entry(
+            entity: [.init(entityType: userEntity, entityName: name)],
+            values: keys.compactMap { key in
+                entry.quotas[key.kind].map {
+                    DescribeClientQuotasResponse.Value(key: key.name, value: Double($0))
+                }
+            }
+        )
+    }
+
+    private static func record(
+        for entry: AlterClientQuotasRequest.Entry,
+        in tenant: TenantID
+    ) throws(AdminError) -> ClusterRecord {
+        guard entry.entity.count == 1, let entity = entry.entity.first,
+            entity.entityType == userEntity,
+            entity.entityName.map(UserRecord.isSound) ?? true
+        else {
+            throw AdminError(
+                .invalidRequest,
+                "quotas apply to one user or the default user, not to client IDs or addresses"
+            )
+        }
+        if let key = entry.operations.map(\.key).repeated.min() { throw AdminError.duplicate(key) }
+        var (quotas, removed) = (Quotas(), [QuotaKind]())
+        for operation in entry.operations {
+            guard let kind = keys.first(where: { $0.name == operation.key })?.kind else {
+                let known = keys.map(\.name).joined(separator: ", ")
+                throw AdminError(
+                    .invalidRequest,
+                    "unsupported quota '\(operation.key)': use \(known)"
+                )
+            }
+            guard !operation.remove else {
+                removed.append(kind)
+                continue
+            }
+            guard let value = UInt64(exactly: operation.value), value > 0 else {
+                throw AdminError(
+                    .invalidRequest,
+                    "invalid value for \(operation.key): expected a positive integer"
+                )
+            }
+            quotas[kind] = value
+        }
+        let user = entity.entityName ?? UserQuotas.everyUser
+        return .tenancyChanged(.quotasSet(tenant, user: user, quotas, removed: removed))
+    }
+}
+
+extension AlterClientQuotasRequest {
+    /// The response with an error or nil for each entry.
+    func response(_ errors: [AdminError?]) -> AlterClientQuotasResponse {
+        AlterClientQuotasResponse(
+            entries: zip(entries, errors).map { entry, error in
+                AlterClientQuotasResponse.Entry(
+                    errorCode: error?.code ?? .none,
+                    errorMessage: error?.message,
+                    entity: entry.entity.map {
+                        .init(entityType: $0.entityType, entityName: $0.entityName)
+                    }
+                )
+            }
+        )
+    }
+}

@@ -1,0 +1,89 @@
+import Bytes
+import ControlPlane
+import Controller
+import Model
+import Testing
+
+struct TenancyCodecTests {
+    private static let acl = ACLBinding(
+        .keyspace,
+        "app-",
+        pattern: .prefixed,
+        principal: "User:ann",
+        host: "10.0.0.1",
+        operation: .read,
+        isAllowed: false
+    )
+
+    private static let changes: [TenancyChange] = [
+        .authenticationSet(isRequired: true, admins: ["root"]),
+        .tenantCreated("gone", admins: [], regions: [], quotas: Quotas()),
+        .tenantDeleted("gone"),
+        .tenantCreated(
+            "acme",
+            admins: ["admin"],
+            regions: [],
+            quotas: Quotas([.storageBytes: 1 << 40])
+        ),
+        .tenantUpdated("acme", admins: ["admin", "bob"], regions: nil),
+        .tenantUpdated("acme", admins: nil, regions: []),
+        .tenantSuspended("acme", true),
+        .aclsCreated(TenantID(2), [acl]),
+        .aclsDeleted(
+            TenantID(2),
+            [
+                ACLFilter(includesKeyspaces: false),
+                ACLFilter(
+                    type: .topic,
+                    pattern: .match,
+                    name: "a",
+                    principal: "User:b",
+                    host: "*",
+                    operation: .all,
+                    isAllowed: true
+                ),
+            ]
+        ),
+        .quotasSet(TenantID(2), user: "ann", Quotas([.watches: 7]), removed: [.connections]),
+        .quotasSet(.default, user: nil, Quotas([.requestsPerSecond: 9]), removed: []),
+    ]
+
+    /// The snapshot after all the changes, as feature level 8 wrote it.
+    private static let fixture = "FIXTURE"
+
+    private func image(isPlacementEnabled: Bool) -> MetadataImage {
+        var controller = Controller()
+        _ = controller.apply(
+            .membersFounded([MemberRecord(id: NodeID(1), peerURLs: ["http://a:1"])])
+        )
+        if isPlacementEnabled { _ = controller.apply(.nodeLocated(NodeID(1), region: "")) }
+        for change in Self.changes { _ = controller.apply(.tenancyChanged(change)) }
+        #expect(controller.image.tenancy.version == Self.changes.count)
+        return controller.image
+    }
+
+    @Test(arguments: changes) func recordsRoundTripAndTruncatedOnesFail(
+        change: TenancyChange
+    ) throws {
+        let (kind, body) = ClusterRecord.tenancyChanged(change).command
+        #expect(try ClusterRecord(kind, decoding: body) == .tenancyChanged(change))
+        #expect(CommandCatalog()[kind] == .tenancy)
+        for count in 0..<body.count {
+            #expect(throws: DecodeError.self) { try ClusterRecord(kind, decoding: body[0..<count]) }
+        }
+    }
+
+    @Test(arguments: [false, true]) func snapshotsRoundTrip(isPlacementEnabled: Bool) throws {
+        let image = image(isPlacementEnabled: isPlacementEnabled)
+        #expect(try MetadataImage(decoding: image.encoded) == image)
+    }
+
+    @Test func aLevel8SnapshotOpens() throws {
+        let image = image(isPlacementEnabled: true)
+        let bytes = try #require(
+            Base64.decode(Array(Self.fixture.utf8)),
+            "\(Base64.encode(image.encoded))"
+        )
+        #expect(try MetadataImage(decoding: ByteSlice(bytes)) == image)
+    }
+}

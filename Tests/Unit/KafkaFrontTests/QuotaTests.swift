@@ -1,0 +1,153 @@
+import Bytes
+import Controller
+import Groups
+import KafkaWire
+import Model
+import Testing
+
+@testable import KafkaFront
+
+@Suite(.shards(1, 3)) struct QuotaTests {
+    private static let kilobyte = ByteSlice([UInt8](repeating: 1, count: 1_000))
+
+    private func broker(_ quotas: [QuotaKind: UInt64], user: String? = nil) throws -> Broker {
+        let broker = Broker(tenants: ["acme", "rival"])
+        for login in ["acme/admin", "rival/admin"] { try broker.create("orders", as: login) }
+        broker.change(
+            .quotasSet(try broker.tenant("acme"), user: user, Quotas(quotas), removed: [])
+        )
+        return broker
+    }
+
+    /// Sends a request whenever the last was answered, for ten seconds, ignoring the throttle time.
+    private func answers<Response: ThrottledResponse>(
+        to request: some KafkaMessage,
+        version: Int16,
+        from clients: [Client],
+        _ broker: Broker
+    ) throws -> [Response] {
+        var responses: [Response] = []
+        for client in clients { try client.send(request, version: version) }
+        for _ in 0..<200 {
+            for client in clients {
+                guard let response: Response = try client.answer(version: version) else { continue }
+                responses.append(response)
+                try client.send(request, version: version)
+            }
+            broker.pass(milliseconds: 50)
+        }
+        return responses
+    }
+
+    @Test(arguments: [nil, "admin", UserQuotas.everyUser])
+    func aWriteQuotaHoldsAcrossConnectionsAndShards(user: String?) throws {
+        let broker = try broker([.writeBytesPerSecond: 5_000], user: user)
+        let request = ProduceRequest(value: Self.kilobyte, to: "orders")
+        let clients = (0..<3).map { _ in broker.client("acme/admin") }
+        let responses: [ProduceResponse] = try answers(
+            to: request,
+            version: 9,
+            from: clients,
+            broker
+        )
+        // Eleven seconds' worth, with the burst, of requests of 1,110 bytes.
+        #expect((46...52).contains(responses.count))
+        #expect(responses.first?.throttleTimeMs == 0)
+        #expect(responses.suffix(10).allSatisfy { $0.throttleTimeMs > 0 && $0.errorCodes.isEmpty })
+        let other: ProduceResponse = try broker.client("rival/admin").ask(request, version: 9)
+        #expect(other.throttleTimeMs == 0)
+    }
+
+    @Test func aReadQuotaLimitsTheSizeAndRateOfFetches() throws {
+        let broker = try broker([.readBytesPerSecond: 3_000])
+        for _ in 0..<10 { _ = try broker.client("acme/admin").write(Self.kilobyte, to: "orders") }
+        let responses: [FetchResponse] = try answers(
+            to: FetchRequest(allOf: "orders"),
+            version: 12,
+            from: [broker.client("acme/admin")],
+            broker
+        )
+        let counts = try responses.map { try Reading($0).values.count }
+        #expect(counts.allSatisfy { $0 == 2 })
+        #expect((14...17).contains(counts.count))
+        #expect(responses.last?.throttleTimeMs ?? 0 > 0)
+    }
+
+    @Test func heartbeatsContinueWhileTheRequestQuotaIsUsedUp() throws {
+        let broker = try broker([.requestsPerSecond: 1])
+        let producer = broker.client("acme/admin")
+        for _ in 0..<2 { _ = try producer.write("x", to: "orders") }
+        try producer.send(ProduceRequest(value: "x", to: "orders"), version: 9)
+        #expect(try producer.answer(version: 9) as ProduceResponse? == nil)
+        let response: HeartbeatResponse = try broker.client("acme/admin").ask(
+            HeartbeatRequest(groupID: "g"),
+            version: 4
+        )
+        #expect(response.throttleTimeMs == 0)
+        broker.change(
+            .quotasSet(
+                try broker.tenant("acme"),
+                user: nil,
+                Quotas(),
+                removed: [.requestsPerSecond]
+            )
+        )
+        broker.pass(milliseconds: 500)
+        #expect(try producer.answer(version: 9) as ProduceResponse? != nil)
+    }
+
+    @Test func connectionsAboveTheQuotaAreClosedUntilOneEnds() throws {
+        let broker = Broker(tenants: ["acme"])
+        broker.change(
+            .quotasSet(try broker.tenant("acme"), user: nil, Quotas([.connections: 2]), removed: [])
+        )
+        let clients = (0..<3).map { _ in broker.client("acme/admin") }
+        for client in clients { try client.send(MetadataRequest(topics: []), version: 1) }
+        #expect(clients.map(\.isOpen) == [true, true, false])
+        clients[0].session.abort()
+        #expect(try broker.client("acme/admin").topicNames() == [])
+    }
+
+    @Test func thePartitionQuotaCountsAllTopics() throws {
+        let client = try broker([.partitions: 3]).client("acme/admin")
+        #expect(try client.create("more", partitions: 3) == .policyViolation)
+        #expect(try client.create("more", partitions: 2) == .none)
+    }
+
+    @Test func theStorageQuotaStopsWritesUntilDataIsDeleted() throws {
+        let broker = try broker([.storageBytes: 100_000])
+        broker.shard.propose(.nodeLocated(broker.shard.node, region: ""))
+        let client = broker.client("acme/admin")
+        #expect(
+            try client.write(ByteSlice([UInt8](repeating: 1, count: 150_000)), to: "orders")
+                == .none
+        )
+        broker.pass(milliseconds: 8_000)
+        #expect(try client.write("x", to: "orders") == .policyViolation)
+        #expect(try broker.client("rival/admin").write("x", to: "orders") == .none)
+        let _: DeleteTopicsResponse = try client.ask(
+            DeleteTopicsRequest(topicNames: ["orders"]),
+            version: 5
+        )
+        try broker.create("orders", as: "acme/admin")
+        broker.pass(milliseconds: 2_000)
+        #expect(try client.write("x", to: "orders") == .none)
+    }
+
+    @Test(arguments: [
+        ("client-id", "producer_byte_rate", 5.0), ("user", "request_percentage", 5),
+        ("user", "request_rate", 0.5), ("user", "request_rate", .nan),
+    ])
+    func unsupportedClientQuotasAreRejected(entity: String, key: String, value: Double) throws {
+        let broker = Broker(tenants: [])
+        let request = AlterClientQuotasRequest(entries: [
+            .init(
+                entity: [.init(entityType: entity, entityName: "ann")],
+                operations: [.init(key: key, value: value)]
+            )
+        ])
+        let response: AlterClientQuotasResponse = try broker.client("root").ask(request, version: 1)
+        #expect(response.errorCodes == [.invalidRequest])
+        #expect(broker.shard.metadata?.tenancy.defaultTenant.userQuotas == [])
+    }
+}
