@@ -54,7 +54,7 @@ public final class ClusterSimulation {
             TransientKeyspaceWorkload(cluster, catalog: catalog, convergence: convergence),
             MembershipWorkload(host, disruptor: disruptor, network: clientNetwork), transfers,
             alarms, upgrades,
-            registrations, PlacementWorkload(host),
+            registrations, PlacementWorkload(host), TenancyWorkload(cluster),
         ]
         faults = FaultInjector(
             host: host,

@@ -121,6 +121,16 @@ extension FuzzTarget {
         ]
     }()
 
+    private static let tenancyRecords: [ClusterRecord] = [
+        TenancyChange.authenticationSet(isRequired: true, admins: ["root"]),
+        .tenantCreated("acme", admins: ["ann"], regions: [], quotas: Quotas([.watches: 9])),
+        .tenantUpdated("acme", admins: nil, regions: ["eu"]), .tenantSuspended("acme", true),
+        .aclsCreated(.default, [ACLBinding(.topic, "a", principal: "User:*", operation: .read)]),
+        .aclsDeleted(.default, [ACLFilter(type: .group, name: "g", operation: .all)]),
+        .quotasSet(.default, user: "ann", Quotas([.connections: 1]), removed: [.watches]),
+        .tenantDeleted("other"),
+    ].map { .tenancyChanged($0) }
+
     private static func controlSamples() -> [ByteSlice] {
         let records: [ClusterRecord] =
             [
@@ -128,13 +138,13 @@ extension FuzzTarget {
                 .memberAdded(member), .memberPromoted(NodeID(1)), .memberRemoved(NodeID(1)),
                 .memberUpdated(NodeID(1), peerURLs: ["http://127.0.0.1:2380"]),
                 .keyspaceDropped("orders"),
-            ] + topicRecords
+            ] + topicRecords + tenancyRecords
         var controller = Controller()
         for record in [
             .membersFounded([MemberRecord(id: node.id, peerURLs: [])]), .nodeRegistered(node),
             .nodeLocated(node.id, region: "eu"),
             .topicCreated(topic), .keyspaceCreated("k"),
-        ] as [ClusterRecord] {
+        ] as [ClusterRecord] + tenancyRecords {
             _ = controller.apply(record)
         }
         let image = MetadataImage(

@@ -45,5 +45,6 @@ extension SimulationOptions {
         clients = random.between(2...4)
         // The front accepts a membership change only while the cluster is healthy.
         faultPause = random.pick([600_000_000, 2_000_000_000])
+        tenancyPause = random.pick([0, 700_000_000])
     }
 }
