@@ -1,0 +1,140 @@
+"""Measures tenant isolation, overload and the cost of authorization, with puts on three plaintext nodes.
+
+The nodes share the first core and the load generators the second, so that the load can exceed the capacity.
+`make bench-tenants` runs it with the suite's harness.
+"""
+
+import argparse
+import json
+import statistics
+import tempfile
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from typing import Any
+
+from validation_cpu import cpu_seconds
+
+from harness import PASSWORD, USER, Cluster, run, wait_until
+
+Report = dict[str, Any]
+QUOTA = 1_000
+UNREACHED_QUOTAS = ("request-rate=100000000", "write-rate=100GiB", "storage=100GiB")
+
+
+def admin(cluster: Cluster, *words: str, password: str = "") -> None:
+    cluster.cli(*words, "--user", USER, input=password)
+
+
+@contextmanager
+def start(tenant_count: int) -> Iterator[Cluster]:
+    """A cluster whose tenants t0, t1, ... have a user `app` with an ACL; without tenants it stays open."""
+    with tempfile.TemporaryDirectory() as folder, Cluster(folder, 3, flags=["--shards", "1"]) as cluster:
+        for node in cluster.nodes:
+            node.wrapper = ["taskset", "--cpu-list", "0"]
+        cluster.start()
+        if tenant_count:
+            cluster.cli("user", "create", USER, input=PASSWORD)
+            wait_until(
+                lambda: admin(cluster, "cluster", "secure", "--admin", USER) is None,
+                "authentication to be required",
+                ignore=AssertionError,
+            )
+        for tenant in (f"t{number}" for number in range(tenant_count)):
+            admin(cluster, "tenant", "create", tenant)
+            admin(cluster, "user", "create", f"{tenant}/app", "--iterations", "4096", password=PASSWORD)
+            acl = ("--allow", "app", "--operation", "read,write", "--keyspace", "default")
+            admin(cluster, "acl", "add", "--tenant", tenant, *acl)
+        yield cluster
+
+
+def put(cluster: Cluster, tenant: str | None, *flags: object) -> Report:
+    """Run `bench kv` against the first node; `goodput` is the successful puts per second."""
+    login = ("--user", f"{tenant}/app") if tenant else ()
+    command = (cluster.binary, "bench", "kv", "--op", "put", "--endpoints", cluster.nodes[0].etcd, *login)
+    options = ("--key-space", 1_000, "--timeout", 30, "-o", "json", *flags)
+    done = run(
+        "taskset", "--cpu-list", "1", *command, *options, env={"MARTLET_PASSWORD": PASSWORD}, check=False
+    )
+    assert done.stdout, done.stderr
+    report: Report = json.loads(done.stdout)
+    report["goodput"] = (report["answered"] - sum(report["refused"].values())) / report["seconds"]
+    return report
+
+
+def put_at_once(cluster: Cluster, rates: list[float], seconds: int, connections: int) -> list[Report]:
+    def load(number: int) -> Report:
+        flags = ("--rate", rates[number], "--duration", seconds, "--connections", connections)
+        return put(cluster, f"t{number}", *flags, "--outstanding", 200)
+
+    with ThreadPoolExecutor(len(rates)) as pool:
+        return list(pool.map(load, range(len(rates))))
+
+
+def elections(cluster: Cluster) -> int:
+    return sum(node.log.count("became leader") for node in cluster.nodes)
+
+
+def noisy_neighbour(seconds: int) -> None:
+    with start(10) as cluster:
+        for number in range(10):
+            admin(cluster, "quota", "set", "--tenant", f"t{number}", f"request-rate={QUOTA}")
+        for factor in (0.5, 20, 0.5, 20):
+            noisy, *others = put_at_once(cluster, [QUOTA * factor] + [QUOTA / 2] * 9, seconds, 2)
+            print(
+                f"one tenant at {factor} times its quota gets {noisy['goodput']:.0f}/s; the others get "
+                f"{min(report['goodput'] for report in others):.0f}/s or more of {QUOTA // 2}, with a median "
+                f"p99 of {statistics.median(report['latency_ms']['p99'] for report in others):.1f} ms"
+            )
+
+
+def overload(seconds: int) -> None:
+    with start(1) as cluster:
+        capacity = put(cluster, "t0", "--connections", 20, "--outstanding", 20, "--duration", seconds)[
+            "goodput"
+        ]
+        before = elections(cluster)
+        (report,) = put_at_once(cluster, [5 * capacity], seconds, 100)
+        print(
+            f"capacity {capacity:.0f}/s; asked for 5 times that, the generator sent "
+            f"{report['answered'] / report['seconds']:.0f}/s, goodput was {report['goodput']:.0f}/s "
+            f"({report['goodput'] / capacity:.0%}), with {elections(cluster) - before} elections"
+        )
+
+
+def cpu_per_put(is_secured: bool, count: int = 400_000) -> float:
+    """Microseconds, summed over the nodes."""
+    with start(int(is_secured)) as cluster:
+        if is_secured:
+            admin(cluster, "quota", "set", "--tenant", "t0", *UNREACHED_QUOTAS)
+        else:
+            cluster.cli("keyspace", "create", "open")
+        flags = ("--connections", 20, "--outstanding", 20, "--count", count)
+        before = sum(cpu_seconds(node.process.pid) for node in cluster.nodes)
+        put(cluster, "t0" if is_secured else None, *flags, *(() if is_secured else ("--keyspace", "open")))
+        return float(sum(cpu_seconds(node.process.pid) for node in cluster.nodes) - before) * 1e6 / count
+
+
+def authorization_cost(rounds: int) -> None:
+    pairs = [(cpu_per_put(False), cpu_per_put(True)) for _ in range(rounds)]
+    plain, secured = (statistics.median(column) for column in zip(*pairs, strict=True))
+    print(
+        f"CPU per put: {plain:.2f} us open, {secured:.2f} us with an ACL and quotas ({secured / plain - 1:+.1%})"
+    )
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--seconds", type=int, default=10, help="the length of each load")
+    parser.add_argument("--only", choices=["neighbour", "overload", "cost"])
+    options = parser.parse_args()
+    if options.only in (None, "neighbour"):
+        noisy_neighbour(options.seconds)
+    if options.only in (None, "overload"):
+        overload(options.seconds)
+    if options.only in (None, "cost"):
+        authorization_cost(rounds=5)
+
+
+if __name__ == "__main__":
+    main()
