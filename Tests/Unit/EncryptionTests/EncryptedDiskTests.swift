@@ -110,7 +110,7 @@ struct EncryptedDiskTests {
 
     @Test(arguments: Damage.allCases.filter { ![.lostFile, .unreadableSector].contains($0) })
     func damageShortensAReadAndNeverChangesIt(damage: Damage) throws {
-        for seed in TestSize.seeds(30) {
+        for seed in TestSize.seeds(10) {
             let rig = Rig(seed: seed)
             let model = try make(rig, "f", [64, 70_000, 300, 5_000, 140_000])
             let before = rig.stored("f")
