@@ -15,7 +15,7 @@ struct Tenants: AsyncParsableCommand {
             """,
         subcommands: [
             Create.self, List.self, Describe.self, Update.self, Suspend.self, Resume.self,
-            Delete.self,
+            Delete.self, TenantUsage.self,
         ]
     )
 
