@@ -113,11 +113,12 @@ def test_usage_is_summed_over_the_nodes(tenants, name):
     def complete_rows():
         rows = json.loads(usage(tenants, "globex", "-o", "json"))
         has_traffic = min(total(rows, "bytes_in"), total(rows, "bytes_out")) >= 300_000
-        return has_traffic and any(row["partitions"] for row in rows) and rows
+        return has_traffic and max(row["storage_bytes"] or 0 for row in rows) >= 300_000 and rows
 
     rows = wait_until(complete_rows, "globex's usage")
     # Replicas are not counted, but a batch that the producer had to send again may be.
     assert total(rows, "bytes_in") < 900_000
+    assert max(row["storage_bytes"] or 0 for row in rows) < 600_000
     assert max(row["partitions"] or 0 for row in rows) == 3
     assert {row["tenant"] for row in rows} == {"globex"}
     exported = list(csv.DictReader(io.StringIO(usage(tenants, "globex", "--per", "day", "-o", "csv"))))
