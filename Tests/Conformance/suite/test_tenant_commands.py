@@ -211,6 +211,7 @@ def test_invalid_input_is_explained(tenants, acme):
         (64, "--topic a- --prefix", "acl add --deny bob --producer --topic a-*"),
         (1, "not to users", "quota set --for-user bob storage=1GiB"),
         (1, "invalid tenant name", "tenant create Acme"),
+        (1, "log in as acme/USER", "kv get a --keyspace acme/default"),
         (1, "already exists", "tenant create acme"),
         (1, "does not exist", "tenant suspend missing"),
         (1, "permanent", "tenant delete default"),

@@ -44,8 +44,8 @@ extension ErrorMapping {
     static func wrongTenant(of name: String, owner: String, selected: String) -> GRPCStatus {
         GRPCStatus(
             .invalidArgument,
-            "martlet: '\(clipped(name))' belongs to tenant \(owner), not to \(selected); select that "
-                + "tenant, as with --tenant \(owner)"
+            "martlet: '\(clipped(name))' belongs to tenant \(owner), not to \(selected); remove the "
+                + "prefix, or select that tenant (--tenant \(owner))"
         )
     }
 

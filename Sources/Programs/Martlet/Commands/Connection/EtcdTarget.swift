@@ -1,5 +1,6 @@
 import ArgumentParser
 import Client
+import Controller
 import NodeSettings
 
 /// A cluster's etcd port and a keyspace.
@@ -52,12 +53,21 @@ struct EtcdTarget {
             return connection.loginFailed
         }
         if error.isRejection("too many requests") { return connection.throttled(message) }
+        if let (tenant, local) = keyspace.flatMap(TenantName.split),
+            message.hasPrefix("martlet: invalid keyspace name")
+        {
+            return CommandFailure(
+                failure: "cannot select keyspace '\(tenant)/\(local)'",
+                cause: "the login decides the tenant, and --keyspace selects a keyspace within it",
+                fix: "log in as \(tenant)/USER, and use --keyspace \(local)"
+            )
+        }
         let isOwn = message.hasPrefix("martlet: ")
         guard !error.isDenial || isOwn else {
             return CommandFailure(
                 .denied,
                 failure: message,
-                cause: "no ACL or role permits this request, the tenant is suspended, or the login "
+                cause: "the request needs an admin, no ACL or role permits it, or the login "
                     + "has expired",
                 fix:
                     "use another --user, or ask an admin to check '\(connection.aclListCommand)' or "

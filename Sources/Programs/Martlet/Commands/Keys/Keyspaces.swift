@@ -15,7 +15,7 @@ struct Keyspaces: AsyncParsableCommand {
               martlet       --keyspace orders
               gRPC          the header martlet-keyspace: orders
               etcdctl       --endpoints orders.keyspace.HOST:PORT, which must resolve to a node
-            A cluster admin names a tenant's keyspace as TENANT/KEYSPACE.
+            In these commands, a cluster admin names a tenant's keyspace as TENANT/KEYSPACE.
             """,
         subcommands: [Create.self, List.self, Change.self, Drop.self]
     )
