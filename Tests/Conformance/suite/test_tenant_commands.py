@@ -14,7 +14,7 @@ from confluent_kafka.admin import (
 )
 
 from harness import MARTLET, consume, run, wait_until
-from harness.runbook import Runbook
+from harness.runbook import Runbook, Step
 
 TENANTS = "docs/operations/tenants.md"
 ACLS = "docs/operations/acls.md"
@@ -47,7 +47,10 @@ class Reader:
             step = book.steps[0]
             step.command += "" if "martlet context" in step.command else " --timeout 30"
             user = step.command.partition("user create ")[2].split(" ")[0].split("/")[-1]
+            # A runbook drops blank lines from the page, so they are dropped from the output too.
+            shown, step.output = Step(step.command, step.output), ""
             done = book.run(expected, input=f"{user}'s password\n", **self.options, **options)
+            assert not shown.output or shown.matches(done.stdout.replace("\n\n", "\n")), done.stdout
         return done
 
     def martlet(self, line, *words, **options):
