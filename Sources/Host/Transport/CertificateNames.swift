@@ -2,14 +2,11 @@ internal import Model
 internal import NIOCore
 internal import NIOSSL
 
-/// The host names, IP addresses and URIs that a certificate is valid for.
+/// The host names, IP addresses and members that a certificate is valid for.
 struct CertificateNames {
     var hostnames: [String] = []
     var addresses: [SocketAddress] = []
-    var uris: [String] = []
-
-    /// Whether the certificate was issued for this member.
-    func identifies(_ member: NodeID) -> Bool { uris.contains(PeerTLS.uri(of: member)) }
+    var members: [NodeID] = []
 
     /// Whether the certificate covers a host name or an IP literal (RFC 6125, section 6.4).
     func covers(_ host: String) -> Bool {
@@ -45,7 +42,11 @@ extension CertificateNames {
             hostnames.append(String(decoding: name.contents, as: UTF8.self))
         }
         for name in names where name.nameType == .uri {
-            uris.append(String(decoding: name.contents, as: UTF8.self))
+            let uri = String(decoding: name.contents, as: UTF8.self)
+            guard uri.hasPrefix(PeerTLS.uriPrefix),
+                let number = UInt64(uri.dropFirst(PeerTLS.uriPrefix.count), radix: 16)
+            else { continue }
+            members.append(NodeID(number))
         }
         addresses = names.filter { $0.nameType == .ipAddress }.compactMap {
             try? SocketAddress(packedIPAddress: ByteBuffer(bytes: $0.contents), port: 0)

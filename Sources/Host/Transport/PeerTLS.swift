@@ -31,27 +31,48 @@ public final class PeerTLS: Sendable {
         contexts = Mutex(try Contexts(configuration))
     }
 
+    /// Why an update was rejected: peers that verify member IDs would no longer accept the node.
+    public struct OtherMember: Error, CustomStringConvertible {
+        let member: NodeID
+
+        public var description: String {
+            "the new peer certificate does not name '\(PeerTLS.uri(of: member))'"
+        }
+    }
+
+    static let uriPrefix = "urn:martlet:member:"
+
     /// The subject alternative name that binds a certificate to a member.
-    public static func uri(of member: NodeID) -> String {
-        "urn:martlet:member:\(String(member.number, radix: 16))"
+    public static func uri(of member: NodeID) -> String { uriPrefix + member.hex }
+
+    /// The members that a certificate was issued for; usually one or none.
+    public static func members(of certificate: NIOSSLCertificate) -> [NodeID] {
+        CertificateNames(certificate).members
+    }
+
+    private static func members(of configuration: TLSConfiguration) -> [NodeID] {
+        guard case .certificate(let own) = configuration.certificateChain.first else { return [] }
+        return members(of: own)
     }
 
     /// Whether this node's own certificate would pass a peer's check of the member ID.
     public func isIssued(for member: NodeID) -> Bool {
-        guard case .certificate(let own) = client.configuration.certificateChain.first else {
-            return false
-        }
-        return CertificateNames(own).identifies(member)
+        Self.members(of: client.configuration).contains(member)
     }
 
     /// Returns why the holder of `certificate` may not act as `member`, or nil if it may.
     func mismatch(of certificate: NIOSSLCertificate?, with member: NodeID) -> String? {
-        guard verifiesMemberID, certificate.map(CertificateNames.init)?.identifies(member) != true
+        guard verifiesMemberID, certificate.map(Self.members)?.contains(member) != true
         else { return nil }
         return "the certificate of node \(member.hex) does not name '\(Self.uri(of: member))'"
     }
 
     public func update(_ configuration: TLSConfiguration) throws {
+        if verifiesMemberID, let member = Self.members(of: client.configuration).first,
+            !Self.members(of: configuration).contains(where: isIssued)
+        {
+            throw OtherMember(member: member)
+        }
         let fresh = try Contexts(configuration)
         contexts.withLock { $0 = fresh }
     }

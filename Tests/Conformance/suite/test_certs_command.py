@@ -220,5 +220,10 @@ def test_a_joining_node_needs_its_member_id_and_the_client_ca(documented):
     member_id = json.loads(added.stdout)["id"]
     wait_until(lambda: fails_with(f"--member-id {member_id}"), "the certificate to be rejected")
     certs(documented.folder, "issue", "--node", "n4=127.0.0.1", "--member-id", member_id, "--force")
+    # A renewal keeps the ID.
+    certs(documented.folder, "issue", "--node", "n4=127.0.0.1", "--force")
     node.start(wait=False)
     wait_until(lambda: re.search(r"\bn4\b", admin.cli("cluster", "status", check=False).stdout), "n4 to join")
+    certs(documented.folder, "issue", "--node", "n4=127.0.0.1", "--member-id", "1f", "--force")
+    rejection = f"the new peer certificate does not name 'urn:martlet:member:{member_id}'"
+    wait_until(lambda: rejection in node.log, "the reload to be rejected")

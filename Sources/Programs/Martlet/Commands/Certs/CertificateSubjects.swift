@@ -1,5 +1,6 @@
 import Controller
 import Model
+import NIOSSL
 import NodeSettings
 import PKI
 import Transport
@@ -9,9 +10,17 @@ struct CertificateSubjects {
     struct Node {
         let name: String
         let hosts: [String]
+        let memberID: NodeID?
 
-        /// Binds the peer certificate to the node's member ID.
-        let uri: String
+        /// The URI that binds the peer certificate to a member.
+        ///
+        /// Unless an ID is given, a renewal keeps that of the certificate at `path`, and a new node is a founder.
+        func uri(renewing path: String) -> String {
+            let former = (try? PEMFile.certificates(at: path, option: ""))?.first
+            let founder = NodeConfiguration.Member(name: name, peer: nil).id
+            let id = memberID ?? former.flatMap { PeerTLS.members(of: $0).first } ?? founder
+            return PeerTLS.uri(of: id)
+        }
     }
 
     /// A name becomes a file name, whose limit is 255 bytes with its extensions.
@@ -73,9 +82,7 @@ struct CertificateSubjects {
             }
             if !hosts.contains(host) { hosts.append(host) }
         }
-        let name = String(parts[0])
-        let founder = NodeConfiguration.Member(name: name, peer: nil).id
-        return Node(name: name, hosts: hosts, uri: PeerTLS.uri(of: id ?? founder))
+        return Node(name: String(parts[0]), hosts: hosts, memberID: id)
     }
 
     private static func check(user: String) throws(CLIError) {

@@ -125,8 +125,10 @@ struct Certs: ParsableCommand {
             clientCA: StoredAuthority,
             into files: inout CertificateFiles
         ) throws -> [Row] {
+            let folder = "nodes/\(node.name)"
+            let uri = node.uri(renewing: "\(location.directory)/\(folder)/peer.pem")
             let uses: [(String, StoredAuthority, CertificateAuthority.Purpose)] = [
-                ("peer", peerCA, .peer(hosts: node.hosts, uri: node.uri)),
+                ("peer", peerCA, .peer(hosts: node.hosts, uri: uri)),
                 ("server", clientCA, .server(hosts: node.hosts)),
             ]
             return try uses.map { kind, stored, purpose in
@@ -135,7 +137,6 @@ struct Certs: ParsableCommand {
                     for: purpose,
                     days: days
                 )
-                let folder = "nodes/\(node.name)"
                 files.add(bundle: stored.bundle, as: "\(folder)/\(stored.role.stem).pem")
                 return Row(kind, node.name, issued, at: files.add(issued, as: "\(folder)/\(kind)"))
             }
