@@ -140,6 +140,16 @@ def documented(make_module_cluster):
     for node in cluster.nodes:
         node.wait_ready()
     cluster.nodes[2].kill()
+    admin = account(cluster, "clients/admin")
+    # An authorized admin call succeeds only once the surviving nodes have leaders.
+    eventually(lambda: admin.cli("tenant", "list"), "new leaders")
+
+    def lists_two_brokers(node):
+        with admin.raw_kafka(node) as connection:
+            return len(connection.call(MetadataRequest(version=4, topics=[])).brokers) == 2
+
+    for node in admin.cluster.running:
+        wait_until(lambda node=node: lists_two_brokers(node), "n3 to be fenced", ignore=OSError)
     return cluster
 
 
@@ -169,7 +179,8 @@ def test_certificates_are_identities_on_both_protocols(documented):
     admin.cli("tenant", "create", "acme", "--admin", "alice")
     certs(documented.folder, "issue", "--client", "acme/alice", "--client", "nobody")
     alice = account(documented, "clients/acme/alice")
-    eventually(lambda: alice.etcdctl("put", "owner", "acme"), "the tenant's keyspace")
+    for node in alice.cluster.running:
+        eventually(lambda node=node: alice.etcdctl("put", "owner", "acme", node=node), "the new tenant")
     assert admin.etcdctl("get", "owner", "--print-value-only").stdout == "default\n"
     assert account(documented, "clients/nobody").etcdctl("get", "owner", check=False).returncode != 0
     for client in (admin, alice):

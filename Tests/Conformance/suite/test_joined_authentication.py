@@ -38,7 +38,7 @@ def test_the_mode_is_inherited_kept_and_overridden(make_cluster):
     joined.stop()
     joined.flags = ["--kafka-auth", "none"]
     joined.start()
-    assert serves_anonymous_clients(cluster, joined)
+    wait_until(lambda: serves_anonymous_clients(cluster, joined), "anonymous access")
     wait_until(lambda: f"kafka {joined.kafka}: anyone" in joined.log, "the warning")
 
     joined.flags = []
@@ -51,4 +51,4 @@ def test_the_mode_is_inherited_kept_and_overridden(make_cluster):
     del identity["kafkaAuth"]
     (joined.data / "node.json").write_text(json.dumps(identity))
     joined.start()
-    assert serves_anonymous_clients(cluster, joined)
+    wait_until(lambda: serves_anonymous_clients(cluster, joined), "anonymous access")

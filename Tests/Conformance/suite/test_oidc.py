@@ -64,7 +64,7 @@ def is_served(connection):
         return False
 
 
-def test_librdkafka_produces_as_the_tokens_user_and_reauthenticates(tenants, keys, name):
+def test_librdkafka_produces_as_the_tokens_user_beyond_its_expiry(tenants, keys, name):
     cluster = tenants.cluster
     create_topic(tenants.acme, name)
     issued = []
@@ -168,23 +168,23 @@ def test_keys_are_rotated_and_survive_a_failing_server(make_cluster, keys):
             return False
 
     with KeyServer(key_set(keys.rsa)) as server:
-        server.status = 503
+        server.response = (503, "")
         cluster = make_cluster(1, flags=[*oidc_flags(server.url), "--oidc-jwks-refresh", "1s"])
         node = cluster.nodes[0]
         # An unchecked token is not rejected, because clients would not retry.
         with pytest.raises(ConnectionError):
             is_accepted(keys.rsa)
-        server.status = 200
+        server.response = (200, key_set(keys.rsa))
         assert is_accepted(keys.rsa)
         for status, body, reason in [
             (302, key_set(keys.ed), "redirects are not followed"),
             (200, "<html>", "not a JSON object"),
             (200, " " * 2**21, "larger than"),
         ]:
-            server.status, server.body = status, body
+            server.response = (status, body)
             wait_until(lambda reason=reason: reason in node.log, reason)
             assert is_accepted(keys.rsa)
-        server.body = key_set(keys.ec)
+        server.response = (200, key_set(keys.ec))
         assert is_accepted(keys.ec)
         assert not is_accepted(keys.rsa)
         assert set(server.paths) == {"/jwks"}

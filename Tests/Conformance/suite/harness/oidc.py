@@ -71,11 +71,11 @@ def oidc_flags(jwks):
 
 
 class KeyServer(ThreadingHTTPServer):
-    """Answers every GET with `status` and `body` while its `with` block lasts; by TLS with `identity`."""
+    """Answers every GET with `response`, a status and a body. With `identity` it uses TLS."""
 
     def __init__(self, body, identity=None):
         super().__init__(("127.0.0.1", 0), _KeyHandler)
-        self.status, self.body, self.paths = 200, body, []
+        self.response, self.paths = (200, body), []
         self.url = f"{'https' if identity else 'http'}://127.0.0.1:{self.server_port}/jwks"
         if identity:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -99,8 +99,9 @@ class _KeyHandler(BaseHTTPRequestHandler):
 
     def do_GET(self):
         self.server.paths.append(self.path)
-        body = self.server.body.encode()
-        self.send_response(self.server.status)
+        status, text = self.server.response
+        body = text.encode()
+        self.send_response(status)
         self.send_header("Location", "/elsewhere")
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
