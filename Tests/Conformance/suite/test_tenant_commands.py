@@ -127,6 +127,7 @@ def test_the_manual(reader):
         require_authentication(reader, book)
         reader.follow(book, "tenant create", "user create acme/alice", "context create acme")
         reader.sync()
+        wait_until(lambda: reader.martlet("kv get a --context acme"), "a leader", ignore=AssertionError)
         reader.follow(book, "kv put", "topic create", "user create bob", "quota set", "tenant describe")
         assert reader.martlet("kv get old --context acme").stdout == ""
         grant_and_revoke(reader)
@@ -181,7 +182,8 @@ def test_a_cluster_admin_uses_qualified_names(tenants, acme, name):
     assert (acl["user"], acl["resource_name"]) == ("carol", name)
     assert show(admin, f"{grant} --tenant acme") == []
     tenants.sync()
-    tenants.certificate("acme/carol").cli("kv", "get", "a", "--keyspace", name)
+    carol = tenants.certificate("acme/carol")
+    wait_until(lambda: carol.cli("kv", "get", "a", "--keyspace", name), "a leader", ignore=AssertionError)
     admin.cli("keyspace", "drop", f"acme/{name}")
     fails(admin, 1, "permanent", "keyspace drop acme/default --dry-run")
     assert show(admin, "tenant delete acme --dry-run")["deleted"] is False
