@@ -1,4 +1,5 @@
 import Bytes
+import Controller
 import Model
 
 @testable import EtcdFront
@@ -16,7 +17,8 @@ extension FuzzTarget {
         let open = ForwardedRequest.Open(
             path: "/etcdserverpb.KV/Put",
             timeoutNanoseconds: 5,
-            metadata: metadata
+            metadata: metadata,
+            caller: Caller(identity: Identity(user: "ann"), credential: .certificate, host: "::1")
         )
         let request = ForwardedRequest(call: 1, content: .open(open)).encoded
         let response = ForwardedResponse(

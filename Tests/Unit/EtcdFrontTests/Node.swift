@@ -32,7 +32,8 @@ final class Node {
         settings: EtcdFrontSettings = EtcdFrontSettings(),
         isAlone: Bool = true,
         quotaBytes: Int? = nil,
-        shardCount: Int = Node.defaultShardCount
+        shardCount: Int = Node.defaultShardCount,
+        tokens: (any TokenVerifier)? = nil
     ) {
         var shardSettings = ShardSettings()
         shardSettings.quotaBytes = quotaBytes
@@ -42,6 +43,7 @@ final class Node {
             of: isAlone ? [id] : [id, NodeID(0x5eee), NodeID(0x5eef)]
         )
         runtime.registersNode = false
+        runtime.tokens = tokens
         let factory = EtcdFront.factory(settings)
         memory = InMemoryNode(
             runtime,
@@ -51,7 +53,8 @@ final class Node {
             fronts: [{ [overrides] in factory(overrides.applied(to: $0)) }]
         )
         guard isAlone else {
-            pass(milliseconds: 100)
+            // Until then, calls wait for a leader to confirm the metadata.
+            pass(milliseconds: Int(settings.leaderlessNanoseconds / 1_000_000) + 200)
             return
         }
         while shard.status(.defaultKeyspace)?.isLeader != true { pass(milliseconds: 50) }

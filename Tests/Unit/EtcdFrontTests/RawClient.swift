@@ -8,9 +8,9 @@ final class RawClient {
     let node: Node
     let channel = EmbeddedChannel()
 
-    init(_ node: Node) throws {
+    init(_ node: Node, certificate: String? = nil) throws {
         self.node = node
-        try channel.pipeline.syncOperations.addHandler(EtcdPortHandler(node.front))
+        try channel.pipeline.syncOperations.addHandler(EtcdPortHandler(node.front) { certificate })
         channel.connect(to: try SocketAddress(ipAddress: "127.0.0.1", port: 1), promise: nil)
     }
 

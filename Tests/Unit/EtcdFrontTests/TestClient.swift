@@ -22,10 +22,20 @@ final class TestClient: HTTP2EventSink {
     private(set) var failure: HTTP2Failure?
 
     /// `own` is what the client allows; it connects to `front`, or else to the node's default one.
-    init(_ node: Node, own: HTTP2Settings = HTTP2Settings(), front: EtcdFront? = nil) throws {
+    init(
+        _ node: Node,
+        own: HTTP2Settings = HTTP2Settings(),
+        front: EtcdFront? = nil,
+        certificate: String? = nil,
+        host: String = "10.0.0.1"
+    ) throws {
         self.node = node
         http = HTTP2Connection(role: .client, settings: own)
-        channel = MemoryChannel(EtcdSession(front ?? node.front))
+        channel = MemoryChannel(
+            EtcdSession(front ?? node.front),
+            peer: SessionPeer(host: host, isLoopback: false),
+            certificateName: certificate
+        )
     }
 
     var isConnected: Bool { channel.isOpen }
