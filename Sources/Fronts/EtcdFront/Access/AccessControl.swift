@@ -12,6 +12,9 @@ final class AccessControl {
         /// The ACLs' rights in the keyspace; empty unless the caller is a cluster identity.
         var rights: KeyspaceRights = []
         var isTenantAdmin = false
+
+        /// The storage quota of the caller's tenant, in bytes.
+        var storageLimit: UInt64?
     }
 
     private struct Key: Hashable {
@@ -67,6 +70,7 @@ final class AccessControl {
     private func evaluate(_ key: Key) -> Grant? {
         let caller = key.caller
         var grant = Grant(failure: failure(of: caller))
+        grant.storageLimit = currentTenancy[caller.identity.tenant]?.quotas[.storageBytes]
         if grant.failure == nil, caller.isClusterIdentity {
             let stored =
                 key.group == .defaultKeyspace

@@ -115,8 +115,16 @@ extension ActiveCalls {
     }
 
     /// Whether the caller's tenant may store more.
+    ///
+    /// The tenant's total comes from periodic reports, so the size of the call's keyspace is checked too.
     func mayGrow(_ call: Call) -> Bool {
-        guard context.quotas.isStorageExceeded(for: call.request.identity) else { return true }
+        var isFull = context.quotas.isStorageExceeded(for: call.request.identity)
+        if !isFull, call.caller.isChecked,
+            let limit = context.access.grant(of: call.caller, in: call.group).storageLimit
+        {
+            isFull = (machine(call)?.keyspace.byteCount ?? 0) >= limit
+        }
+        guard isFull else { return true }
         context.quotas.noteThrottled(call.request.identity)
         return false
     }
