@@ -31,6 +31,7 @@ final class Node {
     init(
         settings: EtcdFrontSettings = EtcdFrontSettings(),
         isAlone: Bool = true,
+        isStarting: Bool = false,
         quotaBytes: Int? = nil,
         shardCount: Int = Node.defaultShardCount,
         tokens: (any TokenVerifier)? = nil
@@ -53,8 +54,11 @@ final class Node {
             fronts: [{ [overrides] in factory(overrides.applied(to: $0)) }]
         )
         guard isAlone else {
-            // Until then, calls wait for a leader to confirm the metadata.
-            pass(milliseconds: Int(settings.leaderlessNanoseconds / 1_000_000) + 200)
+            // The node has lost its leader, unless it has just started and never had one.
+            for front in fronts where !isStarting {
+                front.context.sync.complete(SlotID(number: 0), .readable)
+            }
+            pass(milliseconds: 100)
             return
         }
         while shard.status(.defaultKeyspace)?.isLeader != true { pass(milliseconds: 50) }

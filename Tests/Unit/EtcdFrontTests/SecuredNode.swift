@@ -42,6 +42,12 @@ struct SecuredNode {
         node.pass(milliseconds: 50)
     }
 
+    /// Advances the wall clock as well as the monotonic one.
+    func pass(seconds: Int) {
+        node.memory.clock.milliseconds += Int64(seconds) * 1_000
+        node.pass(milliseconds: seconds * 1_000)
+    }
+
     func change(_ change: TenancyChange) { propose(.tenancyChanged(change)) }
 
     /// Allows a user of `acme` these operations on its keyspace `orders`.

@@ -113,10 +113,10 @@ import Testing
         #expect(try client.put([("token", altered)]) == ErrorMapping.invalidToken)
         let fields = try secured.logIn("acme/admin", "secret")
         for _ in 0..<2 {
-            secured.node.pass(milliseconds: 200_000)
+            secured.pass(seconds: 200)
             #expect(try client.put(fields) == .ok)
         }
-        secured.node.pass(milliseconds: 301_000)
+        secured.pass(seconds: 301)
         #expect(try client.put(fields) == ErrorMapping.invalidToken)
     }
 
@@ -162,7 +162,7 @@ import Testing
         #expect(try client.put(orders + [("authorization", "Bearer " + token)]) == .ok)
         let watch = try client.watch(orders + [("token", token)])
         #expect(try client.take(watch, as: WatchResponse.self).map(\.created) == [true])
-        secured.node.pass(milliseconds: 5_100)
+        secured.pass(seconds: 6)
         #expect(try client.put([("token", token)]) == ErrorMapping.invalidToken)
         #expect(client.reply(watch).ending == ErrorMapping.rightsChanged)
         #expect(
@@ -244,6 +244,24 @@ import Testing
         try client.exchange()
         #expect(client.reply(watch).ending == ErrorMapping.rightsChanged)
         #expect(try client.put([]) == ErrorMapping.notLoggedIn)
+    }
+
+    @Test(arguments: [1, 3]) func aStartingNodeWaitsForALeaderAndThenServesOnlyReads(
+        shardCount: Int
+    ) throws {
+        let node = Node(isAlone: false, isStarting: true, shardCount: shardCount)
+        let client = try TestClient(node)
+        let (read, write) = (client.open(.range), client.open(.put))
+        client.http.finishRequest(read, RangeRequest(key: "k", serializable: true).encoded)
+        client.http.finishRequest(write, PutRequest(key: "k").encoded)
+        #expect(try client.call(.memberList, MemberListRequest()).status == .ok)
+        node.pass(milliseconds: 2_000)
+        try client.exchange()
+        #expect(client.reply(read).status == nil && client.reply(write).status == nil)
+        node.pass(milliseconds: 1_500)
+        try client.exchange()
+        #expect(client.reply(read).status == .ok)
+        #expect(client.reply(write).ending == ErrorMapping.noLeader)
     }
 
     @Test func listsHaveOnlyTheCallersNames() throws {

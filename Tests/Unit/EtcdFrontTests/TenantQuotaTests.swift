@@ -51,6 +51,23 @@ import Testing
         #expect(reads == [.ok, ErrorMapping.throttled])
     }
 
+    @Test func aFullTenantCanStillFreeItsSpace() throws {
+        let secured = try SecuredNode()
+        let client = try secured.client("acme/admin")
+        secured.limit([.storageBytes: 4_000])
+        #expect(try client.put(orders, value: large) == .ok)
+        #expect(try client.put(orders)?.message == "etcdserver: mvcc: database space exceeded")
+        #expect(
+            try client.call(.deleteRange, DeleteRangeRequest(key: "k"), fields: orders).status
+                == .ok
+        )
+        #expect(
+            try client.call(.compact, CompactionRequest(revision: 3), fields: orders).status == .ok
+        )
+        secured.node.pass(milliseconds: 100)
+        #expect(try client.put(orders) == .ok)
+    }
+
     @Test func aClosedConnectionFreesItsPermit() throws {
         let secured = try SecuredNode()
         secured.limit([.connections: 1])
