@@ -250,6 +250,7 @@ import Testing
         shardCount: Int
     ) throws {
         let node = Node(isAlone: false, isStarting: true, shardCount: shardCount)
+        node.disconnectPeers()
         let client = try TestClient(node)
         let (read, write) = (client.open(.range), client.open(.put))
         client.http.finishRequest(read, RangeRequest(key: "k", serializable: true).encoded)

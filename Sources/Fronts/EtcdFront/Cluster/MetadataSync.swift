@@ -6,8 +6,8 @@ internal import Model
 ///
 /// Authentication may have become required while the node was down, or before it joined. So calls wait
 /// until one linearizable read of the control group has confirmed the metadata. A node that hears of no
-/// control leader for three election timeouts is *isolated*. It then uses the metadata on its disk, like
-/// a running node that is cut off, so that its data stays readable without a quorum.
+/// control leader for long enough is *isolated*. It then uses the metadata on its disk, like a running
+/// node that is cut off, so that its data stays readable without a quorum.
 final class MetadataSync {
     private struct Pending {
         let deadline: Instant
@@ -20,6 +20,7 @@ final class MetadataSync {
     /// What only the home shard knows.
     private struct ControlState: Sendable {
         var hasLeader = false
+        var lacksQuorum = false
 
         /// Whether the metadata on the node's disk is applied, or the node has no data to protect.
         var isComplete = false
@@ -109,9 +110,9 @@ final class MetadataSync {
     private func update(_ state: ControlState) {
         control = state
         if state.hasLeader { leaderlessSince = context.now }
-        isIsolated =
-            state.isComplete
-            && context.now >= leaderlessSince + context.settings.leaderlessNanoseconds
+        // A node that reaches a majority will soon hear of a leader, unless the group is halted.
+        let timeout = context.settings.leaderlessNanoseconds * (state.lacksQuorum ? 1 : 5)
+        isIsolated = state.isComplete && context.now >= leaderlessSince + timeout
         if isIsolated { releaseTrustWaiters() }
     }
 
@@ -139,6 +140,7 @@ final class MetadataSync {
         let isEmpty = (shard.status(.defaultKeyspace)?.lastIndex ?? .zero) == .zero
         return ControlState(
             hasLeader: shard.status(.control)?.leader != nil,
+            lacksQuorum: context.lacksQuorum,
             isComplete: isApplied && (shard.metadata?.isFounded == true || isEmpty)
         )
     }
