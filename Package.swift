@@ -324,8 +324,7 @@ let modules: [Module] = [
             "YAML",
         ],
         packages: [
-            argumentParser, httpClient, httpTypes, hummingbird, jwtKit, nioCore, nioHTTP1, nioPosix,
-            nioSSL, x509,
+            argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
         ]
     ),
     Module(

@@ -61,7 +61,7 @@ struct Message {
         case .bool, .int8: return 1
         case .int16, .uint16, .error: return 2
         case .int32: return 4
-        case .int64, .float64: return 8
+        case .int64: return 8
         case .uuid: return 16
         case .text, .string: return isFlexible ? 1 : 2
         case .bytes, .records: return isFlexible ? 1 : 4
@@ -82,7 +82,7 @@ struct Structure {
 
 struct Field {
     enum Kind: Equatable {
-        case bool, int8, int16, uint16, int32, int64, float64, uuid
+        case bool, int8, int16, uint16, int32, int64, uuid
         case text, string, bytes, records, error
         case structure(String)
     }

@@ -51,7 +51,6 @@ extension Field {
         case .uint16: "UInt16"
         case .int32: "Int32"
         case .int64: "Int64"
-        case .float64: "Double"
         case .uuid: "KafkaUUID"
         case .text, .bytes: "ByteSlice"
         case .string: "String"
@@ -70,7 +69,7 @@ extension Field {
         if isList { return "[]" }
         switch kind {
         case .bool: return "false"
-        case .int8, .int16, .uint16, .int32, .int64, .float64: return "0"
+        case .int8, .int16, .uint16, .int32, .int64: return "0"
         case .uuid: return "KafkaUUID.zero"
         case .text, .bytes: return "ByteSlice.empty"
         case .string: return "\"\""
@@ -90,7 +89,6 @@ extension Field {
         case .uint16: name = "uint16"
         case .int32: name = "int32"
         case .int64: name = "int64"
-        case .float64: name = "float64"
         case .uuid: name = "uuid"
         case .text: name = "text"
         case .string: name = "string"

@@ -180,7 +180,6 @@ extension TableParser {
         case "uint16": return .uint16
         case "int32": return .int32
         case "int64": return .int64
-        case "float64": return .float64
         case "uuid": return .uuid
         case "text": return .text
         case "string": return .string

@@ -51,10 +51,6 @@ public struct KafkaReader: Sendable {
 
     public mutating func int64() throws(DecodeError) -> Int64 { try integer(Int64.self) }
 
-    public mutating func float64() throws(DecodeError) -> Double {
-        Double(bitPattern: UInt64(bitPattern: try int64()))
-    }
-
     /// Anything but zero is true, as Kafka reads it.
     public mutating func bool() throws(DecodeError) -> Bool { try int8() != 0 }
 

@@ -95,8 +95,6 @@ public struct KafkaWriter: Sendable {
 
     public mutating func int64(_ number: Int64) { integer(number) }
 
-    public mutating func float64(_ number: Double) { int64(Int64(bitPattern: number.bitPattern)) }
-
     public mutating func bool(_ flag: Bool) { own.byte(flag ? 1 : 0) }
 
     public mutating func error(_ code: KafkaErrorCode) { integer(code.rawValue) }

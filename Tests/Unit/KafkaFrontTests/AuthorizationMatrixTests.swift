@@ -70,7 +70,7 @@ struct AuthorizationMatrixTests {
         api: KafkaAPI
     ) throws {
         let world = try World()
-        let probe = world.target.probe(api)
+        let probe = try world.target.probe(api)
         let prefix = probe.kind == .nodes ? "" : "acme/"
         try world.allow(prefix + "authorized", probe.needs)
         // Each of these users lacks one of the permissions.
@@ -120,7 +120,7 @@ struct AuthorizationMatrixTests {
         for (login, target) in [
             ("rival/admin", world.target), ("rival/admin", stored), ("root", stored),
         ] {
-            let probe = target.probe(api)
+            let probe = try target.probe(api)
             // A cluster admin may move every tenant's partitions.
             if probe.kind == .nodes, login == "root" { continue }
             for version in Self.versions(api) {

@@ -1,6 +1,7 @@
 import Bytes
 import Controller
 import KafkaWire
+import Testing
 
 @testable import KafkaFront
 
@@ -18,6 +19,7 @@ struct Probe {
         case open
     }
 
+    let api: KafkaAPI
     let needs: [(ACLOperation, ACLResource)]
     let kind: Kind
 
@@ -30,6 +32,7 @@ struct Probe {
         needs: [(ACLOperation, ACLResource)],
         kind: Kind = .resource
     ) {
+        api = Response.api
         self.needs = needs
         self.kind = kind
         send = { client, version in
@@ -66,110 +69,83 @@ struct ProbeTarget {
         return request
     }
 
-    /// The switch is exhaustive, so a new API does not compile without a probe.
-    func probe(_ api: KafkaAPI) -> Probe {
-        switch api {
-        case .produce:
+    /// Fails for an API without a probe.
+    func probe(_ api: KafkaAPI) throws -> Probe {
+        let families = [
+            records, membership, groups, transactions, topics, configs, cluster, logins, acls,
+            quotas,
+        ]
+        return try #require(families.joined().first { $0.api == api })
+    }
+
+    private var records: [Probe] {
+        [
             Probe(
                 produce,
                 ProduceResponse.self,
                 needs: [(.write, .topic(topic)), (.write, .transactionalID(id))]
-            )
-        case .fetch:
+            ),
             Probe(
                 FetchRequest(allOf: topic, id: topicID),
                 FetchResponse.self,
                 needs: [(.read, .topic(topic))]
-            )
-        case .listOffsets:
+            ),
             Probe(
                 ListOffsetsRequest(topics: [
                     .init(name: topic, partitions: [.init(index: 0, timestamp: -1)])
                 ]),
                 ListOffsetsResponse.self,
                 needs: [(.describe, .topic(topic))]
-            )
-        case .metadata:
+            ),
             Probe(
-                MetadataRequest(topics: [.init(name: topic)], allowAutoTopicCreation: false),
-                MetadataResponse.self,
+                OffsetForLeaderEpochRequest(topics: [
+                    .init(name: topic, partitions: [.init(index: 0)])
+                ]),
+                OffsetForLeaderEpochResponse.self,
                 needs: [(.describe, .topic(topic))]
-            )
-        case .offsetCommit:
+            ),
             Probe(
-                OffsetCommitRequest(9, of: topic, id: topicID, for: group),
-                OffsetCommitResponse.self,
-                needs: [(.read, .group(group)), (.read, .topic(topic))]
-            )
-        case .offsetFetch:
+                DeleteRecordsRequest(topics: [
+                    .init(name: topic, partitions: [.init(index: 0, offset: 1)])
+                ]),
+                DeleteRecordsResponse.self,
+                needs: [(.delete, .topic(topic))]
+            ),
             Probe(
-                OffsetFetchRequest(
-                    groupID: group,
-                    topics: [offsets],
-                    groups: [.init(groupID: group, topics: [offsets])]
-                ),
-                OffsetFetchResponse.self,
-                needs: [(.describe, .group(group)), (.describe, .topic(topic))]
-            )
-        case .findCoordinator:
+                DescribeProducersRequest(topics: [.init(name: topic, partitions: [0])]),
+                DescribeProducersResponse.self,
+                needs: [(.read, .topic(topic))]
+            ),
+        ]
+    }
+
+    private var membership: [Probe] {
+        [
             Probe(
                 FindCoordinatorRequest(key: group, coordinatorKeys: [group]),
                 FindCoordinatorResponse.self,
                 needs: [(.describe, .group(group))]
-            )
-        case .joinGroup:
+            ),
             Probe(
                 JoinGroupRequest(groupID: group),
                 JoinGroupResponse.self,
                 needs: [(.read, .group(group))]
-            )
-        case .heartbeat:
+            ),
             Probe(
                 HeartbeatRequest(groupID: group),
                 HeartbeatResponse.self,
                 needs: [(.read, .group(group))]
-            )
-        case .leaveGroup:
+            ),
             Probe(
                 LeaveGroupRequest(groupID: group),
                 LeaveGroupResponse.self,
                 needs: [(.read, .group(group))]
-            )
-        case .syncGroup:
+            ),
             Probe(
                 SyncGroupRequest(groupID: group),
                 SyncGroupResponse.self,
                 needs: [(.read, .group(group))]
-            )
-        case .describeGroups:
-            Probe(
-                DescribeGroupsRequest(groups: [group]),
-                DescribeGroupsResponse.self,
-                needs: [(.describe, .group(group))]
-            )
-        case .listGroups:
-            Probe(
-                ListGroupsRequest(),
-                ListGroupsResponse.self,
-                needs: [(.describe, .group(group))],
-                kind: .list
-            )
-        case .deleteGroups:
-            Probe(
-                DeleteGroupsRequest(groups: [group]),
-                DeleteGroupsResponse.self,
-                needs: [(.delete, .group(group))]
-            )
-        case .offsetDelete:
-            Probe(
-                OffsetDeleteRequest(
-                    groupID: group,
-                    topics: [.init(name: topic, partitions: [.init(index: 0)])]
-                ),
-                OffsetDeleteResponse.self,
-                needs: [(.delete, .group(group)), (.read, .topic(topic))]
-            )
-        case .consumerGroupHeartbeat:
+            ),
             Probe(
                 ConsumerGroupHeartbeatRequest(
                     groupID: group,
@@ -179,42 +155,87 @@ struct ProbeTarget {
                 ),
                 ConsumerGroupHeartbeatResponse.self,
                 needs: [(.read, .group(group)), (.describe, .topic(topic))]
-            )
-        case .consumerGroupDescribe:
+            ),
+        ]
+    }
+
+    private var groups: [Probe] {
+        [
+            Probe(
+                OffsetCommitRequest(9, of: topic, id: topicID, for: group),
+                OffsetCommitResponse.self,
+                needs: [(.read, .group(group)), (.read, .topic(topic))]
+            ),
+            Probe(
+                OffsetFetchRequest(
+                    groupID: group,
+                    topics: [offsets],
+                    groups: [.init(groupID: group, topics: [offsets])]
+                ),
+                OffsetFetchResponse.self,
+                needs: [(.describe, .group(group)), (.describe, .topic(topic))]
+            ),
+            Probe(
+                OffsetDeleteRequest(
+                    groupID: group,
+                    topics: [.init(name: topic, partitions: [.init(index: 0)])]
+                ),
+                OffsetDeleteResponse.self,
+                needs: [(.delete, .group(group)), (.read, .topic(topic))]
+            ),
+            Probe(
+                DescribeGroupsRequest(groups: [group]),
+                DescribeGroupsResponse.self,
+                needs: [(.describe, .group(group))]
+            ),
             Probe(
                 ConsumerGroupDescribeRequest(groupIDs: [group]),
                 ConsumerGroupDescribeResponse.self,
                 needs: [(.describe, .group(group))]
-            )
-        case .initProducerID:
+            ),
+            Probe(
+                ListGroupsRequest(),
+                ListGroupsResponse.self,
+                needs: [(.describe, .group(group))],
+                kind: .list
+            ),
+            Probe(
+                DeleteGroupsRequest(groups: [group]),
+                DeleteGroupsResponse.self,
+                needs: [(.delete, .group(group))]
+            ),
+        ]
+    }
+
+    private var transactions: [Probe] {
+        [
             Probe(
                 producer.initProducer,
                 InitProducerIDResponse.self,
                 needs: [(.write, .transactionalID(id))]
-            )
-        case .addPartitionsToTxn:
+            ),
             Probe(
                 addPartitions,
                 AddPartitionsToTxnResponse.self,
                 needs: [(.write, .transactionalID(id)), (.write, .topic(topic))]
-            )
-        case .addOffsetsToTxn:
+            ),
             Probe(
                 producer.add(group: group),
                 AddOffsetsToTxnResponse.self,
                 needs: [(.write, .transactionalID(id)), (.read, .group(group))]
-            )
-        case .endTxn:
-            Probe(producer.end(false), EndTxnResponse.self, needs: [(.write, .transactionalID(id))])
-        case .txnOffsetCommit:
+            ),
+            Probe(
+                producer.end(false),
+                EndTxnResponse.self,
+                needs: [(.write, .transactionalID(id))]
+            ),
             Probe(
                 producer.commitOffset(9, of: topic.text, for: group),
                 TxnOffsetCommitResponse.self,
                 needs: [
                     (.write, .transactionalID(id)), (.read, .topic(topic)), (.read, .group(group)),
                 ]
-            )
-        case .writeTxnMarkers:
+            ),
             Probe(
                 WriteTxnMarkersRequest(markers: [
                     .init(
@@ -224,43 +245,28 @@ struct ProbeTarget {
                 ]),
                 WriteTxnMarkersResponse.self,
                 needs: [(.alter, .cluster)]
-            )
-        case .describeProducers:
-            Probe(
-                DescribeProducersRequest(topics: [.init(name: topic, partitions: [0])]),
-                DescribeProducersResponse.self,
-                needs: [(.read, .topic(topic))]
-            )
-        case .describeTransactions:
+            ),
             Probe(
                 DescribeTransactionsRequest(transactionalIDs: [id]),
                 DescribeTransactionsResponse.self,
                 needs: [(.describe, .transactionalID(id))]
-            )
-        case .listTransactions:
+            ),
             Probe(
                 ListTransactionsRequest(),
                 ListTransactionsResponse.self,
                 needs: [(.describe, .transactionalID(id))],
                 kind: .list
-            )
-        case .offsetForLeaderEpoch:
+            ),
+        ]
+    }
+
+    private var topics: [Probe] {
+        [
             Probe(
-                OffsetForLeaderEpochRequest(topics: [
-                    .init(name: topic, partitions: [.init(index: 0)])
-                ]),
-                OffsetForLeaderEpochResponse.self,
+                MetadataRequest(topics: [.init(name: topic)], allowAutoTopicCreation: false),
+                MetadataResponse.self,
                 needs: [(.describe, .topic(topic))]
-            )
-        case .deleteRecords:
-            Probe(
-                DeleteRecordsRequest(topics: [
-                    .init(name: topic, partitions: [.init(index: 0, offset: 1)])
-                ]),
-                DeleteRecordsResponse.self,
-                needs: [(.delete, .topic(topic))]
-            )
-        case .createTopics:
+            ),
             Probe(
                 CreateTopicsRequest(
                     topics: [.init(name: topic, numPartitions: 1, replicationFactor: 1)],
@@ -268,33 +274,33 @@ struct ProbeTarget {
                 ),
                 CreateTopicsResponse.self,
                 needs: [(.create, .topic(topic))]
-            )
-        case .deleteTopics:
+            ),
             Probe(
                 DeleteTopicsRequest(topics: [.init(topicID: topicID)], topicNames: [topic]),
                 DeleteTopicsResponse.self,
                 needs: [(.delete, .topic(topic))]
-            )
-        case .createPartitions:
+            ),
             Probe(
                 CreatePartitionsRequest(topics: [.init(name: topic, count: 2, assignments: nil)]),
                 CreatePartitionsResponse.self,
                 needs: [(.alter, .topic(topic))]
-            )
-        case .describeTopicPartitions:
+            ),
             Probe(
                 DescribeTopicPartitionsRequest(topics: [.init(name: topic)]),
                 DescribeTopicPartitionsResponse.self,
                 needs: [(.describe, .topic(topic))]
-            )
-        case .describeConfigs:
+            ),
+        ]
+    }
+
+    private var configs: [Probe] {
+        [
             Probe(
                 DescribeConfigsRequest(resources: [.init(resourceType: 2, resourceName: topic.text)]
                 ),
                 DescribeConfigsResponse.self,
                 needs: [(.describeConfigs, .topic(topic))]
-            )
-        case .alterConfigs:
+            ),
             Probe(
                 AlterConfigsRequest(resources: [
                     .init(
@@ -305,8 +311,7 @@ struct ProbeTarget {
                 ]),
                 AlterConfigsResponse.self,
                 needs: [(.alterConfigs, .topic(topic))]
-            )
-        case .incrementalAlterConfigs:
+            ),
             Probe(
                 IncrementalAlterConfigsRequest(resources: [
                     .init(
@@ -317,61 +322,79 @@ struct ProbeTarget {
                 ]),
                 IncrementalAlterConfigsResponse.self,
                 needs: [(.alterConfigs, .topic(topic))]
-            )
-        case .listConfigResources:
+            ),
             Probe(
                 ListConfigResourcesRequest(),
                 ListConfigResourcesResponse.self,
                 needs: [(.describeConfigs, .cluster)]
-            )
-        case .describeLogDirs:
+            ),
+        ]
+    }
+
+    private var cluster: [Probe] {
+        [
             Probe(
                 DescribeLogDirsRequest(topics: nil),
                 DescribeLogDirsResponse.self,
                 needs: [(.describe, .cluster)]
-            )
-        case .describeCluster:
-            Probe(DescribeClusterRequest(), DescribeClusterResponse.self, needs: [])
-        case .describeQuorum:
+            ),
+            Probe(DescribeClusterRequest(), DescribeClusterResponse.self, needs: []),
             Probe(
                 DescribeQuorumRequest(),
                 DescribeQuorumResponse.self,
                 needs: [(.describe, .cluster)],
                 kind: .nodes
-            )
-        case .electLeaders:
+            ),
             Probe(
                 ElectLeadersRequest(topicPartitions: [.init(name: topic, partitions: [0])]),
                 ElectLeadersResponse.self,
                 needs: [(.alter, .cluster)],
                 kind: .nodes
-            )
-        case .alterPartitionReassignments:
+            ),
             Probe(
                 AlterPartitionReassignmentsRequest(),
                 AlterPartitionReassignmentsResponse.self,
                 needs: [(.alter, .cluster)],
                 kind: .nodes
-            )
-        case .listPartitionReassignments:
+            ),
             Probe(
                 ListPartitionReassignmentsRequest(),
                 ListPartitionReassignmentsResponse.self,
                 needs: [(.describe, .cluster)]
-            )
-        case .describeUserSCRAMCredentials:
+            ),
+        ]
+    }
+
+    private var logins: [Probe] {
+        [
             Probe(
                 DescribeUserSCRAMCredentialsRequest(),
                 DescribeUserSCRAMCredentialsResponse.self,
                 needs: [(.describe, .cluster)]
-            )
-        case .alterUserSCRAMCredentials:
+            ),
             Probe(
                 AlterUserSCRAMCredentialsRequest(deletions: [.init(name: "ann", mechanism: 1)]),
                 AlterUserSCRAMCredentialsResponse.self,
                 needs: [(.alter, .cluster)]
-            )
-        case .describeACLs:
+            ),
+            Probe(
+                APIVersionsRequest(clientSoftwareName: "test", clientSoftwareVersion: "1"),
+                APIVersionsResponse.self,
+                needs: [],
+                kind: .open
+            ),
+            Probe(
+                SASLHandshakeRequest(mechanism: "SCRAM-SHA-256"),
+                SASLHandshakeResponse.self,
+                needs: [],
+                kind: .open
+            ),
+            Probe(SASLAuthenticateRequest(), SASLAuthenticateResponse.self, needs: [], kind: .open),
+        ]
+    }
+
+    private var acls: [Probe] {
+        [
             Probe(
                 DescribeACLsRequest(
                     resourceType: 1,
@@ -384,8 +407,7 @@ struct ProbeTarget {
                 ),
                 DescribeACLsResponse.self,
                 needs: [(.describe, .cluster)]
-            )
-        case .createACLs:
+            ),
             Probe(
                 CreateACLsRequest(creations: [
                     .init(
@@ -399,8 +421,7 @@ struct ProbeTarget {
                 ]),
                 CreateACLsResponse.self,
                 needs: [(.alter, .cluster)]
-            )
-        case .deleteACLs:
+            ),
             Probe(
                 DeleteACLsRequest(filters: [
                     .init(
@@ -415,41 +436,28 @@ struct ProbeTarget {
                 ]),
                 DeleteACLsResponse.self,
                 needs: [(.alter, .cluster)]
-            )
-        case .describeClientQuotas:
+            ),
+        ]
+    }
+
+    private var quotas: [Probe] {
+        [
             Probe(
                 DescribeClientQuotasRequest(),
                 DescribeClientQuotasResponse.self,
                 needs: [(.describeConfigs, .cluster)]
-            )
-        case .alterClientQuotas:
+            ),
             Probe(
                 AlterClientQuotasRequest(entries: [
                     .init(
                         entity: [.init(entityType: "user", entityName: "ann")],
-                        operations: [.init(key: "request_rate", value: 5)]
+                        operations: [.init(key: "request_rate", valueBits: Int64(5.0.bitPattern))]
                     )
                 ]),
                 AlterClientQuotasResponse.self,
                 needs: [(.alterConfigs, .cluster)]
-            )
-        case .apiVersions:
-            Probe(
-                APIVersionsRequest(clientSoftwareName: "test", clientSoftwareVersion: "1"),
-                APIVersionsResponse.self,
-                needs: [],
-                kind: .open
-            )
-        case .saslHandshake:
-            Probe(
-                SASLHandshakeRequest(mechanism: "SCRAM-SHA-256"),
-                SASLHandshakeResponse.self,
-                needs: [],
-                kind: .open
-            )
-        case .saslAuthenticate:
-            Probe(SASLAuthenticateRequest(), SASLAuthenticateResponse.self, needs: [], kind: .open)
-        }
+            ),
+        ]
     }
 }
 

@@ -143,7 +143,7 @@ import Testing
         let request = AlterClientQuotasRequest(entries: [
             .init(
                 entity: [.init(entityType: entity, entityName: "ann")],
-                operations: [.init(key: key, value: value)]
+                operations: [.init(key: key, valueBits: Int64(bitPattern: value.bitPattern))]
             )
         ])
         let response: AlterClientQuotasResponse = try broker.client("root").ask(request, version: 1)

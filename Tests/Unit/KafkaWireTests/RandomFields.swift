@@ -37,8 +37,6 @@ struct RandomFields {
     mutating func uint16() -> UInt16 { number(UInt16.self) }
     mutating func int32() -> Int32 { number(Int32.self) }
     mutating func int64() -> Int64 { number(Int64.self) }
-
-    mutating func float64() -> Double { Double(int64()) / 8 }
     mutating func uuid() -> KafkaUUID { KafkaUUID(high: next(), low: next()) }
     mutating func error() -> KafkaErrorCode { KafkaErrorCode(rawValue: int16()) }
 

@@ -9,11 +9,13 @@ public enum ACLOperation: UInt8, Sendable, CaseIterable {
 
     /// Whether allowing this operation also allows `other`; denying it denies only itself.
     func implies(_ other: ACLOperation) -> Bool {
-        switch (self, other) {
-        case (.all, _), (.alterConfigs, .describeConfigs): true
-        case (.read, .describe), (.write, .describe), (.delete, .describe), (.alter, .describe):
-            true
-        default: self == other
+        switch self {
+        case .all: true
+        case .read, .write, .delete, .alter: other == self || other == .describe
+        case .alterConfigs: other == self || other == .describeConfigs
+        case .create, .describe, .clusterAction, .describeConfigs, .idempotentWrite, .createTokens,
+            .describeTokens, .twoPhaseCommit:
+            other == self
         }
     }
 }

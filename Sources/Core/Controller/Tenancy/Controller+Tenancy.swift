@@ -51,8 +51,8 @@ extension Controller {
         case .aclsDeleted(let id, let filters):
             var tenant = try tenant(id)
             let matches = filters.map { tenant.acls.filter($0.matches) }
-            let deleted = Set(matches.joined())
-            tenant.acls.removeAll(where: deleted.contains)
+            let matched = Set(matches.joined())
+            tenant.acls.removeAll(where: matched.contains)
             image.tenancy.put(tenant)
             return .aclsDeleted(matches)
         case .quotasSet(let id, let user, let quotas, let removed):
@@ -135,7 +135,8 @@ extension Controller {
         _ wanted: [String],
         of former: TenantRecord
     ) throws(Rejection) {
-        let regions = Set(wanted).sorted()
+        var regions: [String] = []
+        for region in wanted { regions.put(region, by: \.self) }
         guard regions != former.regions else { return }
         guard !former.isDefault else { throw Rejection(.defaultTenant) }
         if let problem = image.problem(with: PlacementPolicy(regions: regions), for: .keyspace) {

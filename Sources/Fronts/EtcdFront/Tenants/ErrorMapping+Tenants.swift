@@ -60,10 +60,10 @@ extension ErrorMapping {
         )
     }
 
-    static func unknown(_ noun: String, _ name: String, among known: [String]) -> GRPCStatus {
+    static func unknown(_ noun: String, _ name: String, among choices: [String]) -> GRPCStatus {
         GRPCStatus(
             .invalidArgument,
-            "martlet: unknown \(noun) '\(clipped(name))'; use one of \(known.joined(separator: ", "))"
+            "martlet: unknown \(noun) '\(clipped(name))'; use one of \(choices.joined(separator: ", "))"
         )
     }
 

@@ -79,7 +79,10 @@ struct ClientQuotaHandler: RequestHandler {
             entity: [.init(entityType: userEntity, entityName: name)],
             values: keys.compactMap { key in
                 entry.quotas[key.kind].map {
-                    DescribeClientQuotasResponse.Value(key: key.name, value: Double($0))
+                    DescribeClientQuotasResponse.Value(
+                        key: key.name,
+                        valueBits: Int64(bitPattern: Double($0).bitPattern)
+                    )
                 }
             }
         )
@@ -112,7 +115,8 @@ struct ClientQuotaHandler: RequestHandler {
                 removed.append(kind)
                 continue
             }
-            guard let value = UInt64(exactly: operation.value), value > 0 else {
+            let number = Double(bitPattern: UInt64(bitPattern: operation.valueBits))
+            guard let value = UInt64(exactly: number), value > 0 else {
                 throw AdminError(
                     .invalidRequest,
                     "invalid value for \(operation.key): expected a positive integer"

@@ -212,16 +212,19 @@ struct AdminError: Error {
             case .outsideRegions: self.init(.invalidReplicaAssignment, "\(problem)")
             default: self.init(.invalidConfig, "\(problem)")
             }
-        case .tenancy(let error):
-            switch error {
-            case .invalidACL, .quotaNotForUsers: self.init(.invalidRequest, "\(error)")
-            default: self.init(.policyViolation, "\(error)")
-            }
+        case .tenancy(let error): self.init(tenancy: error)
         case .notMoving:
             self.init(.noReassignmentInProgress, "the partition has no reassignment in progress")
         case .notFounded:
             self.init(.notController, "the cluster is still starting: retry")
         default: self.init(userChange: refusal)
+        }
+    }
+
+    private init(tenancy error: TenancyError) {
+        switch error {
+        case .invalidACL, .quotaNotForUsers: self.init(.invalidRequest, "\(error)")
+        default: self.init(.policyViolation, "\(error)")
         }
     }
 

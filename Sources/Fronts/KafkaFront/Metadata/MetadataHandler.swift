@@ -44,12 +44,12 @@ struct MetadataHandler: RequestHandler {
             }
             let names = missingNames(in: request, call)
             TopicHandler(context: context).createTopics(named: names, call) { errors in
-                var rejections: [ByteSlice: KafkaErrorCode] = [:]
+                var creationErrors: [ByteSlice: KafkaErrorCode] = [:]
                 for case (let name, let error?) in zip(names, errors)
                 where error.code == .policyViolation || error.code == .topicAuthorizationFailed {
-                    rejections[name] = error.code
+                    creationErrors[name] = error.code
                 }
-                replyMetadata(request, to: call, rejections: rejections)
+                replyMetadata(request, to: call, creationErrors: creationErrors)
             }
         }
     }
@@ -68,11 +68,11 @@ struct MetadataHandler: RequestHandler {
 
     /// Responds with the current state of the requested topics, including those that are still missing.
     ///
-    /// `rejections` has the topics whose automatic creation exceeded a limit or was not authorized.
+    /// `creationErrors` has the topics whose automatic creation exceeded a limit or was not authorized.
     private func replyMetadata(
         _ request: MetadataRequest,
         to call: Call,
-        rejections: [ByteSlice: KafkaErrorCode] = [:]
+        creationErrors: [ByteSlice: KafkaErrorCode] = [:]
     ) {
         let wanted = (request.topics ?? []).once { TopicKey($0) }
         let answers = wanted.map { topic in
@@ -85,7 +85,12 @@ struct MetadataHandler: RequestHandler {
                     topicID: topic.topicID
                 )
             case .missing:
-                describe(missing: topic, mayCreate: mayCreateTopics(for: request), rejections, call)
+                describe(
+                    missing: topic,
+                    mayCreate: mayCreateTopics(for: request),
+                    creationErrors,
+                    call
+                )
             }
         }
         reply(describe(answers, request, call), to: call)
@@ -101,7 +106,7 @@ struct MetadataHandler: RequestHandler {
     private func describe(
         missing wanted: MetadataRequest.Topic,
         mayCreate: Bool,
-        _ rejections: [ByteSlice: KafkaErrorCode],
+        _ creationErrors: [ByteSlice: KafkaErrorCode],
         _ call: Call
     ) -> MetadataResponse.Topic {
         guard case .name(let name) = TopicKey(wanted) else {
@@ -112,7 +117,7 @@ struct MetadataHandler: RequestHandler {
             )
         }
         // A retriable error would leave the client waiting for a topic that is never created.
-        if let code = rejections[name] {
+        if let code = creationErrors[name] {
             return MetadataResponse.Topic(errorCode: code, name: name)
         }
         let isRejected =

@@ -92,12 +92,13 @@ extension AlterClientQuotasRequest {
         public static let leastBytes = 11
 
         public var key: String = ""
-        public var value: Double = 0
+        /// The bit pattern of an IEEE 754 binary64 number.
+        public var valueBits: Int64 = 0
         public var remove: Bool = false
 
-        public init(key: String = "", value: Double = 0, remove: Bool = false) {
+        public init(key: String = "", valueBits: Int64 = 0, remove: Bool = false) {
             self.key = key
-            self.value = value
+            self.valueBits = valueBits
             self.remove = remove
         }
 
@@ -106,14 +107,14 @@ extension AlterClientQuotasRequest {
             version: Int16
         ) throws(DecodeError) {
             key = try reader.string()
-            value = try reader.float64()
+            valueBits = try reader.int64()
             remove = try reader.bool()
             try reader.skipTags()
         }
 
         public func encode(into writer: inout KafkaWriter, version: Int16) {
             writer.string(key)
-            writer.float64(value)
+            writer.int64(valueBits)
             writer.bool(remove)
             writer.noTags()
         }

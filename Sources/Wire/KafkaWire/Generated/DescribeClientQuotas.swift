@@ -169,11 +169,12 @@ extension DescribeClientQuotasResponse {
         public static let leastBytes = 10
 
         public var key: String = ""
-        public var value: Double = 0
+        /// The bit pattern of an IEEE 754 binary64 number.
+        public var valueBits: Int64 = 0
 
-        public init(key: String = "", value: Double = 0) {
+        public init(key: String = "", valueBits: Int64 = 0) {
             self.key = key
-            self.value = value
+            self.valueBits = valueBits
         }
 
         public init(
@@ -181,13 +182,13 @@ extension DescribeClientQuotasResponse {
             version: Int16
         ) throws(DecodeError) {
             key = try reader.string()
-            value = try reader.float64()
+            valueBits = try reader.int64()
             try reader.skipTags()
         }
 
         public func encode(into writer: inout KafkaWriter, version: Int16) {
             writer.string(key)
-            writer.float64(value)
+            writer.int64(valueBits)
             writer.noTags()
         }
     }

@@ -1856,7 +1856,7 @@ extension DescribeClientQuotasResponse.Value: RandomlyMade {
     init(random: inout RandomFields, version: Int16) {
         self.init()
         key = random.string()
-        value = random.float64()
+        valueBits = random.int64()
     }
 }
 
@@ -1888,7 +1888,7 @@ extension AlterClientQuotasRequest.Operation: RandomlyMade {
     init(random: inout RandomFields, version: Int16) {
         self.init()
         key = random.string()
-        value = random.float64()
+        valueBits = random.int64()
         remove = random.bool()
     }
 }
