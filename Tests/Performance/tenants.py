@@ -118,9 +118,8 @@ def cpu_per_put(is_secured: bool, count: int = 400_000) -> float:
 def authorization_cost(rounds: int) -> None:
     pairs = [(cpu_per_put(False), cpu_per_put(True)) for _ in range(rounds)]
     plain, secured = (statistics.median(column) for column in zip(*pairs, strict=True))
-    print(
-        f"CPU per put: {plain:.2f} us open, {secured:.2f} us with an ACL and quotas ({secured / plain - 1:+.1%})"
-    )
+    change = secured / plain - 1
+    print(f"CPU per put: {plain:.2f} us open, {secured:.2f} us with an ACL and quotas ({change:+.1%})")
 
 
 def main() -> None:

@@ -129,7 +129,31 @@ import Testing
         let broker = Broker(tenants: [])
         let (name, root) = (ByteSlice(SystemTopic.audit), broker.client("root"))
         #expect(try root.create(name) == .topicAuthorizationFailed)
+        let creation = TopicCreation(
+            name: SystemTopic.audit,
+            id: TopicID(high: 1, low: 1),
+            partitionCount: 1,
+            replicationFactor: 1
+        )
+        broker.shard.propose(.topicCreated(creation))
+        broker.pass(milliseconds: 1_000)
         #expect(try root.write("forged", to: name) == .topicAuthorizationFailed)
+        let compaction = IncrementalAlterConfigsRequest.Resource(
+            resourceType: 2,
+            resourceName: SystemTopic.audit,
+            configs: [.init(name: "cleanup.policy", value: "compact")]
+        )
+        let altered: IncrementalAlterConfigsResponse = try root.ask(
+            IncrementalAlterConfigsRequest(resources: [compaction]),
+            version: 1
+        )
+        let deleted: DeleteTopicsResponse = try root.ask(
+            DeleteTopicsRequest(topicNames: [name]),
+            version: 5
+        )
+        #expect(
+            altered.errorCodes + deleted.errorCodes == [.invalidConfig, .topicAuthorizationFailed]
+        )
     }
 
     @Test func changesAndDenialsAreAudited() throws {

@@ -246,6 +246,14 @@ struct ConfigHandler: RequestHandler {
             let setting = try validator.validate(name, newValue).get()
             if newValue == nil { removed.append(name) } else { settings.append(setting) }
         }
+        // Compaction would delete the system topics' records, which have no keys.
+        if SystemTopic.isReserved(topic.name),
+            settings.contains(where: { $0.name == "cleanup.policy" && $0.value != "delete" })
+                || removed.contains("cleanup.policy")
+                    && !settings.contains(where: { $0.name == "cleanup.policy" })
+        {
+            throw AdminError(.invalidConfig, "a system topic must keep cleanup.policy=delete")
+        }
         let replicas = topic.partitions.map(\.replicas.count).min() ?? 1
         let kept = topic.settings.filter { !removed.contains($0.name) }
         if let error = validator.conflict(in: settings, replicas: replicas, keeping: kept) {
