@@ -40,6 +40,8 @@ extension Controller {
 
     mutating func dropUser(_ name: String) -> MetadataDelta {
         guard image.users[name] != nil else { return .refused(.userNotFound(name)) }
+        guard !image.tenancy.requiresAuthentication || image.tenancy.defaultTenant.admins != [name]
+        else { return .refused(.tenancy(.noAdmin)) }
         image.users.drop(name)
         return .userDropped(name)
     }

@@ -114,6 +114,8 @@ struct TenancyTests {
             change(.authenticationSet(isRequired: false, admins: [])) == .tenancy(.tenantsExist)
         )
         #expect(change(.tenantUpdated("default", admins: [], regions: nil)) == .tenancy(.noAdmin))
+        #expect(createUser("root") == nil)
+        #expect(error(.userDropped("root")) == .tenancy(.noAdmin))
         #expect(change(.tenantSuspended("default", true)) == .tenancy(.defaultTenant))
         #expect(error(.keyspaceDropped("acme/default")) == .tenancy(.defaultKeyspaceStays))
         #expect(change(.tenantDeleted("acme")) == nil)

@@ -60,7 +60,7 @@ public enum TenancyError: Sendable, Equatable, CustomStringConvertible {
             "tenants need required authentication: run 'martlet cluster secure' first"
         case .tenantsExist: "authentication stays required while tenants exist: delete them first"
         case .noAdmin:
-            "the default tenant needs at least one admin while authentication is required"
+            "the default tenant needs an admin while authentication is required: name another first"
         case .userHasPrefix(let user):
             "the existing user '\(user)' would become a user of this tenant: delete that user or "
                 + "choose another name"
