@@ -14,6 +14,7 @@ public final class EtcdBudgets: Sendable {
     let connections = SharedLimit(Limits.connectionsMax)
     let recipes = SharedLimit(Limits.recipesMax)
     let tokens = SharedLimit(Limits.tokensMax)
+    let loginThrottle = LoginThrottle()
 
     public init(_ settings: EtcdFrontSettings) {
         requests = ByteBudget(limitBytes: settings.requestBudgetBytes)

@@ -101,12 +101,6 @@ public enum Limits {
     /// How long a client may take to authenticate on a listener that requires it.
     static let loginNanosecondsMax: UInt64 = 30_000_000_000
 
-    /// Failed logins per second for one user from one address; further attempts are disconnected.
-    public static let failedLoginsPerSecond = 5
-
-    /// Pairs of user and address whose failed logins are counted in one second.
-    static let failedLoginsRemembered = 100_000
-
     /// The delay of a failed login's response, Kafka's `connection.failed.authentication.delay.ms`.
     static let failedLoginNanoseconds: UInt64 = 100_000_000
 

@@ -97,6 +97,22 @@ import Testing
         }
     }
 
+    @Test func passwordGuessesAreThrottled() throws {
+        let secured = try SecuredNode()
+        secured.setPassword(of: "acme/admin", "secret")
+        secured.setPassword(of: "acme/bob", "secret")
+        let client = try secured.client(nil)
+        func attempt(_ name: String, _ password: String) throws -> GRPCStatus? {
+            try client.call(.authenticate, AuthenticateRequest(name: name, password: password))
+                .ending
+        }
+        for _ in 0..<5 {
+            #expect(try attempt("acme/admin", "x") == ErrorMapping.authenticationFailed)
+        }
+        #expect(try attempt("acme/admin", "secret") == ErrorMapping.throttled)
+        #expect(try attempt("acme/bob", "x") == ErrorMapping.authenticationFailed)
+    }
+
     @Test func aTokenCannotBeAlteredAndExpiresWhenIdle() throws {
         let secured = try SecuredNode()
         secured.setPassword(of: "acme/admin", "secret")

@@ -111,7 +111,7 @@ import Testing
 
     @Test func whoGuessesIsNotAnsweredForLong() throws {
         let broker = Self.demanding()
-        for _ in 0..<Limits.failedLoginsPerSecond {
+        for _ in 0..<LoginThrottle.failuresPerSecond {
             #expect(try Client(broker).logIn("alice", "pen", by: .sha256) == nil)
         }
         let late = Client(broker)
@@ -127,7 +127,7 @@ import Testing
     /// Who asks for many challenges first, and proves all of them at once, guesses no more often.
     @Test func guessesThatWereBegunBeforeAreCounted() throws {
         let broker = Self.demanding()
-        let clients = (0...Limits.failedLoginsPerSecond).map { _ in Client(broker) }
+        let clients = (0...LoginThrottle.failuresPerSecond).map { _ in Client(broker) }
         for client in clients { try client.beginLogin("alice") }
         for client in clients {
             try client.send(SASLAuthenticateRequest(authBytes: "c="), version: 1)

@@ -1,11 +1,16 @@
-internal import Bytes
-internal import Model
+public import Bytes
+public import Model
 internal import Synchronization
 
 /// Limits the failed logins per second for each user and client address, across all shards of a node.
 ///
 /// Other users and addresses are not affected, and the user's own clients at that address succeed on a retry.
-final class LoginThrottle: Sendable {
+public final class LoginThrottle: Sendable {
+    public static let failuresPerSecond = 5
+
+    /// Pairs of user and address whose failures are counted in one second.
+    private static let sourcesMax = 100_000
+
     private struct Source: Hashable {
         let user: String
         let host: ByteSlice
@@ -19,20 +24,22 @@ final class LoginThrottle: Sendable {
 
     private let window = Mutex(Window())
 
-    func isThrottled(_ user: String, from host: ByteSlice) -> Bool {
+    public init() {}
+
+    public func isThrottled(_ user: String, from host: ByteSlice) -> Bool {
         let count = window.withLock { $0.failureCounts[Source(user: user, host: host)] }
-        return count ?? 0 >= Limits.failedLoginsPerSecond
+        return count ?? 0 >= Self.failuresPerSecond
     }
 
-    func recordFailure(_ user: String, from host: ByteSlice) {
+    public func recordFailure(_ user: String, from host: ByteSlice) {
         window.withLock {
-            guard $0.failureCounts.count < Limits.failedLoginsRemembered else { return }
+            guard $0.failureCounts.count < Self.sourcesMax else { return }
             $0.failureCounts[Source(user: user, host: host), default: 0] += 1
         }
     }
 
     /// Starts a new window once the current one has ended.
-    func advance(to now: Instant) {
+    public func advance(to now: Instant) {
         window.withLock { if now >= $0.end { $0 = Window(end: now + 1_000_000_000) } }
     }
 }
