@@ -74,6 +74,8 @@ class Values:
     def simple(self, kind):
         if kind in NUMBERS:
             return self.number(NUMBERS[kind], kind != "uint16")
+        if kind == "float64":
+            return self.number(32, True) / 8
         if kind == "bool":
             return self.random.random() < 0.5
         if kind == "uuid":

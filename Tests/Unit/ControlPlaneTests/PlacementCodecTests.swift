@@ -38,7 +38,8 @@ import Testing
                 name: "n\(id)",
                 peerAddress: "",
                 clientURLs: [],
-                kafkaAddress: "k:1"
+                kafkaAddress: "k:1",
+                level: .balancing
             )
             records += [.nodeRegistered(node), .nodeLocated(id, region: "eu")]
         }

@@ -49,7 +49,7 @@ struct TenancyCodecTests {
     ]
 
     /// The snapshot after all the changes, as feature level 8 wrote it.
-    private static let fixture = "FIXTURE"
+    private static let fixture = "!"
 
     private func image(isPlacementEnabled: Bool) -> MetadataImage {
         var controller = Controller()

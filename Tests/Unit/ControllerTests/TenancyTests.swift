@@ -18,7 +18,13 @@ struct TenancyTests {
         for node in nodes {
             _ = controller.apply(
                 .nodeRegistered(
-                    NodeRecord(id: node, name: "n\(node.number)", peerAddress: "", clientURLs: [])
+                    NodeRecord(
+                        id: node,
+                        name: "n\(node.number)",
+                        peerAddress: "",
+                        clientURLs: [],
+                        kafkaAddress: "k:1"
+                    )
                 )
             )
             _ = controller.apply(.nodeLocated(node, region: node.number <= 3 ? "eu" : "us"))

@@ -117,7 +117,7 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
             // A running replica starts over only because its records are damaged.
             mark(.replicaBegunAnew)
             if catalog.isFollowed(group) { observer.beganAnew(group, on: node) }
-        case .malformedFrame(let source, let reason) where !options.has(.garbledFrames):
+        case .malformedFrame(let source, let reason) where options.network.garbledPermille == 0:
             throw Violation(.orderlyStop, "\(host) cannot read a frame of \(source): \(reason)")
         case .outdated(let group, let index):
             throw Violation(.orderlyStop, "\(host) does not know entry \(index) of group \(group)")
