@@ -87,6 +87,9 @@ build test scenarios simulate mutants model-mutants sanitize-address sanitize-th
 	audit: libraries
 
 build: ## build the release binary, bin/martlet
+	@# swift-nio-extras links -lz. The products' folder is searched first, so it gets the archive.
+	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
+		&& ln -sf "$$(clang -print-file-name=libz.a)" "$$products/libz.a"
 	swift build $(RELEASE) --product Martlet
 	@mkdir -p bin
 	@strip -o bin/martlet.new $(BUILT)/Martlet

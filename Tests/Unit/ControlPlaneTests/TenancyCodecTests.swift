@@ -49,7 +49,12 @@ struct TenancyCodecTests {
     ]
 
     /// The snapshot after all the changes, as feature level 8 wrote it.
-    private static let fixture = "!"
+    private static let fixture = """
+        AAEMYWNtZS9kZWZhdWx0AQQAAAAAAAABAQAAAAAAAAAAAQpodHRwOi8vYToxAAEEAAAAAAAAAQEAAAAAAAAAAAAA\
+        AAAAAAAAAAAAAAEBAAAAAAAAAAAAAQEAAAAAAAAAAAAAAAALAQIAAAACAAAAAAdkZWZhdWx0AAEEcm9vdAAAAQEJ\
+        AAIAAAAEYWNtZQECBWFkbWluA2JvYgABZARhcHAtBAhVc2VyOmFubggxMC4wLjAuMQMAAQaAgICAgCABA2FubgEF\
+        Bw==
+        """
 
     private func image(isPlacementEnabled: Bool) -> MetadataImage {
         var controller = Controller()
