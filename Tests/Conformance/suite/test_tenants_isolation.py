@@ -43,8 +43,11 @@ def test_librdkafka_is_denied_until_it_has_an_acl(tenants, admins, name):
     writer = tenants.create_user("acme/writer")
     plain = {"enable.idempotence": False}
     assert error_of(lambda: produce(writer, name, [b"no"], plain)) == KafkaError.TOPIC_AUTHORIZATION_FAILED
+    tenants.allow("acme/writer", "--operation", "describe", "--topic", name)
+    assert "write to any topic" in writer.cli("produce", name, "no", check=False).stderr
     tenants.allow("acme/writer", "--producer", "--topic", name)
     produce(writer, name, [b"yes"])
+    assert "describe-configs" in writer.cli("topic", "describe", name).stderr
     assert error_of(lambda: consume(writer, name)) in (
         KafkaError.TOPIC_AUTHORIZATION_FAILED,
         KafkaError.GROUP_AUTHORIZATION_FAILED,

@@ -280,6 +280,10 @@ extension KafkaClient {
                     transactionTimeoutMs: timeoutMilliseconds
                 )
             )
+            // Write on any topic is enough for an ID, so that is the permission to ask for.
+            guard response.errorCode != .clusterAuthorizationFailed else {
+                throw .refused(.topicAuthorizationFailed, "not authorized to write to any topic")
+            }
             try response.errorCode.check(about: "producer ID")
             return (ProducerID(response.producerID), ProducerEpoch(response.producerEpoch))
         }

@@ -33,6 +33,7 @@ final class MaintenanceHandler: CallHandler {
         case .snapshot:
             // As in etcd, a follower's snapshot may lack the latest writes.
             guard let machine = calls.requireMachine(call) else { return }
+            calls.audit(call, changing: calls.auditor.keyspace(call.group))
             responses.stream(call, StreamedResponse(snapshotOf: machine.keyspace))
         case .moveLeader:
             guard let request: MoveLeaderRequest = calls.decode(call, message) else { return }

@@ -161,7 +161,10 @@ extension AdminError {
             resource.type == .cluster ? "the cluster" : "\(resource.type) '\(resource.name)'"
         return AdminError(
             resource.type.denial,
-            "not authorized to \(operation) \(subject): ask an administrator for an ACL"
+            resource.type == .topic && SystemTopic.isReserved(bytes: resource.name)
+                && operation != .describeConfigs && operation != .alterConfigs
+                ? "only the cluster can \(operation) the system \(subject)"
+                : "not authorized to \(operation) \(subject): ask an administrator for an ACL"
         )
     }
 }

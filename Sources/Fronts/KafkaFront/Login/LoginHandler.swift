@@ -229,7 +229,7 @@ final class LoginHandler: RequestHandler {
             AuditEvent(
                 time: context.wallTime,
                 identity: identity,
-                host: client.host.text,
+                host: String(client.host.text.dropFirst()),
                 api: .kafka,
                 action: "Authenticate",
                 resource: attempt,

@@ -91,6 +91,10 @@ struct EtcdTarget {
                 "use another --user, or ask a cluster admin"
             } else if isOwn, message.contains("keyspace") {
                 "martlet keyspace list\(connection.settings.flags)"
+            } else if message.hasSuffix("database space exceeded") {
+                "delete keys and compact; check 'etcdctl alarm list' and the storage quota in 'martlet quota list'"
+            } else if message.hasSuffix("create the watch again") {
+                "run the command again, which shows the reason if it is now denied"
             } else if message.hasSuffix("requested lease not found") {
                 "list the leases: etcdctl lease list"
             } else if Self.permanentCodes.contains(code) {

@@ -70,6 +70,15 @@ struct KafkaOptions: ParsableArguments {
         switch error {
         case .connectionFailed(let failures):
             await ConnectionDiagnosis(connection: connection).explain(failures)
+        case .loginRequired where connection.settings.tls.cert != nil:
+            CommandFailure(
+                .denied,
+                failure: "the Kafka port requires a login, and closed the certificate's connection",
+                cause:
+                    "the certificate's tenant is unknown, suspended or over its connections quota, or "
+                    + "the listener accepts only passwords",
+                fix: "ask a cluster admin to check 'martlet tenant describe', or add --user"
+            )
         case .loginRequired: connection.loginRequired
         case .unreachable(let reason): connection.unreachable(reason)
         case .refused(.saslAuthenticationFailed, _): connection.loginFailed
@@ -114,6 +123,7 @@ struct KafkaOptions: ParsableArguments {
     ) -> String {
         switch code {
         case .topicAlreadyExists: "martlet topic list"
+        case .policyViolation where message.contains("quota"): "martlet quota list"
         case .invalidConfig:
             similarSetting(in: message).map { "\($0)=VALUE" } ?? "correct the value"
         case .nonEmptyGroup, .unknownMemberID: "stop its members first: martlet group describe NAME"

@@ -50,8 +50,8 @@ struct SystemTopicReader {
             guard case .refused(.unknownTopicOrPartition, _) = error else { throw error }
             throw CommandFailure(
                 failure: "there is no topic '\(topic)'",
-                cause: "it is created in the tenant 'default' once authentication is required",
-                fix: "run 'martlet cluster secure', and log in as a user of the tenant 'default'"
+                cause: "only the tenant 'default' has it, and only once authentication is required",
+                fix: "log in as a cluster admin, and check 'martlet cluster secure --status'"
             )
         }
     }

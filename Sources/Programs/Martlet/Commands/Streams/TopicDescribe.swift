@@ -25,7 +25,7 @@ extension Topics {
                 let rows = topic.partitions.map {
                     PartitionRow(partition: $0, start: starts[$0.index], end: ends[$0.index])
                 }
-                let settings = try await client.settings(ofTopic: name).sorted { $0.name < $1.name }
+                let settings = try await visibleSettings(client).sorted { $0.name < $1.name }
                 let policy = Self.policy(in: settings)
                 let value: OutputValue = [
                     "name": .text(name), "id": .text("\(topic.topicID)"),
@@ -43,6 +43,19 @@ extension Topics {
                             + settings.map { [$0.name, $0.value ?? "-", $0.origin] }
                     )
                 }
+            }
+        }
+
+        /// Describing a topic and reading its settings are separate permissions.
+        private func visibleSettings(
+            _ client: KafkaClient
+        ) async throws -> [DescribeConfigsResponse.Config] {
+            do throws(KafkaClientError) {
+                return try await client.settings(ofTopic: name)
+            } catch {
+                guard case .refused(.topicAuthorizationFailed, _) = error else { throw error }
+                Output.warn("the settings are omitted: they need the operation describe-configs")
+                return []
             }
         }
 
