@@ -260,7 +260,7 @@ def test_notices_cover_the_statically_linked_libraries(unpacked):
     manifest = (ROOT / "Package.swift").read_text()
     archives = re.findall(r'"(\w+)"', " ".join(re.findall(r"libraries: \[(.*?)\]", manifest)))
     assert "zstd" in archives
-    packages = ["swift-argument-parser", "swift-collections", "LLHTTP"]
+    packages = ["swift-argument-parser", "swift-collections", "LLHTTP", "async-http-client", "jwt-kit"]
     packages += [
         f"{name}/NOTICE"
         for name in ("swift-nio", "swift-nio-ssl", "swift-crypto", "swift-log", "hummingbird")
