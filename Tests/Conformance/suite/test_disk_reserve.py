@@ -132,10 +132,14 @@ def test_retention_reaches_a_follower_that_cannot_catch_up(make_cluster):
     settings = {"bootstrap.servers": cluster.nodes[0].kafka, "topic.metadata.refresh.interval.ms": 500}
     produce(cluster, "big", [VALUE] * (DISK_MIB * MIB // len(VALUE)), settings)
     small.process.send_signal(signal.SIGCONT)
-    wait_until(
-        lambda: shutil.disk_usage(small_disk(small)).free < 9 * MIB or "not enough disk space" in small.log,
-        "the follower to run out of space",
-    )
+    # The pressure comes and goes while the follower catches up. Records in its memory count as used space.
+    pressures = []
+
+    def is_stuck():
+        pressures.append(small.metric("martlet_disk_pressure"))
+        return len(pressures) >= 20 and NORMAL not in pressures[-20:] or "not enough disk space" in small.log
+
+    wait_until(is_stuck, "the follower to run out of space", interval=0.1)
     assert_keys_and_leases_work(cluster)
     shorten_retention(cluster, "big")
     assert_recovers(cluster, small)
