@@ -3,6 +3,7 @@ import Controller
 import EtcdWire
 import HTTP2Wire
 import KeyspaceModel
+import Sessions
 import Testing
 
 @testable import EtcdFront
@@ -37,6 +38,38 @@ import Testing
         )
         secured.node.pass(milliseconds: 1_000)
         #expect(try client.put(orders) == .ok)
+    }
+
+    @Test func anOverloadedShardRejectsOnlyTheGreedyTenantAndAfterAPause() throws {
+        let secured = try SecuredNode(shardCount: 1)
+        let (client, other) = (try secured.client("acme/admin"), try secured.client("globex/admin"))
+        _ = try client.call(.leaseGrant, LeaseGrantRequest(ttl: 60, id: 1), fields: orders)
+        let quotas = secured.node.front.context.quotas
+        for _ in 0..<5 {
+            quotas.tick(lateness: 30_000_000)
+            quotas.charge(
+                Identity(tenant: secured.acme, user: "admin"),
+                .bulk,
+                .write(byteCount: 1 << 20)
+            )
+        }
+        let put = client.open(.put, fields: orders)
+        try client.say(PutRequest(key: "shed", value: "v"), on: put)
+        #expect(client.reply(put).status == nil)
+        #expect(try other.put([]) == .ok)
+        #expect(
+            try client.call(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1), fields: orders).status
+                == .ok
+        )
+        secured.node.pass(milliseconds: 1_100)
+        try client.exchange()
+        #expect(client.reply(put).ending == ErrorMapping.throttled)
+        let range: RangeResponse = try client.call(
+            .range,
+            RangeRequest(key: "shed"),
+            fields: orders
+        )
+        #expect(range.count == 0)
     }
 
     @Test func readsAndWritesHaveSeparateByteRates() throws {

@@ -96,13 +96,22 @@ extension ActiveCalls {
         )
     }
 
-    /// Charges a request to its caller's quotas, or ends the call and returns false.
+    /// Charges a request to its caller's quotas, or rejects the call and returns false.
     func charge(_ call: Call, _ priority: RequestPriority, _ transfer: Transfer) -> Bool {
         if context.quotas.check(call.request.identity, priority, transfer) == .admitted {
             return true
         }
-        end(call, ErrorMapping.throttled)
+        let isDelayed =
+            context.quotas.isShedding && !call.method.streamsRequests
+            && rejections.add(call, at: context.now)
+        if !isDelayed { end(call, ErrorMapping.throttled) }
         return false
+    }
+
+    func sendDueRejections() {
+        while let call = rejections.takeDue(at: context.now) {
+            if isActive(call) { end(call, ErrorMapping.throttled) }
+        }
     }
 
     /// Fails a provisional write without a leader, which could commit before the metadata has caught up.

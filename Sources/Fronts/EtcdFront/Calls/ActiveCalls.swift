@@ -76,6 +76,7 @@ final class ActiveCalls {
 
     let context: ShardContext
     let auditor: CallAuditor
+    var rejections = DelayedRejections()
 
     /// Called once for each call when it ends, after it has left the table.
     var onRelease: (Call) -> Void = { _ in }

@@ -193,6 +193,7 @@ final class CallDispatcher {
 
     func tick() {
         timers.tick()
+        calls.sendDueRejections()
         review.tick()
         watch.tick()
         recipes.tick()
