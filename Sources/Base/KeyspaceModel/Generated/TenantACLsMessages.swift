@@ -3,14 +3,10 @@
 public struct TenantACL: Sendable, Equatable {
     /// topic, group, transactional-id, keyspace or cluster.
     public var resourceType: String
-    /// "*" matches every name, unless it is a prefix.
-    ///
-    /// Ignored for the cluster.
+    /// "*" matches every name, unless it is a prefix; ignored for the cluster.
     public var resourceName: String
     public var isPrefix: Bool
-    /// A user's name, or "*" for all users of the tenant.
-    ///
-    /// Kafka's prefix "User:" is optional.
+    /// A user's name, or "*" for all users of the tenant; Kafka's prefix "User:" is optional.
     public var user: String
     /// The client's IP address, or "*" for all.
     public var host: String

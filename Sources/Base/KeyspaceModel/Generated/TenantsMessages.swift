@@ -3,9 +3,7 @@
 public struct QuotaLimit: Sendable, Equatable {
     /// request-rate, write-rate, read-rate, connections, watches, storage, partitions or keyspaces.
     public var name: String
-    /// At least 1.
-    ///
-    /// Rates are per second, and sizes are in bytes.
+    /// At least 1; rates are per second, and sizes are in bytes.
     public var value: UInt64
 
     public init(name: String = "", value: UInt64 = 0) {
@@ -106,9 +104,7 @@ public struct ListTenantsRequest: Sendable, Equatable {
 }
 
 public struct ListTenantsResponse: Sendable, Equatable {
-    /// Sorted by name.
-    ///
-    /// A tenant's admin gets only that tenant.
+    /// Sorted by name; a tenant's admin gets only that tenant.
     public var tenants: [TenantSummary]
 
     public init(tenants: [TenantSummary] = []) {
@@ -172,9 +168,7 @@ public struct SetQuotasRequest: Sendable, Equatable {
     /// Empty for the tenant as a whole, or "*" for each user that has no limit of its own.
     public var user: String
     public var limits: [QuotaLimit]
-    /// The names of the quotas to remove.
-    ///
-    /// Quotas that are in neither list keep their values.
+    /// The names of the quotas to remove; quotas that are in neither list keep their values.
     public var removed: [String]
 
     public init(
