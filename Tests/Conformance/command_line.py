@@ -188,9 +188,9 @@ def _directories(checks, folder, directory, members):
             f"{directory} belongs to node 'n1'", 1,
             cause="--name or --data-dir is wrong",
             fix=f"martlet start --name n1 …, {another}")
-    identity.write_text(re.sub(r'"format" ?: \d', '"format": 3', text))
+    identity.write_text(re.sub(r'"format" ?: \d', '"format": 4', text))
     refused(checks, "a newer version's directory", start("n1", members),
-            f"{directory} has format 3; this version reads up to 2", 1,
+            f"{directory} has format 4; this version reads up to 3", 1,
             cause="written by a newer version", fix="start that version again")
     identity.write_text(text[:20])
     refused(checks, "a directory without an identity", start("n1", members),
