@@ -9,7 +9,7 @@ internal import Model
 /// tenant's share, bulk requests get only what its interactive ones leave.
 struct LoadShedder {
     /// A tick that is later than this counts as late.
-    static let latenessNanoseconds: UInt64 = 10_000_000
+    static let latenessNanoseconds: UInt64 = 25_000_000
 
     /// Consecutive late ticks before shedding starts, so that one pause rejects nothing.
     static let lateTicksMin = 4
