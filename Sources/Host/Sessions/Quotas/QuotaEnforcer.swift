@@ -31,7 +31,6 @@ public enum QuotaVerdict: Sendable, Equatable {
 
     /// The shard is overloaded and the tenant has had its share.
     case overloaded
-    case storageExceeded
 }
 
 /// What a tenant has used on one shard.
@@ -48,7 +47,7 @@ public struct TenantUsage: Sendable, Equatable {
 
 /// Applies the quotas of tenants and users to the requests of one shard, and meters them.
 ///
-/// A front either rejects requests with ``check(_:_:_:growsStorage:)``, or serves them, calls
+/// A front either rejects requests with ``check(_:_:_:)``, or serves them, calls
 /// ``charge(_:_:_:)`` and pauses the connection for ``delay(_:_:_:)``, as Kafka does.
 public final class QuotaEnforcer {
     /// The lowest limit on control requests, whatever the request quota.
@@ -118,15 +117,12 @@ public final class QuotaEnforcer {
     public func check(
         _ identity: Identity,
         _ priority: RequestPriority,
-        _ transfer: Transfer = .none,
-        growsStorage: Bool = false
+        _ transfer: Transfer = .none
     ) -> QuotaVerdict {
         let caller = caller(identity)
         let verdict: QuotaVerdict
         if case let delay = rateDelay(caller, priority, transfer), delay > 0 {
             verdict = .throttled(nanoseconds: delay)
-        } else if growsStorage, isStorageExceeded(caller) {
-            verdict = .storageExceeded
         } else if shedder.isExhausted(caller.load, priority) {
             shedder.reject(transfer.units, caller.load, priority)
             verdict = .overloaded
@@ -182,7 +178,13 @@ public final class QuotaEnforcer {
     }
 
     public func isStorageExceeded(for identity: Identity) -> Bool {
-        isStorageExceeded(caller(identity))
+        let caller = caller(identity)
+        guard let limit = caller.accounts[0].quotas[.storageBytes] else { return false }
+        let version = ledger.storageVersion.load(ordering: .sequentiallyConsistent)
+        if caller.storage.version != version {
+            caller.storage = (version, ledger.storageBytes(of: caller.identity.tenant) >= limit)
+        }
+        return caller.storage.isExceeded
     }
 
     /// Returns nil if the tenant or the user already holds as many as its quota allows.
@@ -264,15 +266,6 @@ public final class QuotaEnforcer {
                 account.writes.charge(transfer.writtenBytes, perSecond: rate, at: now)
             }
         }
-    }
-
-    private func isStorageExceeded(_ caller: Caller) -> Bool {
-        guard let limit = caller.accounts[0].quotas[.storageBytes] else { return false }
-        let version = ledger.storageVersion.load(ordering: .sequentiallyConsistent)
-        if caller.storage.version != version {
-            caller.storage = (version, ledger.storageBytes(of: caller.identity.tenant) >= limit)
-        }
-        return caller.storage.isExceeded
     }
 
     private func caller(_ identity: Identity) -> Caller {
