@@ -50,14 +50,7 @@ struct Authorizer {
 
     /// Whether the operation is allowed, for filtering a list; nothing is recorded.
     func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
-        // Only the cluster writes the audit log, whatever the ACLs say.
-        if resource.type == .topic, scope.tenant.isDefault,
-            SystemTopic.isReserved(bytes: resource.name),
-            operation == .write || operation == .create || operation == .delete
-                || operation == .alter
-        {
-            return false
-        }
+        if scope.tenant.isDefault, operation.changesSystemTopic(resource) { return false }
         return scope.permissions.allows(operation, resource)
     }
 
@@ -143,6 +136,14 @@ extension KafkaAPI {
     }
 }
 
+extension ACLOperation {
+    /// Only the cluster may do this, whatever the ACLs say.
+    fileprivate func changesSystemTopic(_ resource: ACLResource) -> Bool {
+        resource.type == .topic && SystemTopic.isReserved(bytes: resource.name)
+            && (self == .write || self == .create || self == .delete || self == .alter)
+    }
+}
+
 extension ACLResourceType {
     /// Kafka's error for a denied access to this type of resource.
     var denial: KafkaErrorCode {
@@ -161,8 +162,7 @@ extension AdminError {
             resource.type == .cluster ? "the cluster" : "\(resource.type) '\(resource.name)'"
         return AdminError(
             resource.type.denial,
-            resource.type == .topic && SystemTopic.isReserved(bytes: resource.name)
-                && operation != .describeConfigs && operation != .alterConfigs
+            operation.changesSystemTopic(resource)
                 ? "only the cluster can \(operation) the system \(subject)"
                 : "not authorized to \(operation) \(subject): ask an administrator for an ACL"
         )

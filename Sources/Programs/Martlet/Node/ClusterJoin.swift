@@ -19,8 +19,7 @@ struct ClusterJoin {
 
     /// A peer may be restarting, or may not have applied the addition yet.
     ///
-    /// Until it has, it omits this
-    /// node from its member list and may reject its certificate.
+    /// Until it has, it omits this node from its member list and may reject its certificate.
     private static let retryPeriod = Duration.seconds(3)
     private static let retryInterval = Duration.milliseconds(500)
 
