@@ -34,7 +34,10 @@ public struct FeatureLevel: Identifier {
     /// Tenants, required authentication, ACLs and quotas.
     public static let tenancy = FeatureLevel(8)
 
-    public static let newest = tenancy
+    /// Tiered storage, and topics and keyspaces that are filled by a restore, an import or a mirror.
+    public static let dataMovement = FeatureLevel(9)
+
+    public static let newest = dataMovement
 }
 
 extension MetadataImage {
