@@ -26,6 +26,7 @@ struct MachineFactory {
         catalog.add([.changeAccess], since: .access)
         catalog.add([.expireHistory], since: .history)
         catalog.add([.largeTxn], since: .lifecycle)
+        catalog.add([.importRecords], since: .dataMovement)
         catalog.add([.append, .changePartition, .coordinate], since: .streams)
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog

@@ -123,7 +123,9 @@ public final class DiskSpaceGuard {
     }
 
     private static func isRecordBatch(_ payload: ByteSlice) -> Bool {
-        !payload.isEmpty && CommandHeader.kind(payload[0]) == .append
+        guard !payload.isEmpty else { return false }
+        let kind = CommandHeader.kind(payload[0])
+        return kind == .append || kind == .importRecords
     }
 
     private func charge(_ byteCount: Int) {

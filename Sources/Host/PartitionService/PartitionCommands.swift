@@ -8,6 +8,9 @@ extension CommandKind {
 
     /// Any other `PartitionCommand`.
     public static let changePartition = CommandKind(65)
+
+    /// An `ImportCommand`.
+    public static let importRecords = CommandKind(69)
 }
 
 extension CommandHeader {

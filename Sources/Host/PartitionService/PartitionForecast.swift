@@ -61,6 +61,10 @@ extension Partition {
         guard kind != .append else {
             return append(body, epoch: epoch, at: time).map { .appended($0) }
         }
+        if kind == .importRecords {
+            guard let command = try? ImportCommand(decoding: body) else { return nil }
+            return apply(importing: command, epoch: epoch, at: time).map { .appended($0) }
+        }
         guard let command = try? PartitionCommand(decoding: body) else { return nil }
         return apply(command, epoch: epoch, at: time)
     }

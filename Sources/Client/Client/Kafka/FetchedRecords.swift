@@ -63,7 +63,7 @@ struct FetchedRecords: Equatable {
 
 /// Whose batches are to be dropped, as one goes through the log: those of a producer from the first
 /// offset of his aborted transaction up to its marker.
-private struct AbortedProducers {
+struct AbortedProducers {
     private var open: Set<ProducerID> = []
     private var coming: [FetchResponse.AbortedTransaction]
 

@@ -19,6 +19,9 @@ public actor KafkaClient {
     private var connections: [Endpoint: BrokerConnection] = [:]
     private var nodes: [Int32: Endpoint] = [:]
 
+    /// The leaders that `leader(of:)` has looked up.
+    var knownLeaders: [TopicPartition: Int32] = [:]
+
     private init(_ endpoints: [Endpoint], _ access: ClientAccess) {
         self.endpoints = endpoints
         self.access = access

@@ -76,12 +76,14 @@ public struct Compactor: Sendable {
     public func left(of batch: StoredBatch, payload: ByteSlice?) -> CompactedBatch {
         guard batch.baseOffset < compaction.end, let header = batch.header else { return .whole }
         guard !header.attributes.isControl else {
-            return stays(markerAt: batch.baseOffset) ? .whole : .nothing
+            return stays(markerAt: batch.lastOffset) ? .whole : .nothing
         }
         guard let payload, let records = Self.records(in: payload, of: header) else {
             return .whole
         }
-        let kept = records.filter { stays($0.record, header) }
+        var kept = records.filter { stays($0.record, header) }
+        // An imported batch may have no record at its last offset, and the log must still reach its end.
+        if kept.isEmpty, batch.lastOffset.next >= compaction.end { kept = records.suffix(1) }
         guard kept.count < records.count else { return .whole }
         guard let first = kept.first else { return .nothing }
         var writer = ByteWriter()

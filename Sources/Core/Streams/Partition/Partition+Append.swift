@@ -13,6 +13,7 @@ extension Partition {
         ifLastMarkerIs marker: Offset?? = nil
     ) -> Result<Appended, PartitionRefusal> {
         advance(to: time)
+        guard !imports.isActive else { return .failure(.readOnly) }
         do throws(PartitionRefusal) {
             let batch = try Self.batch(bytes)
             guard batch.header.producerID != .none else {

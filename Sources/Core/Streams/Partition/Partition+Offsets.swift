@@ -164,6 +164,7 @@ extension Partition {
         guard header.attributes.codec == CompressionCodec.none else {
             return .compressed(batch, search)
         }
+        guard !header.isGap else { return .none }
         let payload = batch.received[RecordBatchHeader.byteCount..<batch.byteCount]
         return search.record(in: batch, payload: payload).map { .found($0) } ?? .none
     }

@@ -11,6 +11,10 @@ extension Partition {
         at time: GroupTime
     ) -> Result<MarkerWritten, PartitionRefusal> {
         advance(to: time)
+        // No transaction has written here, and a marker would take an offset from the import.
+        guard !imports.isActive else {
+            return .success(MarkerWritten(offset: highWatermark, isRepeated: true))
+        }
         let state = producers[marker.producerID]
         if let refusal = state?.refusal(of: marker) { return .failure(refusal) }
         if let last = original(of: marker, state) {

@@ -17,6 +17,9 @@ public struct Partition: Sendable {
     /// The group's time, as far as the log has told it; producers expire by it.
     public internal(set) var time = GroupTime.zero
 
+    /// Whether the partition is being filled from another log, or was.
+    public internal(set) var imports = PartitionImportState.unused
+
     var log = BatchLog()
     var producers = ProducerTable()
     var open = OpenTransactions()

@@ -52,6 +52,7 @@ public struct PartitionAssembler: Sendable {
 
     private mutating func begin(_ reader: inout ByteReader) throws(DecodeError) {
         let header = try PartitionCodec.header(from: &reader)
+        partition.imports = try PartitionImportState(&reader)
         guard reader.isAtEnd else { throw .malformed("trailing bytes after the header") }
         partition.configuration = header.configuration
         partition.logStartOffset = header.logStartOffset

@@ -67,6 +67,7 @@ public struct PartitionChunks: Sendable {
         case .header:
             stage = .compaction
             PartitionCodec.encode(header, into: &chunk)
+            partition.imports.encode(into: &chunk)
         case .compaction:
             guard partition.compactions != CompactionHistory() else { return next(.producers) }
             stage = .producers

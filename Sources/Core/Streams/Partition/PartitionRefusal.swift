@@ -31,6 +31,16 @@ public enum PartitionRefusal: Error, Equatable, Sendable {
     /// ended or the log start has passed them.
     case tooManyTransactions
 
+    /// An import is filling the partition: POLICY_VIOLATION (44).
+    case readOnly
+
+    /// The import has ended, or the partition has produced records: PRODUCER_FENCED (90).
+    case importFinished
+
+    /// An import write starts after the end offset, or one of its batches spans that offset:
+    /// OUT_OF_ORDER_SEQUENCE_NUMBER (45).
+    case importOutOfOrder
+
     /// Behind the high watermark: OFFSET_OUT_OF_RANGE (1).
     case offsetOutOfRange(logStart: Offset, highWatermark: Offset)
 

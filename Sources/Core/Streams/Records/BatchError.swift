@@ -54,6 +54,9 @@ public enum BatchFault: Error, Equatable, Sendable {
 
     /// A transaction without a producer.
     case transaction
+
+    /// An imported batch was damaged before it was sent.
+    case importedChecksum
 }
 
 /// What is wrong with one record of a batch.

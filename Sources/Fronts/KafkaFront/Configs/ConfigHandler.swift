@@ -254,6 +254,11 @@ struct ConfigHandler: RequestHandler {
         {
             throw AdminError(.invalidConfig, "a system topic must keep cleanup.policy=delete")
         }
+        if SystemTopic.isReserved(topic.name),
+            settings.contains(where: { $0.name == TopicSettingDefinition.importSource.name })
+        {
+            throw AdminError(.invalidConfig, "a system topic cannot be imported")
+        }
         let replicas = topic.partitions.map(\.replicas.count).min() ?? 1
         let kept = topic.settings.filter { !removed.contains($0.name) }
         if let error = validator.conflict(in: settings, replicas: replicas, keeping: kept) {

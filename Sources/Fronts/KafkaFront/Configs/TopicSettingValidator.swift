@@ -39,6 +39,9 @@ struct TopicSettingValidator: RequestHandler {
         keeping kept: [TopicSetting] = []
     ) -> AdminError? {
         let result = TopicSettings(kept + settings, defaults: clusterSettings.topicDefaults)
+        if result.importSource != nil, let level = shard.metadata?.level, level < .dataMovement {
+            return .olderNodes
+        }
         // A conflict that is already stored must not block unrelated changes.
         if settings.contains(where: { $0.name.hasSuffix(".compaction.lag.ms") }),
             let conflict = result.compactionLagConflict()

@@ -29,6 +29,9 @@ struct TopicSettings: Equatable {
     /// What a partition holds beyond this goes, the oldest first; nil: nothing does.
     var retentionBytes: Int64?
 
+    /// `import.source`; while it is set, only importers may write.
+    var importSource: String?
+
     /// When producers are answered.
     var durability = Durability.synced
 
@@ -112,9 +115,10 @@ struct TopicSettingDefinition: Sendable {
     static func named(_ name: String) -> TopicSettingDefinition? { all.first { $0.name == name } }
 
     /// Sorted by name.
-    static let all = (effective + ofCompression + ofPlacement + withoutEffect).sorted {
-        $0.name < $1.name
-    }
+    static let all = (effective + [importSource] + ofCompression + ofPlacement + withoutEffect)
+        .sorted {
+            $0.name < $1.name
+        }
 
     private static let effective: [TopicSettingDefinition] = [
         TopicSettingDefinition(

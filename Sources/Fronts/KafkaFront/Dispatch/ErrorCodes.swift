@@ -78,6 +78,7 @@ extension BatchFault {
         case .deleteHorizon: "clients cannot set a delete horizon"
         case .producer: "the producer ID, epoch or sequence is invalid"
         case .transaction: "a transactional batch requires a producer ID"
+        case .importedChecksum: "the checksum of an imported batch is wrong"
         }
     }
 }
@@ -113,6 +114,9 @@ extension PartitionRefusal {
         case .transactionEnded: .notEnoughReplicas
         case .coordinatorFenced: .transactionCoordinatorFenced
         case .tooManyProducers, .tooManyTransactions: .throttlingQuotaExceeded
+        case .readOnly: .policyViolation
+        case .importFinished: .producerFenced
+        case .importOutOfOrder: .outOfOrderSequenceNumber
         case .offsetOutOfRange: .offsetOutOfRange
         case .offsetsExhausted: .kafkaStorageError
         }

@@ -106,6 +106,13 @@ final class PartitionAppender: RequestHandler {
     ) throws(ProduceError) {
         guard let bytes = records?.joined else { throw .code(.invalidRecord) }
         let rules = append.topic.settings.produceRules(version: append.version)
+        if ImportEnvelope.isEnvelope(bytes) {
+            let batch = try ImportAdmission.envelope(bytes, for: append.topic.settings)
+            guard !validations.isFull else { throw .code(.kafkaStorageError) }
+            let imported = ProducedBatch(batch: batch, rules: rules, receivedAt: context.wallTime)
+            return validations.append(ValidationQueue.Entry(append: append, produced: imported))
+        }
+        guard append.topic.settings.importSource == nil else { throw .readOnly }
         let produced: ProducedBatch
         do throws(BatchError) {
             let batch = try RecordBatch.produced(bytes, under: rules)
@@ -132,6 +139,11 @@ final class PartitionAppender: RequestHandler {
         let batch = try outcome.mapError { ProduceError.batch($0) }.get()
         context.counters.producedBytes &+= UInt64(produced.batch.bytes.count)
         context.counters.storedRecordBytes += batch.bytes.count
+        // No other control batch passes validation.
+        if batch.header.attributes.isControl {
+            guard let envelope = try? ImportEnvelope(batch) else { throw .code(.invalidRecord) }
+            return append.propose(.importRecords, envelope.command)
+        }
         if batch.header.attributes.isTransactional {
             return try verifier.submit(batch, for: append)
         }

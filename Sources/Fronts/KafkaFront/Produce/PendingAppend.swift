@@ -10,6 +10,7 @@ internal import Telemetry
 /// The reason why a batch was not appended.
 enum ProduceError: Error {
     case code(KafkaErrorCode)
+    case explained(KafkaErrorCode, String)
     case batch(BatchError)
     case notLeader(GroupID)
     case lowDiskSpace(NodeID)
@@ -48,6 +49,9 @@ final class AppendRequest {
         var result = AppendResult(response: ProduceResponse.Partition(index: index, baseOffset: -1))
         switch error {
         case .code(let code): result.response.errorCode = code
+        case .explained(let code, let message):
+            result.response.errorCode = code
+            result.response.errorMessage = message
         case .batch(let error):
             result.response.errorCode = error.code
             result.response.errorMessage = error.sentence
@@ -96,12 +100,13 @@ struct PendingAppend {
     /// Proposes the command that appends the batch, and completes the partition with its outcome.
     func propose(_ kind: CommandKind, _ body: ByteSlice, once durability: Durability = .synced) {
         let byteCount = body.count
-        let waiter = context.waiter { complete($0, byteCount: byteCount) }
+        let waiter = context.waiter { complete($0, kind, byteCount: byteCount) }
         context.shard.propose(kind, body: body, to: group, for: waiter, once: durability)
         context.tracer.didPropose(self, for: waiter)
     }
 
-    private func complete(_ result: CompletionResult, byteCount: Int) {
+    private func complete(_ result: CompletionResult, _ kind: CommandKind, byteCount: Int) {
+        if case .streams(.partition(.failure(.readOnly))) = result { return fail(.readOnly) }
         var response = ProduceResponse.Partition(index: index, baseOffset: -1)
         response.logStartOffset = context.shard.partition(group)?.logStartOffset.number ?? -1
         switch result.partitionResponse {
@@ -109,6 +114,7 @@ struct PendingAppend {
             count(appended, byteCount: byteCount)
             response.baseOffset = appended.baseOffset.number
             if topic.settings.stampsAppendTime { response.logAppendTimeMs = appended.maxTimestamp }
+            if kind == .importRecords { response.baseOffset = appended.lastOffset.next.number }
             if let requiredReplicas { return awaitReplication(on: requiredReplicas, response) }
         case .success: response.errorCode = .unknownServerError
         case .failure(let error): response.errorCode = error.code

@@ -3,6 +3,7 @@ internal import Controller
 internal import KafkaWire
 internal import Model
 internal import Sessions
+internal import Streams
 
 /// One partition's batch in a Produce request.
 struct PartitionAppend: PartitionWork {
@@ -46,8 +47,8 @@ struct ProduceHandler: RequestHandler {
                 byID: call.version >= 13,
                 for: .write
             )
-            let rejection =
-                commonRejection ?? (lookup.isDenied ? .code(.topicAuthorizationFailed) : nil)
+            let isDenied = lookup.isDenied || isImportDenied(topic, lookup, authorizer)
+            let rejection = commonRejection ?? (isDenied ? .code(.topicAuthorizationFailed) : nil)
             let entry = rejection == nil ? lookup.entry : nil
             return topic.partitions.map {
                 let group = entry?.groupID(of: $0.index)
@@ -91,6 +92,19 @@ struct ProduceHandler: RequestHandler {
             )
             context.finish(call, with: nil, closing: error != nil)
         }
+    }
+
+    /// Importing also needs AlterConfigs, which would suffice to make the topic writable.
+    private func isImportDenied(
+        _ topic: ProduceRequest.Topic,
+        _ lookup: Authorizer.Lookup,
+        _ authorizer: Authorizer
+    ) -> Bool {
+        let imports = topic.partitions.contains {
+            ImportEnvelope.isEnvelope($0.records?.joined ?? .empty)
+        }
+        guard imports, let entry = lookup.entry else { return false }
+        return !authorizer.authorize(.alterConfigs, .topic(entry.name))
     }
 
     /// The reason to reject all of the request's batches, if there is one.

@@ -35,17 +35,19 @@ struct ProducedBatch: Sendable {
         var decodedBytes = 0
         for produced in batches where decodedBytes < Limits.bytesPerValidationJob {
             do throws(BatchError) {
-                let batch = try produced.batch.normalized(
-                    under: produced.rules,
-                    now: produced.receivedAt,
-                    decodedBytes: &decodedBytes
-                )
-                outcomes.append(.success(batch))
+                outcomes.append(.success(try produced.normalized(decodedBytes: &decodedBytes)))
             } catch {
                 outcomes.append(.failure(error))
             }
         }
         return outcomes
+    }
+
+    private func normalized(decodedBytes: inout Int) throws(BatchError) -> RecordBatch {
+        if ImportEnvelope.isEnvelope(batch.bytes) {
+            return try ImportEnvelope.normalized(batch, decodedBytes: &decodedBytes)
+        }
+        return try batch.normalized(under: rules, now: receivedAt, decodedBytes: &decodedBytes)
     }
 }
 

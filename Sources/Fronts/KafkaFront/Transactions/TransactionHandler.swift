@@ -109,7 +109,10 @@ struct TransactionHandler: RequestHandler {
         }
         let errors = transaction.topics.flatMap { topic in
             let lookup = authorizer.topic(topic.name, for: .write)
-            return topic.partitions.map { lookup.error(ofPartition: $0) }
+            // The transaction's marker would take an offset in a partition that awaits its import.
+            let readOnly: KafkaErrorCode? =
+                lookup.entry?.settings.importSource == nil ? nil : .policyViolation
+            return topic.partitions.map { lookup.error(ofPartition: $0) ?? readOnly }
         }
         guard
             errors.allSatisfy({

@@ -201,6 +201,7 @@ private enum ReplayStep {
         case .command:
             guard let header = try? CommandHeader(decoding: entry.payload),
                 header.kind == .append || header.kind == .changePartition
+                    || header.kind == .importRecords
             else { return nil }
             self = .command(header)
         case .configuration:

@@ -1,0 +1,61 @@
+internal import Bytes
+internal import Controller
+internal import Groups
+internal import KafkaWire
+internal import Streams
+
+extension TopicSettingDefinition {
+    /// The setting that makes a topic read-only for producers; it needs `FeatureLevel.dataMovement`.
+    static let importSource = TopicSettingDefinition(
+        name: "import.source",
+        kind: .string,
+        initial: "",
+        documentation:
+            "The source from which a mirror or a restore fills the topic. While it is set, producers "
+            + "are rejected; 'martlet mirror promote' removes it.",
+        objection: { _ in nil },
+        apply: { $1.importSource = $0.isEmpty ? nil : $0 }
+    )
+}
+
+extension ProduceError {
+    static let readOnly = ProduceError.explained(
+        .policyViolation,
+        "the topic is a read-only copy that a mirror or a restore is filling: write to its source, "
+            + "or run 'martlet mirror promote'"
+    )
+}
+
+/// The checks of an ``ImportEnvelope`` that run on the partition's shard.
+enum ImportAdmission {
+    /// Returns the envelope if it is intact and meant for this topic; its records are not read.
+    static func envelope(
+        _ bytes: ByteSlice,
+        for settings: TopicSettings
+    ) throws(ProduceError) -> RecordBatch {
+        let batch: RecordBatch
+        do throws(BatchError) {
+            batch = try RecordBatch(bytes)
+        } catch {
+            throw .batch(error)
+        }
+        guard batch.hasSoundChecksum else { throw .batch(.corrupt) }
+        let envelope: ImportEnvelope
+        let command: ImportCommand
+        do throws(DecodeError) {
+            envelope = try ImportEnvelope(batch)
+            command = try ImportCommand(decoding: envelope.command)
+        } catch {
+            throw .explained(.invalidRecord, "invalid import: \(error)")
+        }
+        // A promotion must also work after the setting was removed.
+        guard command != .finish else { return batch }
+        guard let source = settings.importSource else {
+            throw .explained(.producerFenced, "the topic was promoted, or has no import.source")
+        }
+        guard envelope.source == ByteSlice(source) else {
+            throw .explained(.producerFenced, "the topic's import.source names another source")
+        }
+        return batch
+    }
+}
