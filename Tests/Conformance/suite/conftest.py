@@ -10,6 +10,7 @@ import pytest
 
 from harness import Cluster
 from harness.java import Java
+from harness.s3 import S3, WEED
 from harness.tenants import Tenants
 
 CRASH_SIGNALS = {signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGSEGV, signal.SIGTRAP}
@@ -78,6 +79,17 @@ def degraded(make_module_cluster):
 def tenants(make_module_cluster):
     """Like `degraded`, with authentication required and helpers for tenants and their users."""
     return Tenants(make_module_cluster(3, secured=True, start=False)).degrade()
+
+
+@pytest.fixture(scope="module")
+def s3(tmp_path_factory):
+    """An S3 server with TLS and authentication, shared by the tests of a module."""
+    if not WEED:
+        pytest.skip("SeaweedFS is not installed")
+    folder = tmp_path_factory.mktemp("s3")
+    with S3(folder) as server:
+        yield server.wait_ready()
+    shutil.rmtree(folder / "data", ignore_errors=True)
 
 
 @pytest.fixture(scope="session")
