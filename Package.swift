@@ -167,6 +167,7 @@ let modules: [Module] = [
         packages: [deque],
         testUses: ["SystemEnvironment"]
     ),
+    Module(name: "ObjectStorage", layer: .host, uses: ["Bytes", "Digests"], hasTests: false),
     Module(name: "CPosix", layer: .host, isC: true, hasTests: false),
     Module(
         name: "SystemEnvironment",
