@@ -148,7 +148,7 @@ public struct EtcdClient: Sendable {
         _ method: EtcdMethod,
         _ request: Request,
         followedBy second: Request? = nil,
-        _ receive: (Response) throws -> Void
+        _ receive: (Response) async throws -> Void
     ) async throws {
         let (message, second) = (request.encoded, second?.encoded)
         let (answers, continuation) = AsyncStream.makeStream(of: ClientSession.Answer.self)
@@ -167,7 +167,7 @@ public struct EtcdClient: Sendable {
             switch answer {
             case .message(let bytes, let stream):
                 let response: Response = try Self.decode(bytes)
-                try receive(response)
+                try await receive(response)
                 channel.eventLoop.execute { session.value.taken(bytes.count, of: stream) }
             case .failed(let error): throw error
             }

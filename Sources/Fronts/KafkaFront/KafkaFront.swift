@@ -66,6 +66,9 @@ public final class KafkaFront: ProtocolFront {
     public func deliver(_ effects: ShardEffects) {
         context.publishMetadataVersion()
         for note in effects.notes where FrontNoteKind(of: note.bytes) == nil { receive(note) }
+        for note in effects.notes where FrontNoteKind(of: note.bytes) == .commitBarrier {
+            context.coordinators.barrier.receive(note.bytes, from: note.node)
+        }
         for completion in effects.streamCompletions { context.complete(completion) }
         reader.notifySubscribers(of: effects.advancedGroups, dropped: effects.droppedGroups)
         fetches.wake(effects.advancedGroups)

@@ -42,6 +42,8 @@ public final class CoordinatorService {
 
     public var peers: TransactionPeers { TransactionPeers(service: self) }
 
+    public var barrier: CommitBarrier { CommitBarrier(service: self) }
+
     /// The Raft groups of all coordinators; empty until the first Kafka client needs them.
     public var coordinators: [GroupID] {
         refreshMetadata()
@@ -160,6 +162,11 @@ public final class CoordinatorService {
             let fence = activate(id)?.endFence
         else { return false }
         return fence.isStale(end.identity, on: connection, nextConnection: host.nextConnectionID)
+    }
+
+    /// The transaction coordinator of a Raft group, if this node serves it.
+    func transactions(of id: GroupID) -> TransactionCoordinatorRuntime? {
+        coordinators.contains(id) ? activate(id)?.transactions : nil
     }
 
     private func log(_ id: GroupID) -> CoordinatorLog {

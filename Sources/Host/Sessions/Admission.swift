@@ -50,7 +50,8 @@ public struct Admission: Sendable {
         if identity.isAnonymous, requiresAuthentication || tenancy?.requiresAuthentication == true {
             throw .authenticationRequired
         }
-        if identity.tenant != .default, let tenancy, tenancy[identity.tenant]?.isSuspended != false
+        if identity.tenant != .default, let tenancy, tenancy[identity.tenant]?.isSuspended != false,
+            !identity.isBackup
         {
             throw .tenantUnavailable
         }

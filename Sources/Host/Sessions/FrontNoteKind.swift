@@ -20,6 +20,9 @@ public enum FrontNoteKind: UInt8, Sendable {
     /// Kafka connections of another node's in-process clients.
     case tunnel = 0xea
 
+    /// A backup's requests to pause a tenant's transaction commits, and their answers.
+    case commitBarrier = 0xee
+
     public init?(of note: ByteSlice) {
         guard !note.isEmpty else { return nil }
         self.init(rawValue: note[0])

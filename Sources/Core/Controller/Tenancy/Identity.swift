@@ -21,11 +21,23 @@ public struct Identity: Sendable, Hashable {
     /// `user` then has the prefix `default/`, which is how the audit log shows it.
     public var isDelegate = false
 
+    /// Whether the caller is a node's backup or restore job; no login or certificate yields this.
+    ///
+    /// It may do everything in its tenant, even in a suspended one, and quotas do not count it.
+    public var isBackup = false
+
     public static let anonymous = Identity(tenant: .default, user: nil)
 
     public init(tenant: TenantID = .default, user: String?) {
         self.tenant = tenant
         self.user = user
+    }
+
+    /// The identity under which a node backs up or restores a tenant.
+    public static func backup(in tenant: TenantID) -> Identity {
+        var identity = Identity(tenant: tenant, user: "martlet:backup")
+        identity.isBackup = true
+        return identity
     }
 
     public var isAnonymous: Bool { user == nil }

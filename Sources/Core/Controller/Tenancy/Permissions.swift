@@ -41,7 +41,11 @@ public struct Permissions: Sendable {
         }
         allowRules = rules.filter(\.isAllowed)
         denyRules = rules.filter { !$0.isAllowed }
-        if tenant?.isSuspended != false || tenancy.requiresAuthentication && identity.isAnonymous {
+        if identity.isBackup, tenant != nil {
+            standing = .admin
+        } else if tenant?.isSuspended != false
+            || tenancy.requiresAuthentication && identity.isAnonymous
+        {
             standing = .barred
         } else if identity.isDelegate {
             let own = Permissions(of: identity.delegator, from: host, in: tenancy)

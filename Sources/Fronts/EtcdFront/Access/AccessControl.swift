@@ -100,7 +100,7 @@ final class AccessControl {
             let user = caller.identity.user.flatMap { currentUsers[tenant.qualify($0)] }
             guard user?.fingerprint == fingerprint else { return ErrorMapping.invalidToken }
         }
-        return tenant.isSuspended ? ErrorMapping.tenantSuspended : nil
+        return tenant.isSuspended && !caller.identity.isBackup ? ErrorMapping.tenantSuspended : nil
     }
 
     private func refresh() {

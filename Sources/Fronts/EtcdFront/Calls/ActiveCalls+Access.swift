@@ -15,7 +15,7 @@ extension ActiveCalls {
         let (caller, policy) = (call.caller, call.method.policy)
         guard policy != .open else { return nil }
         if call.isProvisional, context.sync.isCatchingUp { return ErrorMapping.noLeader }
-        guard caller.isChecked == context.access.isRequired else {
+        guard caller.isChecked == context.access.isRequired || caller.identity.isBackup else {
             return ErrorMapping.securityChanged
         }
         guard caller.isChecked else { return nil }
@@ -143,7 +143,7 @@ extension ActiveCalls {
     private func isClusterAdmin(_ call: Call) -> Bool {
         let caller = call.caller
         guard caller.identity.tenant == .default else { return false }
-        guard context.access.isRequired else {
+        guard context.access.isRequired || caller.identity.isBackup else {
             let isOpen = context.shard.keyspace(.defaultKeyspace)?.isGuarded == false
             return !caller.isChecked && (isOpen || hasRootRole(call))
         }

@@ -180,7 +180,7 @@ extension ForwardedResponse {
 
 private enum CredentialKind: UInt8 {
     case login = 1
-    case keyspaceToken, certificate, password, bearer
+    case keyspaceToken, certificate, password, bearer, backup
 }
 
 extension ByteReader {
@@ -201,10 +201,11 @@ extension ByteReader {
             case .keyspaceToken: .keyspaceToken
             case .certificate: .certificate
             case .password: .password(fingerprint: value)
-            case .bearer: .bearer(expiresAt: Int64(bitPattern: value))
+            case .bearer, .backup: .bearer(expiresAt: Int64(bitPattern: value))
             }
         let tenant = TenantID(try integer())
-        let identity = Identity(tenant: tenant, user: try optionalBytes()?.text)
+        var identity = Identity(tenant: tenant, user: try optionalBytes()?.text)
+        identity.isBackup = kind == .backup
         return Caller(identity: identity, credential: credential, host: try lengthPrefixed().text)
     }
 }
@@ -220,7 +221,10 @@ extension ByteWriter {
         case .keyspaceToken: kind = .keyspaceToken
         case .certificate: kind = .certificate
         case .password(let fingerprint): (kind, value) = (.password, fingerprint)
-        case .bearer(let expiry): (kind, value) = (.bearer, UInt64(bitPattern: expiry))
+        case .bearer(let expiry):
+            (kind, value) = (
+                caller.identity.isBackup ? .backup : .bearer, UInt64(bitPattern: expiry)
+            )
         }
         byte(kind.rawValue)
         varint(value)

@@ -50,7 +50,7 @@ final class CallResolver {
         guard query.method != .authenticate, context.sync.isTrusted || policy == .open else {
             return nil
         }
-        guard context.access.isRequired else {
+        guard context.access.isRequired || metadata.assertedIdentity?.isBackup == true else {
             let group = try keyspaces.lookUp(query.keyspace)
             return group.map { CallTarget(group: $0, caller: unchecked) }
         }
@@ -126,7 +126,10 @@ final class CallResolver {
         _ metadata: StoredCallMetadata,
         _ completion: @escaping Completion
     ) {
-        guard context.access.isRequired else { return resolveUnchecked(query, completion) }
+        // In an open cluster a keyspace may still have users of its own, whom a backup does not know.
+        guard context.access.isRequired || metadata.assertedIdentity?.isBackup == true else {
+            return resolveUnchecked(query, completion)
+        }
         identifier.identify(metadata, host: query.host) { [unowned self] result in
             switch result {
             case .success(let caller): findKeyspace(query, of: caller, completion)

@@ -115,7 +115,9 @@ struct Login {
 
 extension MetadataImage {
     /// Whether the identity's tenant exists and is not suspended.
-    func isActive(_ identity: Identity) -> Bool { tenancy[identity.tenant]?.isSuspended == false }
+    func isActive(_ identity: Identity) -> Bool {
+        tenancy[identity.tenant].map { !$0.isSuspended || identity.isBackup } ?? false
+    }
 }
 
 extension KafkaSession {

@@ -133,12 +133,30 @@ struct OffsetHandler: RequestHandler {
                     continue
                 }
                 search.find(query, in: replica) {
-                    results.set(.init(index: wanted.index, $0, for: query), at: slot)
+                    let found = ListOffsetsResponse.Partition(index: wanted.index, $0, for: query)
+                    guard call.scope.identity.isBackup else { return results.set(found, at: slot) }
+                    confirm(found, of: replica) { results.set($0, at: slot) }
                 }
             } catch {
                 results.set(.init(index: wanted.index, errorCode: error.code), at: slot)
             }
         }
+    }
+
+    /// Withholds the answer of a replaced leader, whose end offset may lack a transaction's marker.
+    private func confirm(
+        _ found: ListOffsetsResponse.Partition,
+        of replica: LocalReplica,
+        completion: @escaping (ListOffsetsResponse.Partition) -> Void
+    ) {
+        let (group, term) = (replica.group, replica.term)
+        let waiter = context.waiter { result in
+            if case .readable = result, shard.servingTerm(group) == term {
+                return completion(found)
+            }
+            completion(.init(index: found.index, errorCode: .notLeaderOrFollower))
+        }
+        shard.read(group, for: waiter)
     }
 
     private func epochEnd(

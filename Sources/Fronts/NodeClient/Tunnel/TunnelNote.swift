@@ -43,6 +43,7 @@ extension TunnelNote {
 struct TunnelHeader: Equatable {
     private static let isDelegate: UInt8 = 1
     private static let requiresPassword: UInt8 = 2
+    private static let isBackup: UInt8 = 4
 
     var caller: InternalCaller
     var listener: KafkaListener
@@ -51,6 +52,7 @@ struct TunnelHeader: Equatable {
         var writer = ByteWriter()
         writer.byte(
             (caller.identity.isDelegate ? Self.isDelegate : 0)
+                | (caller.identity.isBackup ? Self.isBackup : 0)
                 | (listener.requiresPassword ? Self.requiresPassword : 0)
         )
         writer.integer(caller.identity.tenant.number)
@@ -66,13 +68,14 @@ extension TunnelHeader {
         var reader = ByteReader(bytes)
         let flags = try reader.byte()
         // An unknown flag may restrict the caller, so it cannot be ignored.
-        guard flags & ~(Self.isDelegate | Self.requiresPassword) == 0 else {
+        guard flags & ~(Self.isDelegate | Self.requiresPassword | Self.isBackup) == 0 else {
             throw .malformed("unknown tunnel flags")
         }
         let tenant = TenantID(try reader.integer())
         let user = try reader.lengthPrefixed().text
         var identity = Identity(tenant: tenant, user: user.isEmpty ? nil : user)
         identity.isDelegate = flags & Self.isDelegate != 0
+        identity.isBackup = flags & Self.isBackup != 0
         caller = InternalCaller(identity: identity, host: try reader.lengthPrefixed().text)
         listener = KafkaListener(
             name: try reader.lengthPrefixed().text,

@@ -304,6 +304,13 @@ public final class QuotaEnforcer {
 
     private func resolve(_ identity: Identity) -> Caller {
         if callers.count >= Self.callersMax { forgetCallers() }
+        if identity.isBackup {
+            // A tenant is neither throttled nor billed for its backups.
+            let accounts = [(account: ledger.account(of: identity), quotas: Quotas())]
+            let caller = Caller(identity, Meter(), shedder.load(of: identity.tenant), accounts)
+            callers[identity] = caller
+            return caller
+        }
         let tenant = currentTenancy[identity.tenant]
         var limits = [(Identity(tenant: identity.tenant, user: nil), tenant?.quotas ?? Quotas())]
         if let user = identity.user {

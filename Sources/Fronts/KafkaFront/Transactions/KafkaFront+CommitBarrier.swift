@@ -1,0 +1,6 @@
+public import CoordinatorService
+
+extension KafkaFront {
+    /// The barrier with which a backup pauses transaction commits; only the home shard has one.
+    public var commitBarrier: CommitBarrier { context.coordinators.barrier }
+}
