@@ -35,13 +35,26 @@ public struct NodeClient: Sendable {
         }
     }
 
+    /// Runs `body` with a function that opens connections to this node's etcd front.
+    public func withEtcdConnector<Value>(
+        timeoutSeconds: Int64? = nil,
+        _ body: (@escaping () async throws -> EtcdClient) async throws -> Value
+    ) async throws -> Value {
+        try await withTransport(to: .etcd, timeoutSeconds: timeoutSeconds) { access in
+            try await body { try await EtcdClient.connect(to: [InternalTransport.local], access) }
+        }
+    }
+
     /// Runs `body` with a Kafka client that reaches the other brokers through the peer connections.
-    public func withKafka<Value>(_ body: (KafkaClient) async throws -> Value) async throws -> Value
-    {
+    public func withKafka<Value>(
+        timeoutSeconds: Int64? = nil,
+        _ body: (KafkaClient) async throws -> Value
+    ) async throws -> Value {
         guard let listener = node.kafka else {
             throw KafkaClientError.refused(.listenerNotFound, "this node has no Kafka listener")
         }
-        return try await withTransport(to: .kafka(listener), timeoutSeconds: nil) { access in
+        return try await withTransport(to: .kafka(listener), timeoutSeconds: timeoutSeconds) {
+            access in
             try await KafkaClient.withConnection(to: [InternalTransport.local], access, body)
         }
     }
