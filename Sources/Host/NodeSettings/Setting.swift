@@ -44,6 +44,8 @@ public struct Setting: Sendable, Hashable {
         peerCertificate, peerKey, peerCA, peerVerifyMemberID, kafkaAuth, kafkaSessionLifetime,
         oidcIssuer, oidcAudience, oidcJWKS, oidcRefresh, oidcCA, oidcUserClaim, oidcTenantClaim,
         encryptionKeyFile, vaultAddress, vaultKey, vaultTokenFile, vaultCA,
+        objectStore, objectStoreEndpoint, objectStoreRegion, objectStoreAddressing, objectStoreCA,
+        objectStoreCredentials,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
         heartbeat, electionTimeout, shards, memory, recordMemory, diskReserve, usageInterval,
         metricsMaxNames, metricsPublicNames, logLevel, logFormat, slowRequestThreshold,

@@ -146,7 +146,9 @@ public struct Settings {
     public var rows: [Row] {
         let own = (Setting.all + EtcdSettings.translated).flatMap { setting -> [Row] in
             if let values = layer.values[setting] {
-                return values.map { Row(name: setting.name, value: $0) }
+                return values.map {
+                    Row(name: setting.name, value: ObjectStoreSettings.redacted($0, of: setting))
+                }
             }
             guard Setting.all.contains(setting) else { return [] }
             return [Row(name: setting.name, value: defaultValue(setting))]

@@ -63,6 +63,15 @@ public struct NodeConfiguration: Sendable {
     /// Nil unless the node accepts OIDC tokens.
     public var oidc: OIDCSettings?
 
+    /// The store that `--object-store` names.
+    var sharedObjectStore: ObjectStoreSettings?
+
+    /// The store that `--object-store` names, or else the one in the data directory.
+    public var objectStore: ObjectStoreSettings {
+        sharedObjectStore
+            ?? .embedded(path: "\(dataDirectory)/\(ObjectStoreSettings.embeddedFolder)")
+    }
+
     /// The nodes that joined a cluster that this node founded alone, from `node.json`.
     public var joiners: [PeerEntry] = []
 

@@ -35,6 +35,8 @@ extension Settings {
         node.tlsRestrictions = try TLSRestrictions(self)
         node.adminAPI = try AdminAPISettings(self)
         node.oidc = try OIDCSettings(self)
+        node.sharedObjectStore = try ObjectStoreSettings(.objectStore, in: self)
+        try ObjectStoreSettings.checkS3Settings(self, areUsedBy: [node.sharedObjectStore])
         node.wrappingKey = try wrappingKeySource()
         node.historyRetention = try historyRetention()
         node.progressNanoseconds = try progressNanoseconds()
