@@ -88,6 +88,12 @@ let modules: [Module] = [
         uses: ["Bytes", "KeyspaceModel"],
         testPackages: [protobuf]
     ),
+    Module(
+        name: "KeyspaceWire",
+        layer: .wire,
+        uses: ["Bytes", "Digests", "EtcdWire", "Keyspace", "KeyspaceModel", "Model"],
+        hasTests: false
+    ),
     Module(name: "KafkaWire", layer: .wire, uses: ["Bytes"], testVectors: ["Vectors"]),
     Module(name: "SASLWire", layer: .wire, uses: ["Bytes", "Credentials"]),
     Module(name: "PeerWire", layer: .wire, uses: ["Bytes", "Model", "RaftCore"]),
@@ -160,7 +166,8 @@ let modules: [Module] = [
             "Access", "Bytes", "ControlPlane", "Controller", "Coordinators", "Credentials",
             "Digests", "Environment",
             "EtcdWire",
-            "Journal", "Keyspace", "KeyspaceModel", "KeyspaceService", "Model", "PartitionService",
+            "Journal", "Keyspace", "KeyspaceModel", "KeyspaceService", "KeyspaceWire", "Model",
+            "PartitionService",
             "PeerWire", "RaftCore", "Replication", "Segments",
             "Streams",
         ],
@@ -168,6 +175,13 @@ let modules: [Module] = [
         testUses: ["SystemEnvironment"]
     ),
     Module(name: "ObjectStorage", layer: .host, uses: ["Bytes", "Digests"], hasTests: false),
+    Module(name: "Bcrypt", layer: .host, uses: ["Bytes", "Credentials", "KeyspaceModel"]),
+    Module(
+        name: "EtcdSnapshot",
+        layer: .host,
+        uses: ["Bcrypt", "Bytes", "Digests", "EtcdWire", "KeyspaceModel", "KeyspaceWire"],
+        testUses: ["Keyspace", "Model"]
+    ),
     Module(name: "CPosix", layer: .host, isC: true, hasTests: false),
     Module(
         name: "SystemEnvironment",
@@ -271,8 +285,9 @@ let modules: [Module] = [
         name: "EtcdFront",
         layer: .fronts,
         uses: [
-            "Access", "Bytes", "Controller", "Credentials", "Digests", "Environment", "EtcdWire",
-            "Groups", "HTTP2Wire", "Keyspace", "KeyspaceModel", "Model", "RaftCore", "Sessions",
+            "Access", "Bcrypt", "Bytes", "Controller", "Credentials", "Digests", "Environment",
+            "EtcdWire", "Groups", "HTTP2Wire", "Keyspace", "KeyspaceModel", "Model", "RaftCore",
+            "Sessions",
             "Telemetry", "TraceWire",
         ],
         packages: [deque],
@@ -338,7 +353,7 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "Compression", "Credentials", "EtcdWire", "HTTP2Wire", "KafkaWire",
-            "KeyspaceModel", "Model", "SASLWire", "Sockets", "Streams",
+            "KeyspaceModel", "KeyspaceWire", "Model", "SASLWire", "Sockets", "Streams",
         ],
         packages: [deque, nioCore, nioPosix, nioSSL],
         testPackages: [nioEmbedded]
@@ -379,7 +394,7 @@ let modules: [Module] = [
             "Bytes", "Client", "ClusterMetrics", "Digests", "HTTPFront", "NodeSettings",
             "Controller", "Credentials",
             "Encryption", "Environment",
-            "EtcdFront", "EtcdHTTP", "EtcdWire",
+            "Bcrypt", "EtcdFront", "EtcdHTTP", "EtcdSnapshot", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
@@ -431,7 +446,7 @@ let fuzzed = [
     "ClusterMetrics", "NodeClient", "NodeRuntime", "Sessions",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
-    "TraceWire", "Transport",
+    "EtcdSnapshot", "TraceWire", "Transport",
 ]
 
 /// These modules and all that they use, however indirectly.

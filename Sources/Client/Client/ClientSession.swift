@@ -114,6 +114,7 @@ final class ClientSession: ChannelInboundHandler, ChannelOutboundHandler {
         _ method: EtcdMethod,
         _ message: ByteSlice,
         followedBy second: ByteSlice? = nil,
+        keyspace: String? = nil,
         endsRequest: Bool,
         timeoutNanoseconds: Int64?,
         _ answers: Answers
@@ -122,7 +123,7 @@ final class ClientSession: ChannelInboundHandler, ChannelOutboundHandler {
             return Self.end(answers, .unreachable("the server closed the connection"))
         }
         var request = OutgoingRequest(path: ByteSlice(method.path), authority: authority)
-        request.fields = fields
+        request.fields = keyspace.map { [HeaderField("martlet-keyspace", ByteSlice($0))] } ?? fields
         request.secrets = token.map { [HeaderField("token", $0)] } ?? authorization
         guard let stream = http.startRequest(request) else {
             return Self.end(answers, .unreachable("the server is not accepting new requests"))

@@ -110,10 +110,11 @@ public struct EtcdClient: Sendable {
         }
     }
 
-    /// One request, one answer.
+    /// One request, one answer; `keyspace` overrides the connection's.
     public func call<Request: WireMessage, Response: WireMessage>(
         _ method: EtcdMethod,
-        _ request: Request
+        _ request: Request,
+        keyspace: String? = nil
     ) async throws(ClientError) -> Response {
         let message = request.encoded
         let (answers, continuation) = AsyncStream.makeStream(of: ClientSession.Answer.self)
@@ -123,6 +124,7 @@ public struct EtcdClient: Sendable {
             session.value.start(
                 method,
                 message,
+                keyspace: keyspace,
                 endsRequest: true,
                 timeoutNanoseconds: nanoseconds,
                 continuation

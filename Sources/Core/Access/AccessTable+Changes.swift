@@ -182,14 +182,14 @@ extension Permission {
     }
 
     /// With bytes of its own, as it outlives the request.
-    fileprivate var compacted: Permission {
+    var compacted: Permission {
         Permission(permType: permType, key: key.compacted, rangeEnd: rangeEnd.compacted)
     }
 }
 
 extension UserCredential {
     /// The same.
-    fileprivate var compacted: UserCredential {
+    var compacted: UserCredential {
         UserCredential(
             mechanism: mechanism,
             iterations: iterations,

@@ -43,6 +43,45 @@ extension AccessTable {
     }
 }
 
+// Records from outside the cluster.
+extension AccessTable {
+    public var isWithinLimits: Bool { byteCount <= Limits.bytesMax }
+
+    /// Whether the user `root` has the role `root`, as enabled authentication requires.
+    public var hasRootUser: Bool { user(named: Self.root)?.isRoot == true }
+
+    /// Adds the next record of an imported snapshot, without any key for signing tokens.
+    public mutating func `import`(_ record: AccessRecord) throws(AccessRefusal) {
+        var record = record
+        switch record.record {
+        case .settings(var settings):
+            guard settings.revision <= Limits.importedRevisionMax else { throw .malformed }
+            settings.tokenKey = .empty
+            record.record = .settings(settings)
+        case .user(var user):
+            guard !user.name.isEmpty, user.credential?.isOversized != true else { throw .malformed }
+            user.credential = user.credential?.compacted
+            user.roles.sort()
+            guard zip([""] + user.roles, user.roles).allSatisfy({ $0 < $1 }) else {
+                throw .malformed
+            }
+            record.record = .user(user)
+        case .role(var role):
+            guard role.permissions.count <= Limits.permissionsOfRoleMax else { throw .tooMany }
+            role.permissions = role.permissions.map(\.compacted)
+            record.record = .role(role)
+        case nil: break
+        }
+        try restore(record)
+    }
+}
+
+extension UserCredential {
+    fileprivate var isOversized: Bool {
+        salt.count + storedKey.count + serverKey.count > Limits.credentialBytesMax
+    }
+}
+
 extension AccessTable {
     /// What a hash of the keyspace takes of it, so that nodes see where they differ; nothing if there is
     /// nothing.

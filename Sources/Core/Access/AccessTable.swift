@@ -48,6 +48,14 @@ public struct AccessTable: Sendable, Equatable {
         return place < users.count && users[place].login == login.number ? users[place] : nil
     }
 
+    /// The first of the users' credentials that `convert` accepts.
+    public func firstCredential<Value>(_ convert: (UserCredential) -> Value?) -> Value? {
+        for user in users {
+            if let value = user.credential.flatMap(convert) { return value }
+        }
+        return nil
+    }
+
     /// As etcd lists them: by name.
     public var userNames: [String] { users.map(\.name).sorted() }
 

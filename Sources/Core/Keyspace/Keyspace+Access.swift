@@ -74,6 +74,8 @@ extension Keyspace {
     func authorize(_ command: KeyspaceCommand, by login: Login) throws(KeyspaceError) {
         switch command {
         case .expireLeases, .expireHistory, .advanceTime, .alarm, .leaseKeepAlive: return
+        // A keyspace with users rejects every import, but answers the repeated end of its own.
+        case .importKeyspace: return
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .changeAccess: break
         }
         let permit = try permit(for: login)
@@ -87,7 +89,7 @@ extension Keyspace {
             case .leaseRevoke(let request): try rights.check(LeaseID(request.id))
             case .compact, .changeAccess: try permit.checkAll()
             case .leaseGrant, .expireLeases, .expireHistory, .advanceTime, .alarm,
-                .leaseKeepAlive:
+                .leaseKeepAlive, .importKeyspace:
                 return
             }
         }

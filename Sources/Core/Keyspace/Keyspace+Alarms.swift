@@ -45,6 +45,9 @@ extension Keyspace {
         case .leaseGrant:
             if alarms.isCorrupt { throw .corrupt }
             if alarms.isShortOfSpace { throw .noSpace }
+        case .importKeyspace(let request):
+            if alarms.isCorrupt { throw .corrupt }
+            if alarms.isShortOfSpace, Self.cost(of: request) > 0 { throw .noSpace }
         case .deleteRange, .compact, .expireHistory, .leaseRevoke:
             if alarms.isCorrupt { throw .corrupt }
         case .leaseKeepAlive, .expireLeases, .advanceTime, .alarm, .changeAccess: return

@@ -58,6 +58,10 @@ extension Keyspace {
             digest.gathered.integer(lease.deadline.number)
         }
         access.write(into: &digest.gathered)
+        if case .running(let pending) = importState {
+            digest.gathered.integer(pending.chunkCount)
+            digest.gathered.integer(pending.content.contentHash)
+        }
         history.log.visit(from: nil, to: nil) { _, version in
             if history.keeps(version, compactedAt: compactRevision) { digest.add(version) }
             return true

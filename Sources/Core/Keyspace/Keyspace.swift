@@ -24,6 +24,7 @@ public import Model
 //   Keyspace+Access      who may do what           RequestRights        what each operation takes
 //   KeyHistory           the versions              LeaseTable           the leases
 //   WatchHub             who watches it on this node
+//   Keyspace+Import      filling it from a snapshot
 //
 // The semantics are etcd's (its reference and sources, 3.6); where ours differ, the place says so.
 
@@ -47,6 +48,9 @@ public struct Keyspace: Sendable {
     /// Who may do what.
     public internal(set) var access = AccessTable()
 
+    /// Nil unless an import has begun and was not aborted.
+    public internal(set) var importState: KeyspaceImportState?
+
     var history = KeyHistory()
     var leaseTable = LeaseTable()
 
@@ -61,7 +65,10 @@ public struct Keyspace: Sendable {
     public var keysHeld: Int { history.newest.count }
 
     /// About how much memory all of it takes.
-    public var byteCount: Int { history.byteCount + leaseTable.byteCount }
+    public var byteCount: Int {
+        if case .running(let pending) = importState { return pending.content.byteCount }
+        return history.byteCount + leaseTable.byteCount
+    }
 
     /// Applies a command that the group's log holds, at the time its entry carries, for whoever had
     /// logged in.
@@ -78,6 +85,7 @@ public struct Keyspace: Sendable {
         do throws(KeyspaceError) {
             if access.isEnabled { try authorize(command, by: login) }
             if !alarms.isEmpty { try refuseAlarmed(command) }
+            if isImporting { try rejectDuringImport(command) }
             return .success(try execute(command))
         } catch {
             return .failure(error)
@@ -100,6 +108,7 @@ public struct Keyspace: Sendable {
         case .advanceTime: .none
         case .alarm(let request): .alarm(try alarm(request))
         case .changeAccess(let change): .accessChanged(try changeAccess(change))
+        case .importKeyspace(let request): .imported(try applyImport(request))
         }
     }
 

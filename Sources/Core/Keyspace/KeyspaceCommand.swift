@@ -25,4 +25,7 @@ public enum KeyspaceCommand: Sendable {
 
     /// Users, roles, and whether they count.
     case changeAccess(AccessChange)
+
+    /// One step of filling an untouched keyspace from a snapshot.
+    case importKeyspace(ImportKeyspaceRequest)
 }

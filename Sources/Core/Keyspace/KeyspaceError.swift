@@ -50,4 +50,7 @@ public enum KeyspaceError: Error, Sendable, Equatable {
 
     /// A snapshot's record that no keyspace can have written.
     case malformedSnapshot
+
+    /// An import is in progress, or one of its steps is rejected.
+    case importing(ImportError)
 }

@@ -11,5 +11,6 @@ public enum KeyspaceResponse: Sendable, Equatable {
     case leaseKeepAlive(LeaseKeepAliveResponse)
     case alarm(AlarmResponse)
     case accessChanged(ResponseHeader)
+    case imported(ImportKeyspaceResponse)
     case none
 }

@@ -43,6 +43,10 @@ enum Limits {
     /// overflow within the age of the universe.
     static let snapshotNumberMax: Int64 = 1 << 62
 
+    /// The highest revision and version that an import may bring, so that no later write exceeds
+    /// `snapshotNumberMax`.
+    static let importedNumberMax: Int64 = 1 << 61
+
     /// Changes of one revision: what a position has room for (`PackedPosition`), and far more than
     /// there can be keys in memory.
     static let changesPerRevisionMax: Int64 = 1 << 32

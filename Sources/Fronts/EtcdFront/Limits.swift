@@ -27,6 +27,9 @@ public enum Limits {
     /// How much larger than a request a gRPC message may be, as in etcd.
     static let messageOverheadBytes = 512 * 1024
 
+    /// The leases, users, roles and versions in one chunk of an import, which is applied at once.
+    static let importChunkItemsMax = 8_192
+
     /// Messages of the largest size that one connection may be sending at once.
     static let messagesGatheredMin = 8
 

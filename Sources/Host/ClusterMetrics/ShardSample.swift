@@ -24,6 +24,7 @@ struct ReplicaSample: Sendable {
 
     /// Zero unless the group is a keyspace.
     var keyCount: UInt64 = 0
+    var isImporting = false
 }
 
 extension ReplicaSample {
@@ -41,6 +42,7 @@ extension ReplicaSample {
         } else if let machine = shard.keyspace(group) {
             sizeBytes = UInt64(clamping: machine.keyspace.byteCount)
             keyCount = UInt64(machine.keyspace.keyCount)
+            isImporting = machine.isImporting
         }
     }
 }

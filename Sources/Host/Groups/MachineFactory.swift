@@ -27,6 +27,7 @@ struct MachineFactory {
         catalog.add([.expireHistory], since: .history)
         catalog.add([.largeTxn], since: .lifecycle)
         catalog.add([.importRecords], since: .dataMovement)
+        catalog.add([.importKeyspace], since: .dataMovement)
         catalog.add([.append, .changePartition, .coordinate], since: .streams)
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog

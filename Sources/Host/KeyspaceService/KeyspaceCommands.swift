@@ -32,6 +32,9 @@ extension CommandKind {
 
     /// A `txn` beyond `TxnLimits.standard`, which nodes below feature level 6 would not apply.
     public static let largeTxn = CommandKind(13)
+
+    /// One step of filling an untouched keyspace from a snapshot.
+    public static let importKeyspace = CommandKind(14)
 }
 
 extension KeyspaceCommand {
@@ -51,6 +54,7 @@ extension KeyspaceCommand {
         case .advanceTime: self = .advanceTime
         case .alarm: self = .alarm(try AlarmRequest(decoding: body))
         case .changeAccess: self = .changeAccess(try AccessChange(decoding: body))
+        case .importKeyspace: self = .importKeyspace(try ImportKeyspaceRequest(decoding: body))
         default: throw .malformed("not a keyspace command")
         }
     }

@@ -32,7 +32,8 @@ public struct KeyspaceCounters: Sendable, Equatable {
         case .deleteRange: deletes += 1
         case .leaseRevoke: leasesRevoked += 1
         case .txn, .leaseGrant, .leaseKeepAlive: count(response)
-        case .compact, .expireHistory, .expireLeases, .advanceTime, .alarm, .changeAccess:
+        case .compact, .expireHistory, .expireLeases, .advanceTime, .alarm, .changeAccess,
+            .importKeyspace:
             return
         }
     }
@@ -42,7 +43,9 @@ public struct KeyspaceCounters: Sendable, Equatable {
         case .txn(let response): count(response)
         case .leaseGrant(let response): countLease(seconds: response.ttl)
         case .leaseKeepAlive(let response): if response.ttl > 0 { leasesRenewed += 1 }
-        case .put, .deleteRange, .compaction, .leaseRevoke, .alarm, .accessChanged, .none: return
+        case .put, .deleteRange, .compaction, .leaseRevoke, .alarm, .accessChanged, .imported,
+            .none:
+            return
         }
     }
 

@@ -35,6 +35,9 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
 
     public var hasUsers: Bool { keyspace.access.hasUsers }
 
+    /// Whether an unfinished import makes the keyspace reject reads and writes.
+    public var isImporting: Bool { keyspace.isImporting }
+
     public var time: GroupTime? { keyspace.time }
 
     public func apply(_ committed: CommittedCommand, in replica: Replica) {
@@ -50,7 +53,10 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         }
         hasChanges = true
         let leaseCount = header.kind == .expireLeases ? keyspace.leaseCount : 0
+        let wasImporting = keyspace.isImporting
         let result = keyspace.apply(command, at: header.time, by: header.login)
+        // Watchers catch up with imported history at their own pace, as after a snapshot.
+        if wasImporting, !keyspace.isImporting { watches.reset(to: keyspace) }
         if case .success(let response) = result { counters.count(command, response) }
         if let limit = service.settings.quotaBytes {
             quota.check(keyspace, after: header.kind, limit)

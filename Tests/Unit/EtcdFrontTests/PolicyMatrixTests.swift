@@ -51,7 +51,7 @@ import Testing
             .authDisable, .authStatus, .userAdd, .userGet, .userList, .userDelete,
             .userChangePassword, .userGrantRole, .userRevokeRole, .roleAdd, .roleGet, .roleList,
             .roleDelete, .roleGrantPermission, .roleRevokePermission, .createKeyspace,
-            .createPlacedKeyspace, .setKeyspacePolicy:
+            .createPlacedKeyspace, .setKeyspacePolicy, .importKeyspace:
             owners
         case .dropKeyspace, .setUser, .deleteUser, .describeTenant, .addACLs, .listACLs,
             .removeACLs:

@@ -33,7 +33,7 @@ extension NaiveKeyspace {
         case .put, .leaseGrant: isGrowth = true
         case .txn(let request): isGrowth = (request.success + request.failure).contains(where: puts)
         case .deleteRange, .compact, .expireHistory, .leaseRevoke: break
-        case .leaseKeepAlive, .expireLeases, .advanceTime, .alarm, .changeAccess:
+        case .leaseKeepAlive, .expireLeases, .advanceTime, .alarm, .changeAccess, .importKeyspace:
             isChange = false
         }
         if isChange, isRaised(.corrupt) { throw .corrupt }

@@ -17,6 +17,8 @@ public struct KeyspaceSummary: Sendable, Equatable {
     public var replicas: [UInt64]
     /// Absent if it has none.
     public var policy: KeyspacePolicy?
+    /// Whether an import has begun and not finished, so that the keyspace rejects reads and writes.
+    public var isImporting: Bool
 
     public init(
         name: String = "",
@@ -25,7 +27,8 @@ public struct KeyspaceSummary: Sendable, Equatable {
         revision: Int64 = 0,
         bytes: Int64 = 0,
         replicas: [UInt64] = [],
-        policy: KeyspacePolicy? = nil
+        policy: KeyspacePolicy? = nil,
+        isImporting: Bool = false
     ) {
         self.name = name
         self.group = group
@@ -34,6 +37,7 @@ public struct KeyspaceSummary: Sendable, Equatable {
         self.bytes = bytes
         self.replicas = replicas
         self.policy = policy
+        self.isImporting = isImporting
     }
 }
 

@@ -7,7 +7,7 @@ public import Bytes
 /// Martlet's own service; etcd has users of its own, which these are not. Passwords never go over the
 /// wire: whoever sets one sends what is to be kept of it (RFC 5802).
 public struct UserCredential: Sendable, Equatable {
-    /// 1 is SCRAM-SHA-256, 2 is SCRAM-SHA-512.
+    /// 1 is SCRAM-SHA-256, 2 is SCRAM-SHA-512; 256 is a bcrypt hash in stored_key, imported from etcd.
     public var mechanism: UInt32
     public var iterations: UInt32
     /// These are set, and never told.

@@ -53,6 +53,7 @@ extension EtcdMethod {
             .keyspace(.write)
         case .lock, .campaign, .proclaim, .resign: .keyspace([.read, .write])
         case .snapshot: .keyspace([.read, .alter])
+        case .importKeyspace: .keyspace([.write, .alter])
         case .compact, .defragment, .hash, .hashKV, .moveLeader, .authEnable, .authDisable,
             .authStatus, .userAdd, .userGet, .userList, .userDelete, .userChangePassword,
             .userGrantRole, .userRevokeRole, .roleAdd, .roleGet, .roleList, .roleDelete,
@@ -71,10 +72,16 @@ extension EtcdMethod {
         }
     }
 
+    /// Whether the method administers a keyspace's users and roles.
+    var changesUsers: Bool { family == .auth || self == .importKeyspace }
+
+    /// Whether a cluster admin may select another tenant's keyspace, as `TENANT/KEYSPACE`.
+    var acceptsTenantPrefix: Bool { self == .importKeyspace }
+
     /// The priority of the method's requests under overload; a large range is bulk as well.
     var priority: RequestPriority {
         switch self {
-        case .snapshot, .rangeStream, .hash, .hashKV: .bulk
+        case .snapshot, .rangeStream, .hash, .hashKV, .importKeyspace: .bulk
         case .leaseKeepAlive, .compact: .control
         default:
             switch family {
@@ -97,7 +104,8 @@ extension EtcdMethod {
     /// The byte quota that a request of this size is subject to.
     func transfer(requestBytes: Int) -> Transfer {
         switch self {
-        case .put, .deleteRange, .txn, .lock, .campaign, .proclaim: .write(byteCount: requestBytes)
+        case .put, .deleteRange, .txn, .lock, .campaign, .proclaim, .importKeyspace:
+            .write(byteCount: requestBytes)
         case .range, .rangeStream, .snapshot, .leaseLeases, .leader, .observe: .read
         default: .none
         }

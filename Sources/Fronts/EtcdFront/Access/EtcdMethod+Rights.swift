@@ -25,6 +25,8 @@ extension EtcdMethod {
         case .memberList: .none
         // Refuses each watch by itself: clients log in anew by what it says.
         case .watch: .none
+        // A keyspace that has users rejects every import.
+        case .importKeyspace: .none
         case .range, .rangeStream, .put, .deleteRange, .txn, .leaseGrant, .leaseRevoke,
             .leaseKeepAlive, .leaseTimeToLive, .leaseLeases, .alarm, .status, .userGet, .roleGet,
             .listNodes, .describeUpgrade, .lock, .unlock, .campaign, .proclaim, .leader, .observe,

@@ -28,9 +28,11 @@ extension ActiveCalls {
             case .open, .authenticated: true
             case .keyspace where call.login != .server: true
             // The role root of the default keyspace administers the cluster.
-            case .keyspace where call.group == .defaultKeyspace && call.method.family == .auth:
+            case .keyspace where call.group == .defaultKeyspace && call.method.changesUsers:
                 isClusterAdmin(call)
-            case .keyspace(let needed): grant.rights.isSuperset(of: needed)
+            case .keyspace(let needed):
+                grant.rights.isSuperset(of: needed)
+                    || call.method.acceptsTenantPrefix && isClusterAdmin(call)
             case .tenant: caller.isClusterIdentity || isClusterAdmin(call)
             case .cluster: isClusterAdmin(call)
             }

@@ -58,6 +58,7 @@ final class CallDispatcher {
             .kafkaUsers: KafkaUsersHandler(calls, responses),
             .tenants: tenants, .diagnostics: diagnostics,
             .concurrency: ConcurrencyHandler(calls, recipes),
+            .imports: ImportHandler(calls),
             .health: HealthHandler(calls),
             .reflection: ReflectionHandler(calls),
         ]

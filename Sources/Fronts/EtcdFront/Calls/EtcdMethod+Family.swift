@@ -3,7 +3,7 @@ internal import EtcdWire
 /// The groups of methods that share a handler.
 enum APIFamily {
     case kv, watch, lease, auth, cluster, maintenance, keyspaces, kafkaUsers, concurrency
-    case health, reflection, tenants, diagnostics
+    case health, reflection, tenants, diagnostics, imports
 }
 
 extension EtcdMethod {
@@ -32,6 +32,7 @@ extension EtcdMethod {
             .tenants
         case .lock, .unlock, .campaign, .proclaim, .leader, .observe, .resign: .concurrency
         case .collectReports: .diagnostics
+        case .importKeyspace: .imports
         case .healthCheck, .healthWatch: .health
         case .serverReflectionInfo, .serverReflectionInfoAlpha: .reflection
         }

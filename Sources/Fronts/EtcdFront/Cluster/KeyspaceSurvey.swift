@@ -87,7 +87,8 @@ extension KeyspaceSummary {
             group: record.group.number,
             leader: report.leader?.number ?? 0,
             revision: report.revision,
-            bytes: report.byteCount
+            bytes: report.byteCount,
+            isImporting: report.isImporting
         )
     }
 }

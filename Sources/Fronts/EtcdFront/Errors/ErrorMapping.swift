@@ -28,6 +28,7 @@ enum ErrorMapping {
         case .tooManyAlarms:
             GRPCStatus(.resourceExhausted, "etcdserver: too many alarms, disarm some")
         case .malformedSnapshot: corrupt
+        case .importing(let error): status(of: error)
         case .access(let refusal): status(of: refusal)
         }
     }

@@ -14,6 +14,9 @@ struct KeyspaceReport: Equatable, Sendable {
 
     /// Why the linearizable read failed, if one was asked for and did.
     var readFailure: String?
+
+    /// Encoded only if it is set, which needs feature level 9.
+    var isImporting = false
 }
 
 extension KeyspaceReport {
@@ -24,6 +27,7 @@ extension KeyspaceReport {
         revision = keyspace.revision.number
         byteCount = Int64(keyspace.byteCount)
         alarms = keyspace.alarms.names
+        isImporting = keyspace.isImporting
     }
 
     init(from reader: inout ByteReader) throws(DecodeError) {
@@ -33,6 +37,7 @@ extension KeyspaceReport {
         byteCount = Int64(truncatingIfNeeded: try reader.varint())
         for _ in 0..<(try reader.byte()) { alarms.append(try reader.lengthPrefixed().text) }
         readFailure = try reader.optionalBytes()?.text
+        if !reader.isAtEnd { isImporting = try reader.flag() }
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -41,5 +46,6 @@ extension KeyspaceReport {
         writer.byte(UInt8(alarms.count))
         for name in alarms { writer.lengthPrefixed(ByteSlice(name)) }
         writer.optionalBytes(readFailure.map { ByteSlice($0) })
+        if isImporting { writer.flag(true) }
     }
 }

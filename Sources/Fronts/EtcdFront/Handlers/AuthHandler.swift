@@ -1,4 +1,5 @@
 internal import Access
+internal import Bcrypt
 internal import Bytes
 internal import Controller
 internal import Credentials
@@ -260,8 +261,17 @@ final class AuthHandler: CallHandler {
             }
         let password = ByteSlice(request.password)
         let login = Login(user?.login ?? 0)
+        // Where users were imported from etcd, an unknown user's decoy is one of their bcrypt hashes.
+        let own = user?.credential.flatMap(BcryptHash.init)
+        let decoy = user?.credential == nil ? access.firstCredential(BcryptHash.init) : nil
         calls.offload(call) {
-            .success(credential.accepts(password: password))
+            guard let hash = own ?? decoy else {
+                return .success(credential.accepts(password: password))
+            }
+            guard let isMatch = hash.accepts(password: password) else {
+                return .failure(ErrorMapping.bcryptUnavailable)
+            }
+            return .success(isMatch && own != nil)
         } then: { [unowned self] (isAccepted: Bool) in
             if isAccepted { admit(call, as: login) } else { onMismatch() }
         }

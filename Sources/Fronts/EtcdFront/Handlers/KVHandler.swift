@@ -104,6 +104,7 @@ final class KVHandler: CallHandler {
     private func read(_ call: Call, _ request: RangeRequest) {
         guard let machine = calls.requireMachine(call) else { return }
         do throws(KeyspaceError) {
+            if machine.isImporting { throw .importing(.inProgress) }
             if call.method == .rangeStream { return try stream(call, request, machine.keyspace) }
             machine.counters.ranges &+= 1
             if machine.isGuarded { try machine.keyspace.authorize(request, by: call.login) }
@@ -164,6 +165,7 @@ final class KVHandler: CallHandler {
 
     private func read(_ call: Call, _ request: TxnRequest) {
         guard let keyspace = calls.requireMachine(call)?.keyspace else { return }
+        if keyspace.isImporting { return calls.fail(call, KeyspaceError.importing(.inProgress)) }
         let login = call.login
         let header = calls.header(call, revision: 0)
         let isSlow = keyspace.keysHeld > Limits.keysInTransactionOnLoopMax && request.readsRanges

@@ -19,6 +19,11 @@ struct CallQuery {
 
     /// Whether the metadata is brought up to date before the call is denied by it.
     let refreshesMetadata: Bool
+
+    /// The parts of a keyspace name with a tenant's prefix, if the method accepts one.
+    var qualifiedKeyspace: (tenant: String, local: String)? {
+        method.acceptsTenantPrefix ? keyspace.flatMap(TenantName.split) : nil
+    }
 }
 
 /// The keyspace in which a call executes, and its caller.
@@ -50,6 +55,7 @@ final class CallResolver {
         guard query.method != .authenticate, context.sync.isTrusted || policy == .open else {
             return nil
         }
+        guard query.qualifiedKeyspace == nil else { return nil }
         guard context.access.isRequired || metadata.assertedIdentity?.isBackup == true else {
             let group = try keyspaces.lookUp(query.keyspace)
             return group.map { CallTarget(group: $0, caller: unchecked) }
@@ -116,6 +122,14 @@ final class CallResolver {
     }
 
     private func resolveUnchecked(_ query: CallQuery, _ completion: @escaping Completion) {
+        if let name = query.qualifiedKeyspace {
+            // Everyone is an admin of a cluster that has neither kind of authentication.
+            return context.ask(.home) { front, reply in
+                reply(front.context.shard.keyspace(.defaultKeyspace)?.isGuarded == false)
+            } completion: { [unowned self] (isOpen: Bool) in
+                findKeyspace(name, query, of: Caller(host: query.host), isAdmin: isOpen, completion)
+            }
+        }
         keyspaces.resolve(query.keyspace) { result in
             completion(result.map { CallTarget(group: $0, caller: Caller(host: query.host)) })
         }
@@ -149,12 +163,38 @@ final class CallResolver {
             return deny(query, caller, status, completion)
         }
         guard policy.selectsKeyspace else { return completion(.success(management)) }
+        if let name = query.qualifiedKeyspace {
+            let isAdmin =
+                caller.isClusterIdentity
+                && context.access.tenancy.isClusterAdmin(caller.identity, from: caller.host)
+            return findKeyspace(name, query, of: caller, isAdmin: isAdmin, completion)
+        }
         keyspaces.resolve(query.keyspace, of: caller.identity.tenant) { [unowned self] result in
             switch result {
             case .success(let group): completion(.success(CallTarget(group: group, caller: caller)))
             case .failure(let status) where caller.isClusterIdentity: completion(.failure(status))
             case .failure: deny(query, caller, ErrorMapping.rejection(of: caller), completion)
             }
+        }
+    }
+
+    /// Finds `TENANT/KEYSPACE` for a cluster admin or one of that tenant's identities.
+    private func findKeyspace(
+        _ name: (tenant: String, local: String),
+        _ query: CallQuery,
+        of caller: Caller,
+        isAdmin: Bool,
+        _ completion: @escaping Completion
+    ) {
+        let tenant = context.access.tenancy[name: name.tenant]?.id
+        guard isAdmin || caller.isClusterIdentity && tenant == caller.identity.tenant else {
+            return deny(query, caller, ErrorMapping.permissionDenied, completion)
+        }
+        guard let tenant else {
+            return completion(.failure(ErrorMapping.unknown(keyspace: "\(name.tenant)/…")))
+        }
+        keyspaces.resolve(name.local, of: tenant) { result in
+            completion(result.map { CallTarget(group: $0, caller: caller) })
         }
     }
 

@@ -10,11 +10,13 @@ struct KeyspaceSection {
     private struct Gauges {
         var size: (bytes: UInt64, keys: UInt64)?
         var health = HealthCounts()
+        var importCount: UInt64 = 0
 
         mutating func add(_ state: GroupHealth) {
             health.add(state)
             guard let leader = state.leader else { return }
             size = ((size?.bytes ?? 0) + leader.sizeBytes, (size?.keys ?? 0) + leader.keyCount)
+            if leader.isImporting { importCount += 1 }
         }
     }
 
@@ -74,6 +76,7 @@ struct KeyspaceSection {
             builder[.keyspaceSize].add(labels, size.bytes)
             builder[.keyspaceKeys].add(labels, size.keys)
         }
+        if gauges.importCount > 0 { builder[.keyspaceImporting].add(labels, gauges.importCount) }
         builder[.keyspaceUnderReplicated].add(labels, gauges.health.underReplicated)
         builder[.keyspaceOffline].add(labels, gauges.health.offline)
     }

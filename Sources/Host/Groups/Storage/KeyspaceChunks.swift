@@ -3,6 +3,7 @@ internal import Bytes
 internal import EtcdWire
 internal import Keyspace
 internal import KeyspaceModel
+internal import KeyspaceWire
 internal import Model
 
 /// A keyspace as the chunks of its snapshot, one after the other, made from a copy.
@@ -11,6 +12,7 @@ internal import Model
 /// whoever reads it must hold it in memory.
 struct KeyspaceChunks: Sendable {
     private let keyspace: Keyspace
+    private let importState: KeyspaceImportState?
     private let alarms: [AlarmMember]
     private var access: ArraySlice<AccessRecord>
     private var leases: ArraySlice<LeaseRecord>
@@ -22,6 +24,7 @@ struct KeyspaceChunks: Sendable {
         case access
         case leases
         case records(SnapshotCursor)
+        case importState
         case end
     }
 
@@ -29,6 +32,7 @@ struct KeyspaceChunks: Sendable {
     /// signs tokens.
     init(_ keyspace: Keyspace, forThisCluster: Bool) {
         self.keyspace = keyspace
+        importState = forThisCluster ? keyspace.importState : nil
         alarms = forThisCluster ? keyspace.alarms.members : []
         access = keyspace.access.records(withTokenKey: forThisCluster)[...]
         leases = keyspace.leaseRecords[...]
@@ -71,8 +75,25 @@ struct KeyspaceChunks: Sendable {
             )
             chunk.byte(SnapshotChunkKind.keyspaceRecords.rawValue)
             for record in records { KeyspaceCodec.encode(record, into: &chunk) }
-            stage = next.map { .records($0) } ?? .end
+            stage = next.map { .records($0) } ?? .importState
+        case .importState: return takeImportState()
         case .end: return nil
+        }
+        return chunk.slice
+    }
+
+    /// The chunks of a running import's content follow this one.
+    private mutating func takeImportState() -> ByteSlice? {
+        stage = .end
+        var chunk = ByteWriter()
+        chunk.byte(SnapshotChunkKind.keyspaceImport.rawValue)
+        switch importState {
+        case nil: return nil
+        case .finished(let id): chunk.integer(id)
+        case .running(let pending):
+            chunk.integer(pending.id)
+            chunk.integer(pending.chunkCount)
+            self = KeyspaceChunks(pending.content, forThisCluster: false)
         }
         return chunk.slice
     }
@@ -108,13 +129,29 @@ enum SnapshotChunkKind: UInt8 {
     /// Users and roles of a keyspace; only where there are any.
     case keyspaceAccess = 9
 
+    /// The ID of a keyspace's last import; if it is running, also its number of chunks, and then all
+    /// further chunks are its content.
+    case keyspaceImport = 0x20
+
     /// The chunks of an `EncodedSnapshot`, after an empty one that marks the type.
     case encoded = 0x40
 }
 
 /// A keyspace that is put together again from its chunks.
 struct KeyspaceAssembler {
-    private(set) var keyspace: Keyspace?
+    /// The keyspace that the chunks are added to.
+    private var current: Keyspace?
+
+    /// Set once `current` is the content of an import into `target`.
+    private var runningImport: (target: Keyspace, id: UInt64, chunkCount: UInt64)?
+
+    var keyspace: Keyspace? {
+        guard let runningImport, let current else { return current }
+        var target = runningImport.target
+        let (_, id, chunkCount) = runningImport
+        target.restore(.running(PendingImport(id: id, chunkCount: chunkCount, content: current)))
+        return target
+    }
 
     /// Takes the next chunk, whose kind has been read.
     mutating func receive(
@@ -125,8 +162,8 @@ struct KeyspaceAssembler {
         case .controlImage, .partition, .coordinator, .partitionSegments, .encoded:
             throw .malformed("unexpected chunk kind in a keyspace snapshot")
         case .keyspaceHeader:
-            guard keyspace == nil else { throw .malformed("duplicate header") }
-            keyspace = try KeyspaceCodec.keyspace(from: &reader)
+            guard current == nil else { throw .malformed("duplicate header") }
+            current = try Self.keyspace(from: &reader)
             guard reader.isAtEnd else { throw .malformed("trailing bytes after the header") }
         case .keyspaceRecords:
             var records: [SnapshotRecord] = []
@@ -148,18 +185,42 @@ struct KeyspaceAssembler {
         case .keyspaceLeases:
             let leases = try KeyspaceCodec.leases(from: &reader)
             try change { (keyspace) throws(KeyspaceError) in try keyspace.restore(leases) }
+        case .keyspaceImport:
+            guard runningImport == nil, let target = current else {
+                throw .malformed("misplaced import state")
+            }
+            let id = try reader.integer(UInt64.self)
+            if reader.isAtEnd {
+                current?.restore(.finished(id: id))
+            } else {
+                runningImport = (target, id, try reader.integer())
+                current = nil
+            }
+        }
+    }
+
+    private static func keyspace(from reader: inout ByteReader) throws(DecodeError) -> Keyspace {
+        let header = try KeyspaceCodec.header(from: &reader)
+        guard (0...ReplicationLimits.groupTimeMax).contains(header.time.number) else {
+            throw .malformed("keyspace time \(header.time) is out of range")
+        }
+        let leases = try KeyspaceCodec.leases(from: &reader)
+        do throws(KeyspaceError) {
+            return try Keyspace(header: header, leases: leases)
+        } catch {
+            throw .malformed("invalid keyspace header: \(error)")
         }
     }
 
     private mutating func change(
         _ body: (inout Keyspace) throws(KeyspaceError) -> Void
     ) throws(DecodeError) {
-        guard var taken = keyspace.take() else { throw .malformed("chunk before the header") }
+        guard var taken = current.take() else { throw .malformed("chunk before the header") }
         do throws(KeyspaceError) {
             try body(&taken)
         } catch {
             throw .malformed("\(error)")
         }
-        keyspace = taken
+        current = taken
     }
 }

@@ -1,37 +1,7 @@
 public import Bytes
 internal import Digests
 public import Keyspace
-
-// A keyspace in a file of its own: what `Maintenance.Snapshot` streams, and `martlet snapshot
-// restore` reads.
-//
-//     head     MRTLKEYS · format: UInt32 · zero: UInt32
-//     chunk    length: UInt32 · bytes, as in the chunks of a snapshot file
-//     end      0xffffffff: UInt32, then zeros up to a multiple of 512
-//     digest   SHA-256 of all before: 32 bytes
-//
-// Little-endian. It is no bbolt file, but has that file's outer shape, as etcdctl keeps what it is
-// sent only if the length is 32 above a multiple of 512. Alarms are left out: they are of members
-// that will not be those of the cluster into which the file is restored. So is the key that signs
-// tokens: whoever has a copy is not to be let in by it.
-
-enum KeyspaceFile {
-    static let magic: ByteSlice = "MRTLKEYS"
-    static let format: UInt32 = 1
-    static let headByteCount = 16
-    static let endSign = UInt32.max
-
-    /// Before the digest, the length is a multiple of it.
-    static let alignment = 512
-
-    static var head: ByteSlice {
-        var writer = ByteWriter(capacity: headByteCount)
-        writer.slice(magic)
-        writer.integer(format)
-        writer.integer(UInt32(0))
-        return writer.slice
-    }
-}
+internal import KeyspaceWire
 
 /// A keyspace as the bytes of its file, made block by block from a copy.
 ///

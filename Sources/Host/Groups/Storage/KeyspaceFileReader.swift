@@ -1,26 +1,7 @@
 public import Bytes
 internal import Digests
 public import Keyspace
-
-/// Why a file is not restored.
-public enum KeyspaceFileError: Error, Sendable, Equatable {
-    /// It ends before it could say anything.
-    case tooShort
-
-    /// The file of etcd's own snapshots, which only etcd's tools read.
-    case boltFile
-
-    /// Neither that nor one of ours.
-    case foreign
-
-    case newerFormat(found: UInt32, supported: UInt32)
-
-    /// Some of its bytes are not those that were saved.
-    case damaged
-
-    /// The bytes are those that were saved, and make no keyspace.
-    case malformed(String)
-}
+public import KeyspaceWire
 
 /// Reads a keyspace's file back: first all of it for its digest, then chunk by chunk.
 public struct KeyspaceFileReader {
@@ -38,7 +19,7 @@ public struct KeyspaceFileReader {
     public init(byteCount: Int, read: @escaping Read) throws(KeyspaceFileError) {
         self.byteCount = byteCount
         self.read = read
-        try Self.checkHead(read(0, KeyspaceFile.headByteCount + 4))
+        try KeyspaceFile.checkHead(read(0, KeyspaceFile.headByteCount + 4))
         let end = byteCount - SHA256.byteCount
         guard end > KeyspaceFile.headByteCount else { throw .tooShort }
         digest = read(end, SHA256.byteCount)
@@ -53,27 +34,13 @@ public struct KeyspaceFileReader {
         guard hash.digest == digest else { throw .damaged }
     }
 
-    private static func checkHead(_ bytes: ByteSlice) throws(KeyspaceFileError) {
-        guard bytes.count >= KeyspaceFile.headByteCount else { throw .tooShort }
-        guard bytes[0..<8] == KeyspaceFile.magic else {
-            // bbolt's first page: its head of 16 bytes, then the magic number.
-            let bolt = ByteSlice([0xed, 0xda, 0x0c, 0xed])
-            throw bytes.count >= 20 && bytes[16..<20] == bolt ? .boltFile : .foreign
-        }
-        var reader = ByteReader(bytes[8..<bytes.count])
-        let format = (try? reader.integer(UInt32.self)) ?? 0
-        guard format <= KeyspaceFile.format else {
-            throw .newerFormat(found: format, supported: KeyspaceFile.format)
-        }
-    }
-
     public mutating func keyspace() throws(KeyspaceFileError) -> Keyspace {
         var assembler = KeyspaceAssembler()
         while let chunk = try chunk() {
             do throws(DecodeError) {
                 var reader = ByteReader(chunk)
                 let number = try reader.byte()
-                guard let kind = SnapshotChunkKind(rawValue: number) else {
+                guard let kind = SnapshotChunkKind(rawValue: number), kind != .keyspaceImport else {
                     throw .malformed("unknown chunk kind \(number)")
                 }
                 try assembler.receive(kind, &reader)

@@ -3,7 +3,8 @@ extension Metric {
     public static var keyspaces: [Metric] {
         [
             keyspaceReads, keyspaceWrites, keyspaceBytesIn, keyspaceBytesOut, keyspaceFailures,
-            keyspaceLatency, keyspaceSize, keyspaceKeys, keyspaceUnderReplicated, keyspaceOffline,
+            keyspaceLatency, keyspaceSize, keyspaceKeys, keyspaceImporting,
+            keyspaceUnderReplicated, keyspaceOffline,
         ]
     }
 
@@ -62,6 +63,12 @@ extension Metric {
         .gauge,
         labels: ["tenant", "keyspace"],
         "Current number of keys."
+    )
+    public static let keyspaceImporting = Metric(
+        "martlet_keyspace_importing",
+        .gauge,
+        labels: ["tenant", "keyspace"],
+        "1 while the keyspace has an unfinished import; absent otherwise."
     )
     public static let keyspaceUnderReplicated = Metric(
         "martlet_keyspace_under_replicated",

@@ -1,5 +1,6 @@
 import NodeSettings
 import Bytes
+import Digests
 import Encryption
 import Environment
 import Groups
@@ -12,55 +13,26 @@ import SystemEnvironment
 /// The verified content of a snapshot file.
 struct SavedKeyspace {
     let keyspace: Keyspace
-    let byteCount: Int
 
-    /// The file's digest, which identifies its content.
+    /// Identifies the content, so that nodes which were restored differently cannot form a cluster.
     let origin: String
 
-    static func read(_ path: String) throws(CLIError) -> SavedKeyspace {
-        let location = FilePath(path)
-        let disk = SystemDisk(root: location.directory)
-        let file: FileID
-        let size: Int
-        do throws(DiskError) {
-            file = try disk.open(location.name, .read)
-            size = try disk.size(of: file)
-        } catch {
-            throw CLIError(failure: "cannot read \(path)", cause: "\(error)", fix: "ls -l \(path)")
+    /// Reads the file, and raises its revision by `revisionBump` unless that is 0.
+    init(_ file: SnapshotFile, revisionBump: Int64 = 0) throws(CLIError) {
+        var keyspace = try file.keyspace()
+        var digest = file.digest
+        if revisionBump != 0 {
+            guard (try? keyspace.bumpRevision(by: revisionBump)) != nil else {
+                throw CLIError(
+                    failure: "cannot raise revision \(keyspace.revision) by \(revisionBump)",
+                    cause: "the result would exceed 2^61",
+                    fix: "use a smaller --bump-revision"
+                )
+            }
+            digest = SHA256.of(ByteSlice(digest.array + Array("+\(revisionBump)".utf8)))
         }
-        defer { disk.close(file) }
-        do throws(KeyspaceFileError) {
-            // A failed read looks like a truncated file, which the reader rejects.
-            var reader = try KeyspaceFileReader(byteCount: size) { offset, count in
-                ByteSlice((try? disk.read(file, at: offset, count: count)) ?? [])
-            }
-            let keyspace = try reader.keyspace()
-            let origin = reader.digest.array.map { TerminalText.hex($0, digits: 2) }.joined()
-            return SavedKeyspace(keyspace: keyspace, byteCount: size, origin: origin)
-        } catch {
-            throw invalid(error, path)
-        }
-    }
-
-    private static func invalid(_ error: KeyspaceFileError, _ path: String) -> CLIError {
-        let cause =
-            switch error {
-            case .tooShort: "the file is too short; it may be truncated"
-            case .boltFile: "it is a bbolt file, saved from etcd itself"
-            case .foreign: "it was not saved by Martlet"
-            case .newerFormat(let found, let supported):
-                "it has format \(found); this version reads up to \(supported)"
-            case .damaged: "its SHA-256 digest does not match: the file is corrupt or truncated"
-            case .malformed(let reason): "its content is malformed: \(reason)"
-            }
-        let fix =
-            switch error {
-            case .boltFile: "start etcd on it, and copy the keys: etcdctl make-mirror"
-            case .newerFormat: "use the version that saved it"
-            case .tooShort, .foreign, .damaged, .malformed:
-                "use another copy, or save a new one: martlet snapshot save FILE"
-            }
-        return CLIError(failure: "\(path) is not a usable snapshot", cause: cause, fix: fix)
+        self.keyspace = keyspace
+        origin = digest.array.map { TerminalText.hex($0, digits: 2) }.joined()
     }
 
     /// Creates the data directory of a node that starts with this keyspace.

@@ -86,6 +86,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
     case removeACLs
     case setQuotas
     case collectReports
+    case importKeyspace
 
     /// The services whose methods these are.
     public static let services = [
@@ -105,6 +106,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         "martlet.v1.Nodes",
         "martlet.v1.Tenants",
         "martlet.v1.Diagnostics",
+        "martlet.v1.Imports",
     ]
 
     /// The `:path` of its requests.
@@ -195,6 +197,7 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         case .removeACLs: "/martlet.v1.Tenants/RemoveACLs"
         case .setQuotas: "/martlet.v1.Tenants/SetQuotas"
         case .collectReports: "/martlet.v1.Diagnostics/CollectReports"
+        case .importKeyspace: "/martlet.v1.Imports/ImportKeyspace"
         }
     }
 

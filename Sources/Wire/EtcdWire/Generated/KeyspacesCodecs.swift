@@ -21,6 +21,7 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
             case 48: try reader.read(&replicas)
             case 50: try reader.readPacked(&replicas)
             case 58: try reader.read(&policy)
+            case 64: try reader.read(&isImporting)
             default: try reader.skip(tag)
             }
         }
@@ -35,6 +36,7 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
         length += WireLength.field(1, bytes)
         length += WireLength.field(1, replicas)
         length += WireLength.field(1, policy)
+        length += WireLength.field(1, isImporting)
         return length
     }
 
@@ -46,6 +48,7 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
         writer.field(40, bytes)
         writer.field(48, replicas)
         writer.field(58, policy)
+        writer.field(64, isImporting)
     }
 }
 

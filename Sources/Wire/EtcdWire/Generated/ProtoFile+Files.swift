@@ -556,38 +556,39 @@ extension ProtoFile {
                 SetKeyspacePolicyResponse
                 """,
             content: """
-                \n\u{f}keyspaces.proto\u{12}\nmartlet.v1\"\u{9d}\u{1}\n\u{f}KeyspaceSummary\
+                \n\u{f}keyspaces.proto\u{12}\nmartlet.v1\"\u{b3}\u{1}\n\u{f}KeyspaceSummary\
                 \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}group\
                 \u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{e}\n\u{6}leader\u{18}\u{3}\u{20}\u{1}(\
                 \u{4}\u{12}\u{10}\n\u{8}revision\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{d}\n\
                 \u{5}bytes\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{10}\n\u{8}replicas\u{18}\u{6}\
                 \u{20}\u{3}(\u{4}\u{12}*\n\u{6}policy\u{18}\u{7}\u{20}\u{1}(\u{b}2\u{1a}.mar\
-                tlet.v1.KeyspacePolicy\"J\n\u{e}KeyspacePolicy\u{12}\u{10}\n\u{8}replicas\
-                \u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}regions\u{18}\u{2}\u{20}\u{3}(\
-                \u{9}\u{12}\u{15}\n\u{d}leader_region\u{18}\u{3}\u{20}\u{1}(\u{9}\"%\n\u{15}\
-                CreateKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"G\n\
-                \u{16}CreateKeyspaceResponse\u{12}-\n\u{8}keyspace\u{18}\u{1}\u{20}\u{1}(\
-                \u{b}2\u{1b}.martlet.v1.KeyspaceSummary\"\u{16}\n\u{14}ListKeyspacesRequest\
-                \"G\n\u{15}ListKeyspacesResponse\u{12}.\n\u{9}keyspaces\u{18}\u{1}\u{20}\
-                \u{3}(\u{b}2\u{1b}.martlet.v1.KeyspaceSummary\"#\n\u{13}DropKeyspaceRequest\
-                \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"\u{16}\n\u{14}DropKeyspa\
-                ceResponse\"W\n\u{1b}CreatePlacedKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\
-                \u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}2\
-                \u{1a}.martlet.v1.KeyspacePolicy\"\u{9a}\u{1}\n\u{18}SetKeyspacePolicyReques\
-                t\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}policy\
-                \u{18}\u{2}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy\u{12}\u{14}\n\
-                \u{c}set_replicas\u{18}\u{3}\u{20}\u{1}(\u{8}\u{12}\u{13}\n\u{b}set_regions\
-                \u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\u{19}\n\u{11}set_leader_region\u{18}\u{5}\
-                \u{20}\u{1}(\u{8}\"G\n\u{19}SetKeyspacePolicyResponse\u{12}*\n\u{6}policy\
-                \u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy2\u{d4}\u{3}\n\
-                \u{9}Keyspaces\u{12}W\n\u{e}CreateKeyspace\u{12}!.martlet.v1.CreateKeyspaceR\
-                equest\u{1a}\".martlet.v1.CreateKeyspaceResponse\u{12}T\n\u{d}ListKeyspaces\
-                \u{12}\u{20}.martlet.v1.ListKeyspacesRequest\u{1a}!.martlet.v1.ListKeyspaces\
-                Response\u{12}Q\n\u{c}DropKeyspace\u{12}\u{1f}.martlet.v1.DropKeyspaceReques\
-                t\u{1a}\u{20}.martlet.v1.DropKeyspaceResponse\u{12}c\n\u{14}CreatePlacedKeys\
-                pace\u{12}'.martlet.v1.CreatePlacedKeyspaceRequest\u{1a}\".martlet.v1.Create\
-                KeyspaceResponse\u{12}`\n\u{11}SetKeyspacePolicy\u{12}$.martlet.v1.SetKeyspa\
-                cePolicyRequest\u{1a}%.martlet.v1.SetKeyspacePolicyResponseb\u{6}proto3
+                tlet.v1.KeyspacePolicy\u{12}\u{14}\n\u{c}is_importing\u{18}\u{8}\u{20}\u{1}(\
+                \u{8}\"J\n\u{e}KeyspacePolicy\u{12}\u{10}\n\u{8}replicas\u{18}\u{1}\u{20}\
+                \u{1}(\u{3}\u{12}\u{f}\n\u{7}regions\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\u{15}\
+                \n\u{d}leader_region\u{18}\u{3}\u{20}\u{1}(\u{9}\"%\n\u{15}CreateKeyspaceReq\
+                uest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"G\n\u{16}CreateKeysp\
+                aceResponse\u{12}-\n\u{8}keyspace\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1b}.martlet\
+                .v1.KeyspaceSummary\"\u{16}\n\u{14}ListKeyspacesRequest\"G\n\u{15}ListKeyspa\
+                cesResponse\u{12}.\n\u{9}keyspaces\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{1b}.martle\
+                t.v1.KeyspaceSummary\"#\n\u{13}DropKeyspaceRequest\u{12}\u{c}\n\u{4}name\
+                \u{18}\u{1}\u{20}\u{1}(\u{9}\"\u{16}\n\u{14}DropKeyspaceResponse\"W\n\u{1b}C\
+                reatePlacedKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\
+                \u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspaceP\
+                olicy\"\u{9a}\u{1}\n\u{18}SetKeyspacePolicyRequest\u{12}\u{c}\n\u{4}name\
+                \u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}\
+                2\u{1a}.martlet.v1.KeyspacePolicy\u{12}\u{14}\n\u{c}set_replicas\u{18}\u{3}\
+                \u{20}\u{1}(\u{8}\u{12}\u{13}\n\u{b}set_regions\u{18}\u{4}\u{20}\u{1}(\u{8}\
+                \u{12}\u{19}\n\u{11}set_leader_region\u{18}\u{5}\u{20}\u{1}(\u{8}\"G\n\u{19}\
+                SetKeyspacePolicyResponse\u{12}*\n\u{6}policy\u{18}\u{1}\u{20}\u{1}(\u{b}2\
+                \u{1a}.martlet.v1.KeyspacePolicy2\u{d4}\u{3}\n\u{9}Keyspaces\u{12}W\n\u{e}Cr\
+                eateKeyspace\u{12}!.martlet.v1.CreateKeyspaceRequest\u{1a}\".martlet.v1.Crea\
+                teKeyspaceResponse\u{12}T\n\u{d}ListKeyspaces\u{12}\u{20}.martlet.v1.ListKey\
+                spacesRequest\u{1a}!.martlet.v1.ListKeyspacesResponse\u{12}Q\n\u{c}DropKeysp\
+                ace\u{12}\u{1f}.martlet.v1.DropKeyspaceRequest\u{1a}\u{20}.martlet.v1.DropKe\
+                yspaceResponse\u{12}c\n\u{14}CreatePlacedKeyspace\u{12}'.martlet.v1.CreatePl\
+                acedKeyspaceRequest\u{1a}\".martlet.v1.CreateKeyspaceResponse\u{12}`\n\u{11}\
+                SetKeyspacePolicy\u{12}$.martlet.v1.SetKeyspacePolicyRequest\u{1a}%.martlet.\
+                v1.SetKeyspacePolicyResponseb\u{6}proto3
                 """
         ),
         ProtoFile(
@@ -877,6 +878,51 @@ extension ProtoFile {
                 \u{b}2\u{18}.martlet.v1.MemberReport2f\n\u{b}Diagnostics\u{12}W\n\u{e}Collec\
                 tReports\u{12}!.martlet.v1.CollectReportsRequest\u{1a}\".martlet.v1.CollectR\
                 eportsResponseb\u{6}proto3
+                """
+        ),
+        ProtoFile(
+            name: "imports.proto",
+            package: "martlet.v1",
+            imports: ["access.proto", "auth.proto"],
+            symbols: """
+                Imports Imports.ImportKeyspace ImportKeyspaceRequest ImportKeyspaceResponse \
+                ImportBegin ImportChunk ImportFinish ImportAbort ImportedLease \
+                ImportedVersion StoredEtcdUser
+                """,
+            content: """
+                \n\u{d}imports.proto\u{12}\nmartlet.v1\u{1a}\u{c}access.proto\u{1a}\nauth.pr\
+                oto\"\u{d5}\u{1}\n\u{15}ImportKeyspaceRequest\u{12}\n\n\u{2}id\u{18}\u{1}\
+                \u{20}\u{1}(\u{4}\u{12}(\n\u{5}begin\u{18}\u{2}\u{20}\u{1}(\u{b}2\u{17}.mart\
+                let.v1.ImportBeginH\u{0}\u{12}(\n\u{5}chunk\u{18}\u{3}\u{20}\u{1}(\u{b}2\
+                \u{17}.martlet.v1.ImportChunkH\u{0}\u{12}*\n\u{6}finish\u{18}\u{4}\u{20}\
+                \u{1}(\u{b}2\u{18}.martlet.v1.ImportFinishH\u{0}\u{12}(\n\u{5}abort\u{18}\
+                \u{5}\u{20}\u{1}(\u{b}2\u{17}.martlet.v1.ImportAbortH\u{0}B\u{6}\n\u{4}step\
+                \"l\n\u{16}ImportKeyspaceResponse\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\
+                \u{20}\u{1}(\u{3}\u{12}\u{18}\n\u{10}compact_revision\u{18}\u{2}\u{20}\u{1}(\
+                \u{3}\u{12}\u{11}\n\u{9}key_count\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{13}\n\
+                \u{b}lease_count\u{18}\u{4}\u{20}\u{1}(\u{3}\"9\n\u{b}ImportBegin\u{12}\
+                \u{10}\n\u{8}revision\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{18}\n\u{10}compact\
+                _revision\u{18}\u{2}\u{20}\u{1}(\u{3}\"\u{a3}\u{1}\n\u{b}ImportChunk\u{12}\
+                \u{10}\n\u{8}sequence\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12})\n\u{6}leases\u{18}\
+                \u{2}\u{20}\u{3}(\u{b}2\u{19}.martlet.v1.ImportedLease\u{12}(\n\u{6}access\
+                \u{18}\u{3}\u{20}\u{3}(\u{b}2\u{18}.martlet.v1.AccessRecord\u{12}-\n\u{8}ver\
+                sions\u{18}\u{4}\u{20}\u{3}(\u{b}2\u{1b}.martlet.v1.ImportedVersion\":\n\
+                \u{c}ImportFinish\u{12}\u{13}\n\u{b}chunk_count\u{18}\u{1}\u{20}\u{1}(\u{4}\
+                \u{12}\u{15}\n\u{d}revision_bump\u{18}\u{2}\u{20}\u{1}(\u{3}\"\u{d}\n\u{b}Im\
+                portAbort\"(\n\u{d}ImportedLease\u{12}\n\n\u{2}id\u{18}\u{1}\u{20}\u{1}(\
+                \u{3}\u{12}\u{b}\n\u{3}ttl\u{18}\u{2}\u{20}\u{1}(\u{3}\"\u{9b}\u{1}\n\u{f}Im\
+                portedVersion\u{12}\u{10}\n\u{8}revision\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\
+                \u{b}\n\u{3}sub\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{b}\n\u{3}key\u{18}\u{3}\
+                \u{20}\u{1}(\u{c}\u{12}\u{14}\n\u{c}is_tombstone\u{18}\u{4}\u{20}\u{1}(\u{8}\
+                \u{12}\u{d}\n\u{5}value\u{18}\u{5}\u{20}\u{1}(\u{c}\u{12}\u{17}\n\u{f}create\
+                _revision\u{18}\u{6}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}version\u{18}\u{7}\
+                \u{20}\u{1}(\u{3}\u{12}\u{d}\n\u{5}lease\u{18}\u{8}\u{20}\u{1}(\u{3}\"h\n\
+                \u{e}StoredEtcdUser\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\
+                \u{10}\n\u{8}password\u{18}\u{2}\u{20}\u{1}(\u{c}\u{12}\u{d}\n\u{5}roles\
+                \u{18}\u{3}\u{20}\u{3}(\u{9}\u{12}'\n\u{7}options\u{18}\u{4}\u{20}\u{1}(\
+                \u{b}2\u{16}.authpb.UserAddOptions2b\n\u{7}Imports\u{12}W\n\u{e}ImportKeyspa\
+                ce\u{12}!.martlet.v1.ImportKeyspaceRequest\u{1a}\".martlet.v1.ImportKeyspace\
+                Responseb\u{6}proto3
                 """
         ),
     ]

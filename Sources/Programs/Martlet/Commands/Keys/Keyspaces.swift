@@ -9,7 +9,7 @@ struct Keyspaces: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "keyspace",
         abstract:
-            "Create, list, place and drop keyspaces: isolated key-value stores in one cluster.",
+            "Create, list, place, import and drop keyspaces: isolated key-value stores in one cluster.",
         discussion: """
             A client selects a keyspace as follows:
               martlet       --keyspace orders
@@ -17,7 +17,9 @@ struct Keyspaces: AsyncParsableCommand {
               etcdctl       --endpoints orders.keyspace.HOST:PORT, which must resolve to a node
             In these commands, a cluster admin names a tenant's keyspace as TENANT/KEYSPACE.
             """,
-        subcommands: [Create.self, List.self, Change.self, Drop.self]
+        subcommands: [
+            Create.self, List.self, Change.self, Import.self, AbortImport.self, Drop.self,
+        ]
     )
 
     struct Create: AsyncParsableCommand {
@@ -146,7 +148,8 @@ extension Keyspaces {
 
         var cells: [String] {
             [
-                keyspace.name, "\(keyspace.group)", leader, "\(keyspace.revision)",
+                keyspace.name, "\(keyspace.group)", leader,
+                keyspace.isImporting ? "importing" : "\(keyspace.revision)",
                 "\(keyspace.bytes)", replicas?.joined(separator: ",") ?? "all",
                 keyspace.policy?.text ?? "-",
             ]
@@ -159,6 +162,7 @@ extension Keyspaces {
                 "revision": .number(keyspace.revision), "bytes": .number(Int64(keyspace.bytes)),
                 "replicas": replicas.map(OutputValue.texts) ?? .null,
                 "policy": (keyspace.policy ?? KeyspacePolicy()).value,
+                "importing": .flag(keyspace.isImporting),
             ]
         }
     }

@@ -74,10 +74,24 @@ struct Snapshot: AsyncParsableCommand {
         }
     }
 
-    /// Reads and verifies a snapshot file.
-    private static func load(_ file: String) async throws -> SavedKeyspace {
+    /// Opens a snapshot file and verifies its digest.
+    static func open(_ path: String) async throws -> SnapshotFile {
         do {
-            return try await Progress.during("reading \(file)") { try SavedKeyspace.read(file) }
+            return try await Progress.during("verifying \(path)") { try SnapshotFile(path) }
+        } catch let error as CLIError {
+            throw CommandFailure(error)
+        }
+    }
+
+    private static func load(
+        _ path: String,
+        revisionBump: Int64 = 0
+    ) async throws -> (file: SnapshotFile, saved: SavedKeyspace) {
+        let file = try await open(path)
+        do {
+            return try await Progress.during("reading \(path)") {
+                (file, try SavedKeyspace(file, revisionBump: revisionBump))
+            }
         } catch let error as CLIError {
             throw CommandFailure(error)
         }
@@ -85,7 +99,7 @@ struct Snapshot: AsyncParsableCommand {
 
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Verify a snapshot file and summarize its content.",
+            abstract: "Verify a snapshot file of Martlet or etcd, and summarize its content.",
             discussion: "HASH is etcd's HashKV at REVISION, as in 'etcdctl endpoint hashkv'."
         )
 
@@ -95,19 +109,20 @@ struct Snapshot: AsyncParsableCommand {
         @OptionGroup var output: OutputOptions
 
         func run() async throws {
-            let saved = try await Snapshot.load(file)
+            let (snapshot, saved) = try await Snapshot.load(file)
             let keyspace = saved.keyspace
             let figures: [(name: String, value: Int64)] = [
                 ("hash", Int64((try? keyspace.hash(at: .zero).hash) ?? 0)),
                 ("revision", keyspace.revision.number),
                 ("compacted", max(0, keyspace.compactRevision.number)),
                 ("keys", Int64(keyspace.keyCount)), ("leases", Int64(keyspace.leases.count)),
-                ("bytes", Int64(saved.byteCount)),
+                ("bytes", Int64(snapshot.byteCount)),
             ]
             output.show(
                 .fields(figures.map { OutputValue.Field(name: $0.name, value: .number($0.value)) }),
                 table: [figures.map { $0.name.uppercased() }, figures.map { "\($0.value)" }]
             )
+            snapshot.printNotes()
         }
     }
 
@@ -119,7 +134,8 @@ struct Snapshot: AsyncParsableCommand {
                                      martlet start --dev --data-dir DIR
                 A node of a cluster: martlet snapshot restore FILE --data-dir DIR --name n1 \
                 --cluster n1=HOST:PORT,n2=HOST:PORT,n3=HOST:PORT
-                Restore the same file for every node, then start them all.
+                Restore the same file with the same options for every node, then start them all.
+                The file may be a snapshot of Martlet, or of etcd 3.4 to 3.6.
                 """
         )
 
@@ -135,6 +151,7 @@ struct Snapshot: AsyncParsableCommand {
         @Option(help: "All nodes of the new cluster, as NAME=HOST:PORT,...")
         var cluster: String?
 
+        @OptionGroup var bump: RevisionBumpOptions
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Encryption") var encryption: WrappingKeyOptions
 
@@ -145,7 +162,10 @@ struct Snapshot: AsyncParsableCommand {
             }
             let configuration = try Settings(flags: flags).nodeConfiguration()
             let source = try encryption.source()
-            let saved = try await Snapshot.load(file)
+            let (snapshot, saved) = try await Snapshot.load(
+                file,
+                revisionBump: bump.bumpRevision ?? 0
+            )
             do {
                 var keys: UnlockedKeys?
                 if let source {
@@ -168,6 +188,7 @@ struct Snapshot: AsyncParsableCommand {
                 message: "restored \(keyspace.keyCount) keys at revision \(keyspace.revision) "
                     + "for node \(configuration.name) in \(dataDir)"
             )
+            snapshot.printNotes()
             Output.note(
                 "the restored keyspace is named 'default'. "
                     + "A snapshot does not contain \(Snapshot.omitted)."

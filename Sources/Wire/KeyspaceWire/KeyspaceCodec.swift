@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Keyspace
-internal import KeyspaceModel
+public import Bytes
+public import Keyspace
+public import KeyspaceModel
 internal import Model
 
 /// The bytes of a keyspace's snapshot values.
@@ -13,8 +13,8 @@ internal import Model
 ///
 /// Numbers of the header, of leases and of alarms are eight bytes, little-endian; those of a record varints, as
 /// they are many and small.
-enum KeyspaceCodec {
-    static func encode(
+public enum KeyspaceCodec {
+    public static func encode(
         _ header: KeyspaceSnapshotHeader,
         _ leases: ArraySlice<LeaseRecord>,
         into writer: inout ByteWriter
@@ -25,7 +25,7 @@ enum KeyspaceCodec {
         encode(leases, into: &writer)
     }
 
-    static func encode(_ leases: ArraySlice<LeaseRecord>, into writer: inout ByteWriter) {
+    public static func encode(_ leases: ArraySlice<LeaseRecord>, into writer: inout ByteWriter) {
         writer.integer(UInt64(leases.count))
         for lease in leases {
             writer.integer(lease.id.number)
@@ -34,24 +34,18 @@ enum KeyspaceCodec {
         }
     }
 
-    static func keyspace(from reader: inout ByteReader) throws(DecodeError) -> Keyspace {
-        let header = KeyspaceSnapshotHeader(
+    /// Reads a header without the leases that follow it.
+    public static func header(
+        from reader: inout ByteReader
+    ) throws(DecodeError) -> KeyspaceSnapshotHeader {
+        KeyspaceSnapshotHeader(
             revision: Revision(try reader.integer()),
             compactRevision: Revision(try reader.integer()),
             time: GroupTime(try reader.integer())
         )
-        guard (0...ReplicationLimits.groupTimeMax).contains(header.time.number) else {
-            throw .malformed("keyspace time \(header.time) is out of range")
-        }
-        let leases = try leases(from: &reader)
-        do throws(KeyspaceError) {
-            return try Keyspace(header: header, leases: leases)
-        } catch {
-            throw .malformed("invalid keyspace header: \(error)")
-        }
     }
 
-    static func leases(from reader: inout ByteReader) throws(DecodeError) -> [LeaseRecord] {
+    public static func leases(from reader: inout ByteReader) throws(DecodeError) -> [LeaseRecord] {
         let count = try reader.integer(UInt64.self)
         guard count <= UInt64(reader.remaining / 24) else { throw .truncated }
         var leases: [LeaseRecord] = []
@@ -68,7 +62,7 @@ enum KeyspaceCodec {
         return leases
     }
 
-    static func encode(_ alarms: [AlarmMember], into writer: inout ByteWriter) {
+    public static func encode(_ alarms: [AlarmMember], into writer: inout ByteWriter) {
         writer.integer(UInt64(alarms.count))
         for alarm in alarms {
             writer.integer(alarm.memberID)
@@ -76,7 +70,7 @@ enum KeyspaceCodec {
         }
     }
 
-    static func alarms(from reader: inout ByteReader) throws(DecodeError) -> [AlarmMember] {
+    public static func alarms(from reader: inout ByteReader) throws(DecodeError) -> [AlarmMember] {
         let count = try reader.integer(UInt64.self)
         guard count == UInt64(reader.remaining / 16) else { throw .truncated }
         var alarms: [AlarmMember] = []
@@ -88,7 +82,7 @@ enum KeyspaceCodec {
         return alarms
     }
 
-    static func encode(_ record: SnapshotRecord, into writer: inout ByteWriter) {
+    public static func encode(_ record: SnapshotRecord, into writer: inout ByteWriter) {
         writer.byte(record.isTombstone ? 1 : 0)
         writer.varint(UInt64(bitPattern: record.position.revision.number))
         writer.varint(UInt64(bitPattern: record.position.sub))
@@ -100,7 +94,7 @@ enum KeyspaceCodec {
         writer.varint(UInt64(bitPattern: record.lease.number))
     }
 
-    static func record(from reader: inout ByteReader) throws(DecodeError) -> SnapshotRecord {
+    public static func record(from reader: inout ByteReader) throws(DecodeError) -> SnapshotRecord {
         let flags = try reader.byte()
         guard flags <= 1 else { throw .malformed("invalid record flags \(flags)") }
         let revision = Revision(Int64(bitPattern: try reader.varint()))

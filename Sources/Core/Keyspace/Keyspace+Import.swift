@@ -1,0 +1,140 @@
+internal import Access
+internal import Bytes
+public import KeyspaceModel
+internal import Model
+
+/// The last import into a keyspace.
+public indirect enum KeyspaceImportState: Sendable {
+    /// The keyspace is empty, and rejects requests until the import is finished or aborted.
+    case running(PendingImport)
+
+    /// The ID is kept so that a client can repeat the last step.
+    case finished(id: UInt64)
+}
+
+/// Why a step of an import is rejected, or a request during an import.
+public enum ImportError: Error, Sendable, Equatable {
+    /// The keyspace is unavailable until its import is finished or aborted.
+    case inProgress
+
+    /// The keyspace has had a write, or has leases, users or roles.
+    case notEmpty
+
+    /// The import has been aborted or replaced by another, or never began.
+    case superseded
+
+    /// A chunk is missing.
+    case outOfOrder(expected: UInt64)
+
+    /// The snapshot cannot be a keyspace, for a reason that names no key or user.
+    case invalid(String)
+}
+
+// An import fills a second keyspace inside the replicated state, which replaces the first in one command.
+extension Keyspace {
+    public var isImporting: Bool {
+        if case .running = importState { true } else { false }
+    }
+
+    /// Whether an import may fill the keyspace, because it has nothing that could be lost.
+    public var isUntouched: Bool {
+        revision == .initial && keysHeld == 0 && leaseCount == 0 && access == AccessTable()
+    }
+
+    /// Whether the import with this ID has made its data visible.
+    public func hasFinishedImport(_ id: UInt64) -> Bool {
+        if case .finished(id) = importState { true } else { false }
+    }
+
+    /// About how many bytes a step would add to `byteCount`.
+    public static func cost(of request: ImportKeyspaceRequest) -> Int {
+        guard case .chunk(let chunk) = request.step else { return 0 }
+        return chunk.versions.reduce(chunk.leases.count * Limits.leaseOverheadBytes) {
+            $0 + $1.key.count + $1.value.count + Limits.versionOverheadBytes
+        }
+    }
+
+    /// Raises the revision and compacts all history, like etcdutl's `--bump-revision --mark-compacted`.
+    ///
+    /// A client that had seen later revisions than the snapshot's is then told to list its keys again.
+    public mutating func bumpRevision(by count: Int64) throws(ImportError) {
+        guard count > 0, count <= Limits.importedNumberMax - revision.number else {
+            throw .invalid("its revision cannot be raised by \(count)")
+        }
+        revision = Revision(revision.number + count)
+        sweepPosition = ChangePosition()
+        compactRevision = revision
+    }
+
+    /// Takes the import state of a replica's snapshot.
+    public mutating func restore(_ state: KeyspaceImportState) { importState = state }
+
+    mutating func applyImport(
+        _ request: ImportKeyspaceRequest
+    ) throws(KeyspaceError) -> ImportKeyspaceResponse {
+        do throws(ImportError) {
+            if !hasFinishedImport(request.id) { try step(request) }
+        } catch {
+            throw .importing(error)
+        }
+        return ImportKeyspaceResponse(
+            revision: revision.number,
+            compactRevision: compactRevision.number,
+            keyCount: Int64(keyCount),
+            leaseCount: Int64(leaseCount)
+        )
+    }
+
+    /// Rejects every change of the empty keyspace, which the end of the import would discard.
+    func rejectDuringImport(_ command: KeyspaceCommand) throws(KeyspaceError) {
+        switch command {
+        case .importKeyspace, .alarm, .advanceTime: return
+        case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
+            .expireLeases, .expireHistory, .changeAccess:
+            throw .importing(.inProgress)
+        }
+    }
+
+    private mutating func step(_ request: ImportKeyspaceRequest) throws(ImportError) {
+        guard isUntouched else { throw .notEmpty }
+        switch request.step {
+        case .abort: importState = nil
+        case _ where request.id == 0: throw .invalid("the import has no ID")
+        case nil: throw .invalid("the request has no step")
+        case .begin(let begin):
+            if case .running(let pending) = importState, pending.id == request.id { return }
+            importState = .running(try PendingImport(id: request.id, begin))
+        case .chunk(let chunk): try add(chunk, to: request.id)
+        case .finish(let finish): try finishImport(request.id, finish)
+        }
+    }
+
+    private func pendingImport(_ id: UInt64) throws(ImportError) -> PendingImport {
+        guard case .running(let pending) = importState, pending.id == id else { throw .superseded }
+        return pending
+    }
+
+    private mutating func add(_ chunk: ImportChunk, to id: UInt64) throws(ImportError) {
+        var pending = try pendingImport(id)
+        guard chunk.sequence >= pending.chunkCount else { return }
+        guard chunk.sequence == pending.chunkCount else {
+            throw .outOfOrder(expected: pending.chunkCount)
+        }
+        // This state remains if the chunk is invalid: the content is freed, and clients stay out.
+        importState = .running(PendingImport(id: 0, chunkCount: 0, content: Keyspace()))
+        try pending.add(chunk)
+        importState = .running(pending)
+    }
+
+    private mutating func finishImport(_ id: UInt64, _ finish: ImportFinish) throws(ImportError) {
+        let pending = try pendingImport(id)
+        guard finish.chunkCount == pending.chunkCount else {
+            throw .outOfOrder(expected: pending.chunkCount)
+        }
+        var imported = try pending.finished(at: time)
+        if finish.revisionBump != 0 { try imported.bumpRevision(by: finish.revisionBump) }
+        imported.alarms = alarms
+        imported.importState = .finished(id: id)
+        self = imported
+    }
+}
