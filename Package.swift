@@ -109,6 +109,14 @@ let modules: [Module] = [
     ),
     Module(name: "CYAML", layer: .wire, isC: true, isSystem: true, hasTests: false),
     Module(name: "YAML", layer: .wire, uses: ["CYAML"], libraries: ["yaml"]),
+    Module(name: "CExpat", layer: .wire, isC: true, isSystem: true, hasTests: false),
+    Module(
+        name: "XML",
+        layer: .wire,
+        uses: ["Bytes", "CExpat"],
+        libraries: ["expat"],
+        hasTests: false
+    ),
 
     Module(
         name: "Journal",
@@ -272,6 +280,14 @@ let modules: [Module] = [
     ),
 
     Module(
+        name: "S3Storage",
+        layer: .host,
+        uses: ["Bytes", "Digests", "NodeSettings", "ObjectStorage", "Transport", "XML"],
+        packages: [crypto, httpClient, nioCore, nioHTTP1, nioSSL],
+        hasTests: false
+    ),
+
+    Module(
         name: "OTLP",
         layer: .host,
         uses: [
@@ -399,6 +415,7 @@ let modules: [Module] = [
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
             "Sessions", "SessionsNIO", "Transport", "Workloads", "YAML",
+            "ObjectStorage", "S3Storage",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,

@@ -29,7 +29,8 @@ public protocol ObjectStore: Sendable {
 
     /// Lists up to `limit` objects whose keys start with `prefix` and sort after `after`.
     ///
-    /// Keys are ordered by their UTF-8 bytes. The prefix need not end at a slash.
+    /// Keys are ordered by their UTF-8 bytes, except that SeaweedFS lists `a/b` before `a-b`. It can
+    /// also skip keys between pages unless `prefix` is empty or ends with a slash.
     func list(
         prefix: String,
         after: String?,

@@ -1,0 +1,101 @@
+internal import FoundationEssentials
+internal import Glibc
+internal import ObjectStorage
+
+/// Holds the current credentials, and renews them in the background before they expire.
+actor CredentialCache {
+    private struct Entry {
+        var credentials: AWSCredentials
+        var renewal: Date
+        var expiry = Date.distantFuture
+    }
+
+    private static let fileSeconds: TimeInterval = 60
+
+    /// The pause after a failed renewal, while the old credentials are still valid.
+    private static let retrySeconds: TimeInterval = 10
+
+    private let source: CredentialSource
+    private let transport: HTTPTransport
+    private let timeout: Duration
+    private let now: @Sendable () -> Date
+    private var entry: Entry?
+    private var renewal: Task<Result<AWSCredentials, ObjectStoreError>, Never>?
+
+    init(
+        source: CredentialSource,
+        transport: HTTPTransport,
+        timeout: Duration,
+        now: @escaping @Sendable () -> Date
+    ) {
+        self.source = source
+        self.transport = transport
+        self.timeout = timeout
+        self.now = now
+        entry =
+            switch source {
+            case .variables(let credentials):
+                Entry(credentials: credentials, renewal: .distantFuture)
+            case .file(_, let initial):
+                Entry(credentials: initial, renewal: now() + Self.fileSeconds)
+            case .webIdentity: nil
+            }
+    }
+
+    func current() async throws(ObjectStoreError) -> AWSCredentials {
+        guard let entry, now() < entry.expiry else { return try await startRenewal().value.get() }
+        if now() >= entry.renewal { startRenewal() }
+        return entry.credentials
+    }
+
+    /// Returns whether there are now other credentials than those that the server rejected.
+    func replace(rejected: AWSCredentials) async -> Bool {
+        guard entry?.credentials == rejected else { return true }
+        return (try? await startRenewal().value.get()) ?? rejected != rejected
+    }
+
+    /// Concurrent callers share one renewal.
+    @discardableResult
+    private func startRenewal() -> Task<Result<AWSCredentials, ObjectStoreError>, Never> {
+        let task = renewal ?? Task { await renew() }
+        renewal = task
+        return task
+    }
+
+    private func renew() async -> Result<AWSCredentials, ObjectStoreError> {
+        defer { renewal = nil }
+        do {
+            let fresh = try await load()
+            entry = fresh
+            return .success(fresh.credentials)
+        } catch {
+            entry?.renewal = now() + Self.retrySeconds
+            return .failure(error)
+        }
+    }
+
+    private func load() async throws(ObjectStoreError) -> Entry {
+        switch source {
+        case .variables(let credentials):
+            return Entry(credentials: credentials, renewal: .distantFuture)
+        case .file(let file, let initial):
+            // A pipe can be read only once, and a file may be half written.
+            var status = stat()
+            let isRegular = stat(file.path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+            let credentials = (isRegular ? try? file.read() : nil) ?? entry?.credentials ?? initial
+            return Entry(credentials: credentials, renewal: now() + Self.fileSeconds)
+        case .webIdentity(let identity):
+            let (credentials, expiry) = try await identity.assumeRole(
+                over: transport,
+                timeout: timeout
+            )
+            let start = now()
+            let lifetime = expiry.timeIntervalSince(start)
+            return Entry(
+                credentials: credentials,
+                renewal: start + lifetime / 2,
+                expiry: start + lifetime * 0.9
+            )
+        }
+    }
+}

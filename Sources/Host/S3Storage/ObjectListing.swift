@@ -1,0 +1,46 @@
+internal import FoundationEssentials
+internal import ObjectStorage
+internal import XML
+
+/// A ListObjectsV2 response.
+struct ObjectListing {
+    /// The keys include the store's prefix.
+    let objects: [ObjectInfo]
+    let isTruncated: Bool
+    let continuationToken: String?
+
+    init(_ root: XMLTree) throws(ObjectStoreError) {
+        let isEncoded = root["EncodingType"]?.text == "url"
+        objects = try root.all("Contents").map { (entry) throws(ObjectStoreError) in
+            guard let key = entry["Key"]?.text, let modified = entry["LastModified"]?.date,
+                let size = entry["Size"].flatMap({ Int($0.text.trimmed) }), size >= 0
+            else {
+                throw ObjectStoreError(.rejected, "a listed object has no valid key, size or time")
+            }
+            return ObjectInfo(
+                key: isEncoded ? Self.decode(key) : key,
+                size: size,
+                modifiedMilliseconds: modified.milliseconds
+            )
+        }
+        isTruncated = root.isTruncated
+        continuationToken = root["NextContinuationToken"]?.text
+    }
+
+    /// Decodes as a form field, because S3 encodes a space as `+`.
+    private static func decode(_ text: String) -> String {
+        var bytes: [UInt8] = []
+        var rest = Array(text.utf8)[...]
+        while let byte = rest.popFirst() {
+            if byte == UInt8(ascii: "%"), rest.count >= 2,
+                let value = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16)
+            {
+                bytes.append(value)
+                rest.removeFirst(2)
+            } else {
+                bytes.append(byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
+            }
+        }
+        return String(decoding: bytes, as: UTF8.self)
+    }
+}

@@ -1,0 +1,188 @@
+public import Bytes
+internal import FoundationEssentials
+internal import NIOHTTP1
+public import NIOSSL
+public import NodeSettings
+public import ObjectStorage
+
+/// An `ObjectStore` below a prefix of a bucket on Amazon S3 or a compatible server.
+public struct S3Store: ObjectStore {
+    private let client: S3Client
+
+    /// Checks the settings and reads the credentials, without using the network.
+    ///
+    /// `environment` holds the `AWS_*` variables. Nil `trustRoots` trusts the system's CAs.
+    public init(
+        _ bucket: ObjectStoreSettings.Bucket,
+        environment: [String: String],
+        trustRoots: NIOSSLTrustRoots?
+    ) throws(CLIError) {
+        try self.init(
+            bucket,
+            environment: environment,
+            trustRoots: trustRoots,
+            policy: RetryPolicy()
+        )
+    }
+
+    init(
+        _ bucket: ObjectStoreSettings.Bucket,
+        environment: [String: String],
+        trustRoots: NIOSSLTrustRoots?,
+        policy: RetryPolicy,
+        now: @escaping @Sendable () -> Date = { .now }
+    ) throws(CLIError) {
+        let variables = AWSVariables(environment)
+        let configuration = try S3Configuration(bucket, environment: variables)
+        let source = try CredentialSource(
+            file: bucket.credentialsFile,
+            region: configuration.region,
+            environment: variables
+        )
+        let transport = HTTPTransport(trustRoots: trustRoots, policy: policy)
+        client = S3Client(
+            configuration: configuration,
+            policy: policy,
+            transport: transport,
+            credentials: CredentialCache(
+                source: source,
+                transport: transport,
+                timeout: policy.baseTimeout,
+                now: now
+            )
+        )
+    }
+
+    public var location: String { client.configuration.location }
+
+    public func put(_ key: String, _ bytes: ByteSlice, mode: PutMode) async throws(ObjectStoreError)
+    {
+        try ObjectKey.validate(key)
+        var request = S3Request(method: .PUT, action: "s3:PutObject", key: key, body: bytes)
+        guard mode == .ifAbsent else { return try await client.send(request) }
+        let writeID = WriteID()
+        request.headers = writeID.headers
+        request.headers["if-none-match"] = "*"
+        do {
+            try await client.send(request)
+        } catch {
+            guard error.kind == .alreadyExists else { throw error }
+            guard try await writeID.wrote(key, with: client) else {
+                throw .alreadyExists(key, in: location)
+            }
+        }
+    }
+
+    public func get(_ key: String, range: Range<Int>?) async throws(ObjectStoreError) -> ByteSlice {
+        try ObjectKey.validate(key)
+        var request = S3Request(method: .GET, action: "s3:GetObject", key: key)
+        guard let range else {
+            request.dataBytes = ObjectLimits.maxReadBytes
+            return try await client.send(request) { $0.body }
+        }
+        guard range.lowerBound >= 0 else { throw .invalidRange(range, of: key) }
+        try ObjectLimits.checkRead(of: range.count, from: key)
+        guard !range.isEmpty else {
+            // HTTP cannot express an empty range.
+            guard let object = try await head(key) else { throw .notFound(key, in: location) }
+            guard range.upperBound <= object.size else { throw .invalidRange(range, of: key) }
+            return .empty
+        }
+        request.dataBytes = range.count
+        request.headers["range"] = "bytes=\(range.lowerBound)-\(range.upperBound - 1)"
+        return try await client.send(request) { (response) throws(ObjectStoreError) in
+            let count = response.body.count
+            let returned = "bytes \(range.lowerBound)-\(range.lowerBound + count - 1)/"
+            guard
+                response.headers.first(name: "content-range")?.hasPrefix(returned)
+                    ?? (range.lowerBound == 0 || count == 0)
+            else { throw ObjectStoreError(.rejected, "the server returned another range") }
+            guard count == range.count else { throw .invalidRange(range, of: key) }
+            return response.body
+        }
+    }
+
+    public func head(_ key: String) async throws(ObjectStoreError) -> ObjectInfo? {
+        try ObjectKey.validate(key)
+        let request = S3Request(method: .HEAD, action: "s3:GetObject", key: key)
+        do {
+            return try await client.send(request) { (response) throws(ObjectStoreError) in
+                guard
+                    let size = response.headers.first(name: "content-length").flatMap({ Int($0) }),
+                    let time = response.headers.first(name: "last-modified"),
+                    let modified = Date(httpDate: time)
+                else { throw ObjectStoreError(.rejected, "the response has no valid size or time") }
+                return ObjectInfo(key: key, size: size, modifiedMilliseconds: modified.milliseconds)
+            }
+        } catch {
+            guard error.kind == .notFound else { throw error }
+            return nil
+        }
+    }
+
+    /// Lists objects, without those whose keys `ObjectKey` rejects, such as folder markers.
+    public func list(
+        prefix: String,
+        after: String?,
+        limit: Int
+    ) async throws(ObjectStoreError)
+        -> ObjectPage
+    {
+        try ObjectKey.validate(prefix: prefix)
+        let configuration = client.configuration
+        var request = S3Request(method: .GET, action: "s3:ListBucket")
+        request.query = [
+            "list-type": "2", "encoding-type": "url", "prefix": configuration.prefix + prefix,
+            "max-keys": "\(min(max(limit, 1), ObjectLimits.maxPageKeys))",
+        ]
+        request.query["start-after"] = after.map { configuration.prefix + $0 }
+        while true {
+            let listing = try ObjectListing(
+                try await client.document(named: "ListBucketResult", request)
+            )
+            let objects = listing.objects.compactMap { listed -> ObjectInfo? in
+                guard let key = configuration.key(ofListed: listed.key), ObjectKey.isValid(key),
+                    key.utf8.starts(with: prefix.utf8), !key.utf8.elementsEqual((after ?? "").utf8)
+                else { return nil }
+                var object = listed
+                object.key = key
+                return object
+            }
+            guard listing.isTruncated else { return ObjectPage(objects: objects, next: nil) }
+            if let last = objects.last { return ObjectPage(objects: objects, next: last.key) }
+            // S3 may return a page without objects that is not the last one.
+            guard let token = listing.continuationToken,
+                token != request.query["continuation-token"]
+            else {
+                throw ObjectStoreError(.rejected, "the listing of \(location) does not advance")
+            }
+            request.query["continuation-token"] = token
+        }
+    }
+
+    public func delete(_ key: String) async throws(ObjectStoreError) {
+        try ObjectKey.validate(key)
+        do {
+            try await client.send(S3Request(method: .DELETE, action: "s3:DeleteObject", key: key))
+        } catch {
+            guard error.kind == .notFound else { throw error }
+        }
+    }
+
+    public func beginUpload(_ key: String) async throws(ObjectStoreError) -> any MultipartUpload {
+        try ObjectKey.validate(key)
+        return try await S3Upload.begin(key, with: client)
+    }
+
+    @discardableResult
+    public func abortUploads(
+        prefix: String,
+        olderThan age: Duration
+    ) async throws(ObjectStoreError)
+        -> Int
+    {
+        try ObjectKey.validate(prefix: prefix)
+        let cutoff = age > .zero ? Date.now - age / .seconds(1) : nil
+        return try await StaleUploads(client: client, cutoff: cutoff).abort(prefix: prefix)
+    }
+}

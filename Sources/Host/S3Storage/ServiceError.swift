@@ -1,0 +1,97 @@
+internal import NIOHTTP1
+internal import ObjectStorage
+internal import XML
+
+/// An error response from S3 or STS.
+struct ServiceError {
+    private static let maxTextCharacters = 200
+
+    let status: Int
+
+    /// Empty if the response has no error document, as after a HEAD request.
+    let code: String
+    private let message: String
+
+    /// The bucket's region, if the response names it.
+    private let region: String?
+
+    /// Reads the error document, and removes `secrets` in case the server echoes them.
+    init(_ response: HTTPResponse, secrets: [String]) {
+        func clean(_ text: String) -> String {
+            let text = secrets.reduce(text) { $0.replacing($1, with: "[secret]") }
+            let printable = text.utf8.map { (0x20...0x7e).contains($0) ? $0 : 0x20 }
+            return String(decoding: printable.prefix(Self.maxTextCharacters), as: UTF8.self)
+        }
+        let root = response.document
+        let error = root?.name == "Error" ? root : root?["Error"]
+        status = response.status
+        code = clean(error?["Code"]?.text ?? "")
+        message = clean(error?["Message"]?.text ?? "")
+        region = (response.headers.first(name: "x-amz-bucket-region") ?? error?["Region"]?.text)
+            .map(clean)
+    }
+
+    /// Whether other credentials might be accepted.
+    var rejectsCredentials: Bool {
+        let codes = [
+            "ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId",
+            "SignatureDoesNotMatch",
+        ]
+        return codes.contains(code) || code.isEmpty && [400, 403].contains(status)
+    }
+
+    var summary: String {
+        let text = message.last == "." ? String(message.dropLast()) : message
+        return "HTTP \(status)" + (code.isEmpty ? "" : " \(code)")
+            + (text.isEmpty ? "" : " (\(text))")
+    }
+
+    var isTransient: Bool {
+        let codes = [
+            "InternalError", "SlowDown", "ServiceUnavailable", "RequestTimeout", "IncompleteBody",
+            "OperationAborted", "ConditionalRequestConflict", "Throttling", "IDPCommunicationError",
+        ]
+        return codes.contains(code) || [408, 429].contains(status) || status >= 500 && status != 501
+    }
+
+    /// Classifies the response to an S3 request that needs the IAM permission `action`.
+    func objectStoreError(action: String) -> ObjectStoreError {
+        let (kind, fix) = diagnosis(action: action)
+        return ObjectStoreError(kind, summary, fix: fix)
+    }
+
+    private func diagnosis(action: String) -> (ObjectStoreError.Kind, fix: String?) {
+        switch (code, status) {
+        case ("NoSuchKey", _), ("NoSuchUpload", _): return (.notFound, nil)
+        case (_, 412): return (.alreadyExists, nil)
+        case (_, 416): return (.invalidRange, nil)
+        case ("EntityTooLarge", _): return (.tooLarge, nil)
+        case ("BadDigest", _), ("InvalidDigest", _), ("XAmzContentSHA256Mismatch", _):
+            return (.checksumMismatch, "check the network and any proxy before the server")
+        case ("NoSuchBucket", _):
+            return (.misconfigured, "create the bucket, or correct its name in the s3:// URL")
+        case ("RequestTimeTooSkewed", _):
+            return (.misconfigured, "synchronize this machine's clock with the server's")
+        case ("AuthorizationHeaderMalformed", _), (_, 300..<400):
+            let fix = region.map { "use --object-store-region \($0)" }
+            return (
+                .misconfigured,
+                fix
+                    ?? "check --object-store-region and --object-store-endpoint; redirects are not followed"
+            )
+        case ("InvalidAccessKeyId", _): return (.accessDenied, "check the access key ID")
+        case ("SignatureDoesNotMatch", _):
+            return (
+                .accessDenied, "check the secret key, and that no proxy changes the Host header"
+            )
+        case ("ExpiredToken", _), ("InvalidToken", _), ("TokenRefreshRequired", _):
+            return (.accessDenied, "renew the session token")
+        case (_, 401), (_, 403):
+            return (.accessDenied, "check the credentials, and allow them \(action) on the bucket")
+        case _ where isTransient: return (.unavailable, "check the server's health and load")
+        case ("", _):
+            return (.misconfigured, "check that --object-store-endpoint is the server's S3 port")
+        default: return (.rejected, nil)
+        }
+    }
+}
