@@ -134,16 +134,16 @@ format: ## format every Swift file in place
 scenarios: ## run only the text scenarios; REWRITE=1 accepts their current output
 	SCENARIOS_REWRITE=$(REWRITE) swift test --filter Scenario
 
-simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, LEASES=1, REPLACEMENTS=1, COMBINED=1, PLACEMENT=1
+simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, TIERING=1, LEASES=1, REPLACEMENTS=1, COMBINED=1, PLACEMENT=1
 	swift build $(RELEASE) --product Simulator
 	$(BUILT)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) \
-		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) $(if $(PLACEMENT),--placement) \
+		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) $(if $(PLACEMENT),--placement) $(if $(TIERING),--tiering) \
 		$(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(FROM) --seeds $(SEEDS) --twice $(TWICE))
 
 probes: libraries ## report which coverage probes the simulation reaches: PROBE_SEEDS=1500 per mode (FROM=1)
 	swift build $(RELEASE) --product Simulator
-	@for kind in seeds streams access membership leases replacements combined placement; do \
+	@for kind in seeds streams access membership leases replacements combined placement tiering; do \
 		[ $$kind = seeds ] && flag= || flag=--$$kind; \
 		$(BUILT)/Simulator $$flag --seed $(FROM) --seeds $(PROBE_SEEDS) --once >$(BUILT)/probes-$$kind.txt \
 			|| { cat $(BUILT)/probes-$$kind.txt; exit 1; }; \
@@ -151,7 +151,7 @@ probes: libraries ## report which coverage probes the simulation reaches: PROBE_
 	done
 	@Tools/probes $(BUILT)/probes-seeds.txt $(BUILT)/probes-streams.txt $(BUILT)/probes-access.txt \
 		$(BUILT)/probes-membership.txt $(BUILT)/probes-leases.txt $(BUILT)/probes-replacements.txt \
-		$(BUILT)/probes-combined.txt $(BUILT)/probes-placement.txt
+		$(BUILT)/probes-combined.txt $(BUILT)/probes-placement.txt $(BUILT)/probes-tiering.txt
 
 mutants: ## plant each known bug and report the first seed that finds it
 	Tools/mutants apply

@@ -232,6 +232,15 @@ let modules: [Module] = [
         packages: [deque]
     ),
     Module(
+        name: "Tiering",
+        layer: .host,
+        uses: [
+            "Bytes", "Compression", "Controller", "Environment", "Groups", "Model", "Segments",
+            "Sessions", "Streams", "Telemetry",
+        ],
+        packages: [crypto]
+    ),
+    Module(
         name: "Metering",
         layer: .host,
         uses: [
@@ -324,7 +333,7 @@ let modules: [Module] = [
         uses: [
             "Bytes", "Compression", "Controller", "CoordinatorService", "Coordinators",
             "Credentials", "Environment", "Groups", "KafkaWire", "Model", "SASLWire", "Sessions",
-            "Streams", "Telemetry", "TraceWire",
+            "Streams", "Telemetry", "Tiering", "TraceWire",
         ],
         packages: [deque],
         testUses: ["Checkers", "Journal", "NodeRuntime", "SystemEnvironment"]
@@ -398,7 +407,7 @@ let modules: [Module] = [
             "KafkaFront",
             "KafkaWire", "Keyspace", "KeyspaceModel", "Model", "NodeRuntime", "PeerWire",
             "RaftCore",
-            "Segments", "Sessions", "Streams",
+            "Segments", "Sessions", "Streams", "Tiering",
         ],
         packages: [deque, heap]
     ),
@@ -414,7 +423,7 @@ let modules: [Module] = [
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
-            "Sessions", "SessionsNIO", "Transport", "Workloads", "YAML",
+            "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
             "ObjectStorage", "S3Storage",
         ],
         packages: [
@@ -463,7 +472,7 @@ let fuzzed = [
     "ClusterMetrics", "NodeClient", "NodeRuntime", "Sessions",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
-    "EtcdSnapshot", "TraceWire", "Transport",
+    "EtcdSnapshot", "Tiering", "TraceWire", "Transport",
 ]
 
 /// These modules and all that they use, however indirectly.

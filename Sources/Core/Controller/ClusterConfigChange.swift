@@ -4,6 +4,11 @@ internal import Model
 ///
 /// The controller stores names and values as given; the proposer validates them.
 public struct ClusterConfigChange: Sendable, Equatable {
+    /// An internal setting: the random name of this cluster's tiered data in the object store.
+    ///
+    /// Its first value is never changed or removed. Cluster IDs cannot serve, as they are not unique.
+    public static let remoteNamespaceSetting = "remote.storage.namespace"
+
     /// Settings to store, applied after `removed`.
     public var settings: [TopicSetting]
 
@@ -27,6 +32,9 @@ public struct ClusterConfigChange: Sendable, Equatable {
     public func applied(to current: [TopicSetting]) -> [TopicSetting] {
         var result = current.filter { !removed.contains($0.name) }
         for setting in settings { result.put(setting, by: \.name) }
+        if let namespace = current.first(where: { $0.name == Self.remoteNamespaceSetting }) {
+            result.put(namespace, by: \.name)
+        }
         return result
     }
 }

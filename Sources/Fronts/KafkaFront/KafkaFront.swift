@@ -4,6 +4,7 @@ public import Groups
 public import Model
 public import Sessions
 public import Telemetry
+public import Tiering
 
 /// The Kafka protocol on one shard.
 ///
@@ -42,8 +43,11 @@ public final class KafkaFront: ProtocolFront {
     }
 
     /// Returns the factory for the fronts of one node.
-    public static func factory(settings: KafkaFrontSettings) -> FrontFactory {
-        let shared = KafkaNodeState(settings: settings)
+    public static func factory(
+        settings: KafkaFrontSettings,
+        tiering: TieringSettings? = nil
+    ) -> FrontFactory {
+        let shared = KafkaNodeState(settings: settings, tiering: tiering)
         return { KafkaFront($0, shared: shared) }
     }
 
@@ -57,6 +61,7 @@ public final class KafkaFront: ProtocolFront {
             endpointRecovery.tick()
         }
         retention.tick()
+        context.tiering?.tick()
         appender.tick()
         login.tick()
         context.sessions.tick()
@@ -113,6 +118,7 @@ public final class KafkaFront: ProtocolFront {
         page.write(.recordAppendsDeclined, shard.counters.appendsDeclined)
         page.write(.recordReads, shard.counters.recordReads)
         page.write(.recordReadBytes, shard.counters.recordBytesRead)
+        context.tiering?.writeMetrics(into: &page)
         context.apiCounters.write(into: &page)
     }
 

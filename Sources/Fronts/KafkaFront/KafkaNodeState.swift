@@ -1,9 +1,13 @@
 internal import Sessions
 internal import Synchronization
+public import Tiering
 
 /// The state that the Kafka fronts of one node share across their threads.
 public final class KafkaNodeState: Sendable {
     let settings: KafkaFrontSettings
+
+    /// Nil on a node without an object store.
+    let tiering: TieringSettings?
 
     /// Buffered requests and unsent responses together.
     let bufferBudget: ByteBudget
@@ -21,8 +25,9 @@ public final class KafkaNodeState: Sendable {
     private let connectionCount = Atomic(0)
     private let lastConnectionID = Atomic<UInt64>(0)
 
-    public init(settings: KafkaFrontSettings) {
+    public init(settings: KafkaFrontSettings, tiering: TieringSettings? = nil) {
         self.settings = settings
+        self.tiering = tiering
         bufferBudget = ByteBudget(limitBytes: settings.bufferBytesMax)
         responseBudget = ByteBudget(limitBytes: settings.responseBytesMax)
         validationBudget = ByteBudget(limitBytes: settings.pendingBatchBytesMax)

@@ -29,6 +29,7 @@ struct MachineFactory {
         catalog.add([.importRecords], since: .dataMovement)
         catalog.add([.importKeyspace], since: .dataMovement)
         catalog.add([.append, .changePartition, .coordinate], since: .streams)
+        catalog.add([.changeRemoteLog], since: .dataMovement)
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog
     }

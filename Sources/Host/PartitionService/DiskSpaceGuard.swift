@@ -158,7 +158,7 @@ public final class DiskSpaceGuard {
     /// An estimate of what the next snapshot writes before it frees anything.
     private func nextSaveBytes(of replica: Replica) -> Int {
         guard let machine = table[replica] else { return replica.snapshots.lastBytes }
-        let start = max(machine.segments.endOffset ?? .zero, machine.partition.logStartOffset)
+        let start = max(machine.segments.endOffset ?? .zero, machine.partition.localStartOffset)
         return machine.partition.byteCount(from: start)
     }
 
@@ -204,7 +204,7 @@ public final class DiskSpaceGuard {
     /// In the log, a deletion comes after the records that they cannot store. A snapshot omits those.
     private func compactLogsForFullFollowers() {
         for (machine, replica) in table.all
-        where replica.isLeader && machine.partition.logStartOffset > .zero {
+        where replica.isLeader && machine.partition.localStartOffset > .zero {
             let isStuck = replica.raft.configuration.replicas.contains { follower in
                 monitor.diskPressure(of: NodeID(follower.number)) != .normal
                     && replica.raft.heldIndex(of: follower) ?? .zero < replica.raft.commitIndex

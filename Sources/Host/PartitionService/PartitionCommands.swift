@@ -11,6 +11,9 @@ extension CommandKind {
 
     /// An `ImportCommand`.
     public static let importRecords = CommandKind(69)
+
+    /// A `RemoteLogCommand`.
+    public static let changeRemoteLog = CommandKind(66)
 }
 
 extension CommandHeader {

@@ -65,6 +65,9 @@ extension Partition {
             guard let command = try? ImportCommand(decoding: body) else { return nil }
             return apply(importing: command, epoch: epoch, at: time).map { .appended($0) }
         }
+        guard kind != .changeRemoteLog else {
+            return (try? RemoteLogCommand(decoding: body)).map { apply($0, at: time) }
+        }
         guard let command = try? PartitionCommand(decoding: body) else { return nil }
         return apply(command, epoch: epoch, at: time)
     }

@@ -59,7 +59,7 @@ final class PartitionMachine: BulkStateMachine {
     /// Whether a flush would delete none of the segments that the snapshot on disk names.
     var flushOnlyAddsSegments: Bool {
         !isBeingCompacted
-            && segments.segments.first.map { $0.endOffset > partition.logStartOffset } ?? true
+            && segments.segments.first.map { $0.endOffset > partition.localStartOffset } ?? true
     }
 
     var canLead: Bool { service.resources.diskPressure != .exhausted }

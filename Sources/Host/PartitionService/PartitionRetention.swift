@@ -40,6 +40,11 @@ struct PartitionRetention {
         for partition: Partition,
         _ manifest: SegmentManifest
     ) -> RetentionDecision {
+        if let end = partition.remote.endOffset {
+            let extents =
+                partition.remote.segments.map(\.extent) + [tail(of: partition, from: end, manifest)]
+            return rules.decide(for: partition, extents, policy: rollPolicy, arrivals: arrivals)
+        }
         let start = partition.logStartOffset
         var extents: [LogExtent] = []
         for segment in manifest.segments where segment.endOffset > start {
@@ -58,6 +63,27 @@ struct PartitionRetention {
         }
         extents += partition.extents(from: manifest.endOffset ?? .zero, policy: rollPolicy)
         return rules.decide(for: partition, extents, policy: rollPolicy, arrivals: arrivals)
+    }
+
+    /// The records after the remote segments, which expire only in a check that finds none of those.
+    ///
+    /// The size is a lower bound, so that `retention.bytes` never deletes too much.
+    private func tail(
+        of partition: Partition,
+        from start: Offset,
+        _ manifest: SegmentManifest
+    ) -> LogExtent {
+        let files = manifest.segments.drop { $0.endOffset <= start }
+        var byteCount = files.reduce(0) { $0 + $1.byteCount }
+        if let first = files.first, first.baseOffset < start {
+            let uploaded = partition.remote.segments(from: first.baseOffset)
+            let isCounted = uploaded.first.map { $0.baseOffset <= first.baseOffset } ?? false
+            let uploadedBytes = isCounted ? uploaded.reduce(0) { $0 + $1.byteCount } : .max
+            byteCount -= min(first.byteCount, uploadedBytes)
+        }
+        let unflushed = partition.extents(from: max(start, manifest.endOffset ?? .zero))
+        byteCount += unflushed.reduce(0) { $0 + $1.byteCount }
+        return LogExtent(end: partition.highWatermark, byteCount: byteCount, maxTimestamp: .max)
     }
 
     func compactionEnd(

@@ -87,6 +87,9 @@ public final class PartitionService {
         table[group].map { $0.machine.storedByteCount + $0.machine.unflushedByteCount } ?? 0
     }
 
+    /// The segment files of a partition on this node.
+    public func segments(of group: GroupID) -> SegmentManifest? { table[group]?.machine.segments }
+
     /// Completes `waiter` once `count` voters have synced all that is in the leader's log now.
     ///
     /// The result is `StreamOutcome.replicated`. It is `Refusal.timedOut` if too few replicas are in sync or
@@ -174,7 +177,7 @@ extension PartitionService {
     /// before the log start, which an idle partition would otherwise never take.
     public func maintainRecords(of group: GroupID, now: Int64) {
         guard let (machine, replica) = table[group] else { return }
-        let start = machine.partition.logStartOffset
+        let start = machine.partition.localStartOffset
         machine.retention.checkpoint(at: now, logStart: start)
         guard let oldest = machine.segments.segments.first, oldest.endOffset <= start,
             !replica.snapshots.isSaving, !replica.raft.isDamaged

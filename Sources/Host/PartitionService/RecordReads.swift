@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 public import Environment
 public import Model
 public import Replication
@@ -30,6 +30,9 @@ public enum RecordQuery: Sendable, Equatable {
 public enum RecordsFound: Sendable, Equatable {
     /// Stamped batches, one behind the other.
     case batches(FileBytes, offsets: Range<Offset>)
+
+    /// Batches from the object store, with the aborted transactions that the partition has forgotten.
+    case remoteBatches(ByteSlice, offsets: Range<Offset>, aborted: [AbortedTransaction])
     case batch(StoredBatch)
     case extents(SegmentScan)
     case none

@@ -41,7 +41,7 @@ extension Segments {
         guard partition.compaction != compaction else { return nil }
         let end = partition.compaction.end
         precondition(
-            max(endOffset ?? .zero, partition.logStartOffset) >= end,
+            max(endOffset ?? .zero, partition.localStartOffset) >= end,
             "what is to be compacted was not flushed"
         )
         if let active, active.state.baseOffset < end { try seal() }

@@ -6,7 +6,7 @@ extension Segments {
     /// Writes what a partition has in memory and the segments have not, and makes it durable.
     ///
     /// `partition` is a copy, of which the next snapshot is made: `PartitionChunks` from the
-    /// manifest's end on. Segments wholly before its log start are forgotten first. Very little is
+    /// manifest's end on. Segments wholly before its local start are forgotten first. Very little is
     /// left for the snapshot.
     public func flush(_ partition: Partition) throws(StorageError) -> SegmentManifest {
         try write(partition)
@@ -17,8 +17,8 @@ extension Segments {
     ///
     /// If `isWhole`, nothing is left for the snapshot, however little there is.
     public func write(_ partition: Partition, whole isWhole: Bool = false) throws(StorageError) {
-        try forget(before: partition.logStartOffset)
-        var next = max(endOffset ?? .zero, partition.logStartOffset)
+        try forget(before: partition.localStartOffset)
+        var next = max(endOffset ?? .zero, partition.localStartOffset)
         guard partition.byteCount(from: next) > (isWhole ? 0 : settings.restBytesMax) else {
             return
         }

@@ -38,6 +38,9 @@ struct Simulator: AsyncParsableCommand {
     @Flag(help: "With topics, coordinators and Kafka's clients.")
     var streams = false
 
+    @Flag(help: "With topics that are tiered to a faulty object store.")
+    var tiering = false
+
     @Flag(help: "With users of a keyspace, whose clients must log in.")
     var access = false
 
@@ -89,6 +92,7 @@ struct Simulator: AsyncParsableCommand {
         if core { campaign.options = { SimulationOptions(coreSeed: $0) } }
         if membership { campaign.options = { SimulationOptions(membershipSeed: $0) } }
         if streams { campaign.options = { SimulationOptions(streamsSeed: $0) } }
+        if tiering { campaign.options = { SimulationOptions(tieringSeed: $0) } }
         if access { campaign.options = { SimulationOptions(accessSeed: $0) } }
         if leases { campaign.options = { SimulationOptions(leaseSeed: $0) } }
         if replacements { campaign.options = { SimulationOptions(replacementSeed: $0) } }

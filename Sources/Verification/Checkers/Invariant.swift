@@ -116,6 +116,10 @@ public enum Invariant: String, Sendable, CaseIterable {
     /// watermark or the last stable offset, whoever answers.
     case risingEnds = "P6"
 
+    /// Local records are deleted only after their upload, every referenced object exists, and once
+    /// faults end no other object of the cluster remains.
+    case tiering = "P7"
+
     /// Who reads what is committed sees whole transactions, and those alone that are committed.
     case transactionAtomicity = "T1"
 

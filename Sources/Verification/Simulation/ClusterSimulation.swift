@@ -19,6 +19,7 @@ public final class ClusterSimulation {
     private let faults: FaultInjector
     private let workloads: [any Workload]
     private let recovery: RecoveryPhase
+    private let tiering: TieringCheck
 
     /// Runs a seed to its verdict.
     ///
@@ -47,6 +48,7 @@ public final class ClusterSimulation {
         let upgrades = UpgradeWorkload(host)
         let registrations = RegistrationWorkload(cluster)
         let disruptor = MembershipDisruptor(host, transfers: transfers)
+        tiering = TieringCheck(cluster, monitor: monitors.streams)
         workloads = [
             clientNetwork, ProvisioningWorkload(clientNetwork, monitors: monitors), clients,
             WatchWorkload(clientNetwork, monitors: monitors), AccessWorkload(clientNetwork),
@@ -54,7 +56,7 @@ public final class ClusterSimulation {
             TransientKeyspaceWorkload(cluster, catalog: catalog, convergence: convergence),
             MembershipWorkload(host, disruptor: disruptor, network: clientNetwork), transfers,
             alarms, upgrades,
-            registrations, PlacementWorkload(host), TenancyWorkload(cluster),
+            registrations, PlacementWorkload(host), TenancyWorkload(cluster), tiering,
         ]
         faults = FaultInjector(
             host: host,
@@ -84,7 +86,10 @@ public final class ClusterSimulation {
         for workload in workloads { workload.start() }
         faults.start()
         recovery.start()
-        context.run(afterEachEvent: host.wakeUpShards)
+        context.run {
+            host.wakeUpShards()
+            tiering.store.acceptRequests()
+        }
         if context.violation == nil {
             context.verify {
                 try host.monitors.keyspaces.checkHistories()

@@ -176,7 +176,7 @@ def test_kafka_settings_are_accepted_and_described(degraded, name):
 @pytest.mark.parametrize(
     ("config", "message"),
     [
-        ({"remote.storage.enable": "true"}, "tiered storage is not supported"),
+        ({"remote.storage.enable": "true"}, "an object store that all nodes share"),
         ({"unclean.leader.election.enable": "true"}, "unclean leader election is not supported"),
         ({"compression.gzip.level": "0"}, "expected a number from 1 to 9"),
         ({"min.compaction.lag.ms": "2", "max.compaction.lag.ms": "1"}, "must not be greater"),

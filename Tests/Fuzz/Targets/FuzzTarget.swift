@@ -51,7 +51,7 @@ public struct FuzzTarget: Sendable {
     public static let all: [FuzzTarget] =
         encryptionTargets + wireTargets + etcdTargets + kafkaTargets + frontTargets + peerTargets
         + storageTargets
-        + streamTargets + coordinatorTargets + loginTargets + configurationTargets
+        + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
         + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets
 }
 

@@ -124,7 +124,8 @@ import Testing
         ]
         let shown = try page(node).split(separator: "\n").filter { $0.hasPrefix("# TYPE ") }
         let ofOthers = [
-            Metric.streams, Metric.kafkaAPIs, Metric.metering, ofProgram.families, ofServer,
+            Metric.streams, Metric.kafkaAPIs, Metric.metering, Metric.tiering, ofProgram.families,
+            ofServer,
         ]
         let optional = [
             Metric.topics, Metric.consumerGroups, Metric.keyspaces, Metric.tenants, Metric.cluster,

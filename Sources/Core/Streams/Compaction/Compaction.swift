@@ -65,6 +65,8 @@ extension Partition {
                 .offsetOutOfRange(logStart: logStartOffset, highWatermark: highWatermark)
             )
         }
+        // Older values may be in the object store, whose compaction then removes the tombstones.
+        let milliseconds = remote.segments.isEmpty ? milliseconds : .max
         compactions.advance(to: end, at: self.time, tombstonesFor: milliseconds)
         return .success(compaction)
     }

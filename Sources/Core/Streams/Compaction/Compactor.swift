@@ -38,13 +38,23 @@ public struct Compactor: Sendable {
     private var latest = KeyOffsets()
 
     /// By producer, then offset.
-    private let aborted: [AbortedTransaction]
+    private var aborted: [AbortedTransaction] = []
 
     /// `partition` is the copy that the segments hold as much of as it has.
     public init(_ partition: Partition, keysMax: Int = Limits.keysCompactedMax) {
+        self.init(partition.compaction, keysMax: keysMax)
+        use(aborted: partition.aborted.list)
+    }
+
+    /// Starts a compaction of remote segments, each of which lists its own aborted transactions.
+    public init(_ compaction: Compaction, keysMax: Int = Limits.keysCompactedMax) {
         self.keysMax = keysMax
-        compaction = partition.compaction
-        aborted = partition.aborted.list.sorted {
+        self.compaction = compaction
+    }
+
+    /// Sets the aborted transactions that overlap the next batches.
+    public mutating func use(aborted list: [AbortedTransaction]) {
+        aborted = list.sorted {
             ($0.producerID, $0.lastOffset) < ($1.producerID, $1.lastOffset)
         }
     }

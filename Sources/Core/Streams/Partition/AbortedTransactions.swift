@@ -13,6 +13,18 @@ public struct AbortedTransaction: Sendable, Equatable {
     let lastStableOffset: Offset
 }
 
+extension AbortedTransaction {
+    /// An entry of a remote segment's index, which is searched without the last stable offset.
+    public init(producerID: ProducerID, offsets: ClosedRange<Offset>) {
+        self.init(
+            producerID: producerID,
+            firstOffset: offsets.lowerBound,
+            lastOffset: offsets.upperBound,
+            lastStableOffset: .zero
+        )
+    }
+}
+
 /// The transactions that were aborted, in the order of their markers.
 struct AbortedTransactions: Sendable {
     private(set) var list: [AbortedTransaction] = []

@@ -20,6 +20,7 @@ extension Partition {
         log.forget(before: target)
         aborted.forget(before: target)
         epochs.forget(before: target)
+        remote.forget(before: target)
         return .success(target)
     }
 

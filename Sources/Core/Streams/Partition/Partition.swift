@@ -20,6 +20,9 @@ public struct Partition: Sendable {
     /// Whether the partition is being filled from another log, or was.
     public internal(set) var imports = PartitionImportState.unused
 
+    /// The records in the object store.
+    public internal(set) var remote = RemoteLog()
+
     var log = BatchLog()
     var producers = ProducerTable()
     var open = OpenTransactions()

@@ -31,6 +31,10 @@ public struct PartitionAssembler: Sendable {
             case .abortedTransactions: try add(PartitionCodec.abortedTransaction(from: &reader))
             case .batches: try add(PartitionCodec.batch(from: &reader), header)
             case .compaction: try add(PartitionCodec.compactions(from: &reader), header)
+            case .remoteLog:
+                try partition.remote.decodeState(from: &reader, logEnd: header.highWatermark)
+            case .remoteSegments:
+                try partition.remote.decodeSegment(from: &reader, logEnd: header.highWatermark)
             }
         }
     }
@@ -41,6 +45,9 @@ public struct PartitionAssembler: Sendable {
         guard header.batchesFrom == partition.memoryStartOffset,
             partition.log.isEmpty || end == header.highWatermark
         else { throw .malformed("a partition without its last batches") }
+        guard partition.localStartOffset <= partition.uploadStartOffset else {
+            throw .malformed("a partition without its remote segments")
+        }
         for transaction in open.sorted(by: { $0.firstOffset < $1.firstOffset }) {
             guard partition.open.list.last?.firstOffset != transaction.firstOffset else {
                 throw .malformed("two transactions with one offset")

@@ -12,6 +12,10 @@ public enum PartitionChunkKind: UInt8, Sendable, CaseIterable {
 
     /// Only where there is one.
     case compaction = 21
+
+    /// Only for a partition that has used the object store.
+    case remoteLog = 22
+    case remoteSegments = 23
 }
 
 /// A partition as the chunks of its snapshot, one after the other, made from a copy.
@@ -22,6 +26,7 @@ public struct PartitionChunks: Sendable {
     private var producers: ArraySlice<ProducerState>
     private var epochs: ArraySlice<LeaderEpochs.Start>
     private var aborted: ArraySlice<AbortedTransaction>
+    private var remoteSegments: ArraySlice<RemoteSegment>
     private var place: BatchPlace
     private var stage = PartitionChunkKind.header
 
@@ -42,6 +47,7 @@ public struct PartitionChunks: Sendable {
         epochs = partition.epochs.starts[...]
         producers = partition.producers.sorted[...]
         aborted = partition.aborted.list[...]
+        remoteSegments = partition.remote.segments[...]
         place = partition.log.place(of: start)
     }
 
@@ -56,7 +62,7 @@ public struct PartitionChunks: Sendable {
     /// Whether all but batches has been given out.
     public var hasOnlyBatchesLeft: Bool {
         stage != .header && stage != .compaction && producers.isEmpty && epochs.isEmpty
-            && aborted.isEmpty
+            && aborted.isEmpty && stage != .remoteLog && stage != .remoteSegments
     }
 
     /// Nil at the end.
@@ -65,9 +71,16 @@ public struct PartitionChunks: Sendable {
         chunk.byte(stage.rawValue)
         switch stage {
         case .header:
-            stage = .compaction
+            stage = .remoteLog
             PartitionCodec.encode(header, into: &chunk)
             partition.imports.encode(into: &chunk)
+        case .remoteLog:
+            guard partition.remote.generation > 0 else { return next(.compaction) }
+            stage = .remoteSegments
+            partition.remote.encodeState(into: &chunk)
+        case .remoteSegments:
+            guard !remoteSegments.isEmpty else { return next(.compaction) }
+            for segment in Self.take(from: &remoteSegments) { segment.encode(into: &chunk) }
         case .compaction:
             guard partition.compactions != CompactionHistory() else { return next(.producers) }
             stage = .producers

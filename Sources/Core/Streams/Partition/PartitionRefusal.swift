@@ -44,6 +44,9 @@ public enum PartitionRefusal: Error, Equatable, Sendable {
     /// Behind the high watermark: OFFSET_OUT_OF_RANGE (1).
     case offsetOutOfRange(logStart: Offset, highWatermark: Offset)
 
+    /// A `RemoteLogCommand` no longer fits the partition; the leader plans again.
+    case remoteLogChanged
+
     /// No offset is left.
     case offsetsExhausted
 }

@@ -81,6 +81,7 @@ struct TopicHandler: RequestHandler {
         let error =
             rejection(ofName: topic.name, call) ?? missingListener
             ?? validator.conflict(in: settings, replicas: creation.replicationFactor)
+            ?? validator.remoteStorageConflict(in: settings, of: creation.name)
         return error.map { .failure($0) } ?? .success(creation)
     }
 

@@ -47,7 +47,7 @@ struct ClusterSetting: Sendable {
 
     /// All settings; those for the same topic setting are in order of precedence.
     static let all: [ClusterSetting] =
-        [partitionCount, replicationFactor, autoCreation] + ofBalancer
+        [partitionCount, replicationFactor, autoCreation, remoteRegion] + ofBalancer
         + TopicSettingDefinition.all.compactMap(ClusterSetting.init(defaultOf:)) + durations
 
     private static let durations = [

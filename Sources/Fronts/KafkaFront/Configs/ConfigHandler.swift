@@ -264,6 +264,10 @@ struct ConfigHandler: RequestHandler {
         if let error = validator.conflict(in: settings, replicas: replicas, keeping: kept) {
             throw error
         }
+        let result = kept.filter { old in !settings.contains { $0.name == old.name } } + settings
+        if let error = validator.remoteStorageConflict(in: result, of: topic.name, was: topic) {
+            throw error
+        }
         let record = ClusterRecord.topicConfigured(
             topic: topic.name,
             settings: settings,

@@ -51,28 +51,15 @@ extension TopicSettingDefinition {
         ]
     }()
 
-    /// Kafka also ignores these while `remote.storage.enable` is false.
-    private static let ofTieredStorage: [TopicSettingDefinition] = {
-        let reason = "tiered storage is not supported."
-        let flag = oneOf("false", "true")
-        let retention = number(-2...Int64.max)
-        let lag = number(-1...Int64.max)
-        return [
-            .init(withoutEffect: "local.retention.bytes", .long, "-2", reason, retention),
-            .init(withoutEffect: "local.retention.ms", .long, "-2", reason, retention),
-            .init(withoutEffect: "remote.copy.lag.bytes", .long, "-1", reason, lag),
-            .init(withoutEffect: "remote.copy.lag.ms", .long, "0", reason, lag),
-            .init(withoutEffect: "remote.log.copy.disable", .boolean, "false", reason, flag),
-            .init(withoutEffect: "remote.log.delete.on.disable", .boolean, "false", reason, flag),
-            .init(
-                withoutEffect: "remote.storage.enable",
-                .boolean,
-                "false",
-                reason,
-                unsupported("tiered storage")
-            ),
-        ]
-    }()
+    private static let ofTieredStorage = [("bytes", "-1"), ("ms", "0")].map { unit, initial in
+        TopicSettingDefinition(
+            withoutEffect: "remote.copy.lag.\(unit)",
+            .long,
+            initial,
+            "segment.* and local.retention.* determine when records are uploaded.",
+            number(-1...Int64.max)
+        )
+    }
 
     /// Kafka has ignored the format version since 3.0, and dropped down-conversion in 4.0 (KIP-724).
     private static let ofMessageFormats: [TopicSettingDefinition] = {

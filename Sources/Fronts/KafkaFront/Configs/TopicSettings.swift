@@ -32,6 +32,9 @@ struct TopicSettings: Equatable {
     /// `import.source`; while it is set, only importers may write.
     var importSource: String?
 
+    /// The settings of tiered storage.
+    var remote = RemoteStorageSettings()
+
     /// When producers are answered.
     var durability = Durability.synced
 
@@ -115,10 +118,9 @@ struct TopicSettingDefinition: Sendable {
     static func named(_ name: String) -> TopicSettingDefinition? { all.first { $0.name == name } }
 
     /// Sorted by name.
-    static let all = (effective + [importSource] + ofCompression + ofPlacement + withoutEffect)
-        .sorted {
-            $0.name < $1.name
-        }
+    static let all =
+        (effective + [importSource] + ofCompression + ofPlacement + ofRemoteStorage + withoutEffect)
+        .sorted { $0.name < $1.name }
 
     private static let effective: [TopicSettingDefinition] = [
         TopicSettingDefinition(

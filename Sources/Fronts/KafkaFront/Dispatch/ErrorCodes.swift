@@ -118,7 +118,7 @@ extension PartitionRefusal {
         case .importFinished: .producerFenced
         case .importOutOfOrder: .outOfOrderSequenceNumber
         case .offsetOutOfRange: .offsetOutOfRange
-        case .offsetsExhausted: .kafkaStorageError
+        case .offsetsExhausted, .remoteLogChanged: .kafkaStorageError
         }
     }
 }

@@ -10,6 +10,7 @@ internal import Sessions
 internal import Streams
 internal import Synchronization
 internal import Telemetry
+internal import Tiering
 
 /// The services that all handlers and components of one shard's front share.
 ///
@@ -32,6 +33,9 @@ final class HandlerContext {
     private(set) var now: Instant
 
     private lazy var coordinatorService = CoordinatorService(shard: shard, host: self)
+
+    /// Nil on a node without an object store.
+    private(set) lazy var tiering = makeTieringService()
 
     /// The completions of pending proposals and reads, by their waiter's request number.
     private var completions: [UInt64: (CompletionResult) -> Void] = [:]

@@ -49,6 +49,9 @@ final class ShardRouter {
         router.send(to: target, message)
     }
 
+    /// Lets any thread run a message on this shard's front later.
+    var poster: @Sendable (@escaping @Sendable (KafkaFront) -> Void) -> Void { router.poster }
+
     func broadcast(_ message: @escaping @Sendable (KafkaFront) -> Void) {
         router.broadcast(message)
     }

@@ -372,7 +372,7 @@ final class FetchHandler: RequestHandler {
         }
         for (slot, (group, query)) in reads.enumerated() {
             context.router.call(context.router.owner(of: group)) { front, completion in
-                front.context.shard.read(query, of: group, for: front.context.waiter(completion))
+                front.context.readRecords(query, of: group, completion: completion)
             } completion: {
                 results.set($0, at: slot)
             }

@@ -184,13 +184,15 @@ final class PartitionReader: RequestHandler {
                 result.content = .onDisk(end: end)
                 return usedBytes += max(1, room)
             }
-            guard case .batches(let bytes, let offsets)? = try diskReads[group]?.get(),
-                offsets.contains(offset), offsets.upperBound <= end
+            guard let (bytes, offsets, remote) = try diskReads[group]?.get().fetched,
+                offsets.contains(offset), offsets.upperBound <= end,
+                // The partition forgets the aborted transactions of records that leave the disk.
+                remote != nil || offset >= partition.localStartOffset
             else { return }
             result.content = .loaded(bytes)
             usedBytes += bytes.bytes.count
             guard options.isolation == .readCommitted else { return }
-            let aborted = partition.abortedTransactions(in: offset..<offsets.upperBound)
+            let aborted = remote ?? partition.abortedTransactions(in: offset..<offsets.upperBound)
             return result.response.abortedTransactions = aborted.map { .init($0) }
         } catch {
             throw PartitionError(.offsetOutOfRange)
@@ -233,5 +235,17 @@ final class PartitionReader: RequestHandler {
 extension FetchResponse.AbortedTransaction {
     fileprivate init(_ aborted: AbortedTransaction) {
         self.init(producerID: aborted.producerID.number, firstOffset: aborted.firstOffset.number)
+    }
+}
+
+extension RecordsFound {
+    /// The batches for a fetch, with their aborted transactions if they come from the object store.
+    fileprivate var fetched: (FileBytes, Range<Offset>, [AbortedTransaction]?)? {
+        switch self {
+        case .batches(let bytes, let offsets): (bytes, offsets, nil)
+        case .remoteBatches(let bytes, let offsets, let aborted):
+            (FileBytes(bytes), offsets, aborted)
+        case .batch, .extents, .none: nil
+        }
     }
 }

@@ -129,7 +129,11 @@ struct OffsetHandler: RequestHandler {
                     mayFollow: request.replicaID == LocalReplica.debuggingReplicaID
                 )
                 guard let query else {
-                    results.set(.init(index: wanted.index), at: slot)
+                    let found = replica.partition.tierBoundary(wanted.timestamp)
+                    results.set(
+                        .init(index: wanted.index, .success(found), for: .earliest),
+                        at: slot
+                    )
                     continue
                 }
                 search.find(query, in: replica) {
@@ -227,11 +231,25 @@ extension ListOffsetsResponse.Partition {
     }
 }
 
+extension Partition {
+    /// The earliest local offset (-4), the latest uploaded one (-5) or the first to upload (-6).
+    fileprivate func tierBoundary(_ timestamp: Int64) -> TimestampedOffset? {
+        let offset: Offset? =
+            switch timestamp {
+            case -4: localStartOffset
+            case -5: remote.endOffset.map { $0 + -1 }
+            default: remote.endOffset
+            }
+        return offset.map {
+            TimestampedOffset(offset: $0, timestamp: -1, leaderEpoch: epoch(at: $0))
+        }
+    }
+}
+
 extension OffsetQuery {
     /// Interprets a ListOffsets timestamp; each negative value was introduced by some version.
     ///
-    /// Returns nil for -5 and -6, which ask about tiered storage (KIP-1005, KIP-1023). Kafka answers them
-    /// with -1 if it has none.
+    /// Returns nil for -4, -5 and -6, which ask about tiered storage (KIP-405, KIP-1005, KIP-1023).
     fileprivate static func of(
         _ timestamp: Int64,
         version: Int16
@@ -239,10 +257,9 @@ extension OffsetQuery {
         switch (timestamp, version) {
         case (0..., _): .timestamp(timestamp)
         case (-1, _): .latest
-        // All records are local, so the earliest local record is the earliest.
-        case (-2, _), (-4, 8...): .earliest
+        case (-2, _): .earliest
         case (-3, 7...): .maxTimestamp
-        case (-5, 9...), (-6, 11...): nil
+        case (-4, 8...), (-5, 9...), (-6, 11...): nil
         default: throw PartitionError(.unsupportedVersion)
         }
     }

@@ -52,7 +52,7 @@ final class OffsetSearch: RequestHandler {
             case .timestamp(let timestamp): .notBefore(timestamp: timestamp, from: offset)
             case .maxTimestamp, .earliest, .latest: .latest(from: offset)
             }
-        shard.read(query, of: search.group, for: context.waiter { self.didRead($0, for: search) })
+        context.readRecords(query, of: search.group) { self.didRead($0, for: search) }
     }
 
     private func didRead(_ result: CompletionResult, for search: Search) {

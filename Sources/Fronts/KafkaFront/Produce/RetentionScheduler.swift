@@ -3,6 +3,7 @@ internal import DequeModule
 internal import Groups
 internal import Model
 internal import Streams
+internal import Tiering
 
 /// Applies the topics' retention and compaction settings to the partitions of one shard.
 ///
@@ -66,6 +67,7 @@ final class RetentionScheduler: RequestHandler {
         var (partitionCount, storedBytes) = (0, 0)
         for entry in allTopics.entries {
             partitionCount += entry.topic.partitions.count
+            if entry.settings.remote.isEnabled { context.tiering?.prepare() }
             for group in ownGroups(of: entry.topic) {
                 check(group, of: entry, wallTime)
                 storedBytes += shard.recordBytes(of: group)
@@ -83,6 +85,9 @@ final class RetentionScheduler: RequestHandler {
         let former = configured
         configured = (index.records, index.defaults.rollPolicy, shard.groupCount)
         let changed = index.records.changes(since: former.topics).compactMap(\.new)
+        if changed.contains(where: { index[$0.id]?.settings.remote.isEnabled == true }) {
+            context.tiering?.prepare()
+        }
         // Replicas also open without a change of their topic, after a restart for example.
         let explained = changed.reduce(0) { $0 + ownGroups(of: $1).count }
         let needsAll =
@@ -102,6 +107,7 @@ final class RetentionScheduler: RequestHandler {
         let cleanup = cleanup(of: group, entry.settings, wallTime)
         if !cleanup.commands.isEmpty { dueCleanups[group] = entry.topic.id }
         if cleanup.needsScan { enqueue((group, entry.topic.id)) }
+        context.tiering?.check(group, isTiered: entry.settings.remote.isEnabled)
     }
 
     /// What the settings call for in a partition; nothing unless this node leads it.

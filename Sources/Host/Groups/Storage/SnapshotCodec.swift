@@ -173,7 +173,7 @@ extension PartitionReplica {
     /// What is neither in memory nor in segments is nowhere.
     fileprivate init(whole partition: Partition, _ segments: SegmentManifest) throws(DecodeError) {
         let start = partition.memoryStartOffset
-        guard start <= partition.logStartOffset || segments.endOffset ?? .zero >= start else {
+        guard start <= partition.localStartOffset || segments.endOffset ?? .zero >= start else {
             throw .malformed("partition is missing its records before \(start)")
         }
         self.init(partition, segments: segments)

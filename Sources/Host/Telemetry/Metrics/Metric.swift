@@ -32,7 +32,8 @@ public struct Metric: Sendable, Hashable {
     public static var all: [Metric] {
         let sections = [
             server, probes, disk, keyspace, leases, network, calls, streams, kafkaAPIs, topics,
-            consumerGroups, keyspaces, tenants, cluster, metering, ours, tracing, backups, system,
+            consumerGroups, keyspaces, tenants, cluster, metering, tiering, ours, tracing, backups,
+            system,
         ]
         return sections.flatMap { $0 }
     }

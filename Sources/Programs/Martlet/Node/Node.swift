@@ -107,7 +107,8 @@ final class Node: Sendable {
             log: log,
             recovered: recovered,
             certificates: certificates,
-            tokens: tokens
+            tokens: tokens,
+            tiering: try configuration.tieringSettings(log: log)
         )
         for shard in recovered.map.shards {
             let onEnd = directory.noting(onEnd)

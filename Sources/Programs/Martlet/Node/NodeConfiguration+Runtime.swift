@@ -5,6 +5,7 @@ import NodeClient
 import NodeRuntime
 import NodeSettings
 import Sessions
+import Tiering
 
 extension NodeConfiguration {
     var runtimeSettings: RuntimeSettings {
@@ -41,7 +42,9 @@ extension NodeConfiguration {
     }
 
     /// The protocols that the node serves.
-    var fronts: [FrontFactory] { [etcdFront, kafkaFront, meteringFront, { TunnelFront($0) }] }
+    func fronts(tiering: TieringSettings) -> [FrontFactory] {
+        [etcdFront, kafkaFront(tiering: tiering), meteringFront, { TunnelFront($0) }]
+    }
 
     private var record: NodeRecord {
         let endpoints = listeners(of: .kafka).map {

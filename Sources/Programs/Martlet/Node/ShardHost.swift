@@ -13,6 +13,7 @@ import OTLP
 import Sessions
 import SystemEnvironment
 import Telemetry
+import Tiering
 import Transport
 
 /// The threads of a node, and the runtime that runs on them.
@@ -41,7 +42,8 @@ final class ShardHost: Sendable {
         log: Log,
         recovered: NodeStorage,
         certificates: CertificateStore,
-        tokens: OIDCVerifier?
+        tokens: OIDCVerifier?,
+        tiering: TieringSettings
     ) {
         self.configuration = configuration
         self.certificates = certificates
@@ -62,7 +64,7 @@ final class ShardHost: Sendable {
         runtime = NodeRuntime(
             settings,
             shardCount: shards.count,
-            fronts: configuration.fronts
+            fronts: configuration.fronts(tiering: tiering)
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)

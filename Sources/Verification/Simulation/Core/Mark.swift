@@ -19,6 +19,9 @@ public enum Mark: Int, CaseIterable, Sendable {
     case frameReadByteByByte, frameStalled, framesCoalesced, resetWithinFrame, leftHalfOpen
     case clientBytesDelayed, clientBytesFragmented, clientConnectionReset, requestRepeated
 
+    // Tiered storage.
+    case storeFaulted, segmentUploaded, remoteRecordsRead, remoteCompacted, objectsDeleted
+
     // What strikes disks and clocks.
     case diskFilled, diskSlowed, diskStalled, spaceRanShort, diskTurnedReadOnly
     case syncFailed, readsFailed

@@ -26,6 +26,7 @@ final class SimulationContext {
 
     let options: SimulationOptions
     let wakeUps = WakeUps()
+    let storeRequests = StoreRequests()
     var phase = Phase.faulty
     /// Decides which faults happen, and when.
     var faultRandom: SeededGenerator

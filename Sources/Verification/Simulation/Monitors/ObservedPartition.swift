@@ -11,6 +11,11 @@ final class ObservedPartition {
     var log: PartitionObserver
     private var states = StatesByIndex()
 
+    /// The remote segments and the local start at the highest index that any replica has applied.
+    private(set) var remote = (
+        index: LogIndex.zero, log: Streams.Partition().remote, localStart: Offset.zero
+    )
+
     /// When it was asked to be compacted how far, and for how long deletions are to be seen.
     private var compactions: [(end: Offset, time: UInt64)] = []
     private let tombstoneMilliseconds: Int64
@@ -38,6 +43,18 @@ final class ObservedPartition {
         boot: UInt64,
         isThorough: Bool = false
     ) throws(Violation) {
+        guard partition.localStartOffset <= partition.uploadStartOffset else {
+            throw Violation(
+                .tiering,
+                "node \(node) deletes records of \(log.name) before their upload"
+            )
+        }
+        if index > remote.index {
+            let isTrimmed = partition.localStartOffset > partition.logStartOffset
+            remote = (
+                index, partition.remote, isTrimmed ? partition.localStartOffset : remote.localStart
+            )
+        }
         let known = seen[node]
         var offset = known?.boot == boot && !isThorough ? known?.end ?? .zero : .zero
         // A replica whose disk has lost records begins anew.
@@ -97,6 +114,11 @@ final class ObservedPartition {
         }
         promises.removeAll { inTheEnd || $0.offset < log.endOffset }
         return lostCount
+    }
+
+    /// A compaction of remote segments, whose tombstones have their own clock.
+    func noteRemoteCompaction(before end: Offset, at time: UInt64) {
+        compactions.append((end, time))
     }
 
     func noteCompaction(before end: Offset, at time: UInt64) {

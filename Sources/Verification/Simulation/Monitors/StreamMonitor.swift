@@ -74,6 +74,15 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
     func wrote(_ batch: JournalBatch) {
         guard options.streams.keys > 0 else { return }
         for entry in batch.entries {
+            if (try? CommandHeader(decoding: entry.payload))?.kind == .changeRemoteLog,
+                case .replace(_, _, let compaction?)? = try? RemoteLogCommand(
+                    decoding: CommandHeader.body(of: entry.payload)
+                )
+            {
+                mark(.remoteCompacted)
+                partitions.first { $0.group == entry.group }?
+                    .noteRemoteCompaction(before: compaction.end, at: now)
+            }
             guard let partition = partitions.first(where: { $0.group == entry.group }),
                 (try? CommandHeader(decoding: entry.payload))?.kind == .changePartition,
                 case .compact(let end, _)? = try? PartitionCommand(

@@ -27,7 +27,7 @@ final class NodeProcess {
         let runtime = NodeRuntime(
             Self.settings(of: node, in: host.cluster),
             shardCount: recoveries.count,
-            fronts: SimulatedFronts.factories(options)
+            fronts: SimulatedFronts.factories(options, store: host.context.storeRequests)
         ) { [wakeUps = host.context.wakeUps, index = node.index] in
             wakeUps.add(node: index, shard: $0)
         }

@@ -14,8 +14,8 @@ enum SimulatedFronts {
     /// The fronts that a node serves.
     ///
     /// Runs without Kafka clients have no Kafka listener.
-    static func factories(_ options: SimulationOptions) -> [FrontFactory] {
-        [etcd(options)] + (options.streams.isOn ? [kafka(options)] : [])
+    static func factories(_ options: SimulationOptions, store: StoreRequests) -> [FrontFactory] {
+        [etcd(options)] + (options.streams.isOn ? [kafka(options, store)] : [])
     }
 
     static func makeSession(
@@ -53,13 +53,17 @@ enum SimulatedFronts {
         return EtcdFront.factory(settings)
     }
 
-    private static func kafka(_ options: SimulationOptions) -> FrontFactory {
+    private static func kafka(_ options: SimulationOptions, _ store: StoreRequests) -> FrontFactory
+    {
         var settings = KafkaFrontSettings()
         settings.groups.initialRebalanceDelay = 200
         settings.groups.sessionTimeoutMin = 500
         settings.groups.consumerSessionTimeout = consumerSessionMilliseconds
         settings.transactions.timeoutCheckInterval = 300
         settings.retentionCheckNanoseconds = 300_000_000
-        return KafkaFront.factory(settings: settings)
+        return KafkaFront.factory(
+            settings: settings,
+            tiering: options.tieringSettings(store: store)
+        )
     }
 }

@@ -56,6 +56,9 @@ struct StreamsOptions: Sendable {
     /// Where records go from memory.
     var segments = SegmentSettings()
 
+    /// Whether the topics are tiered.
+    var isTiered = false
+
     var isOn: Bool { partitions > 0 }
 
     static let none = StreamsOptions()

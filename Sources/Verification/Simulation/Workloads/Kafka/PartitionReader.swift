@@ -114,7 +114,8 @@ struct PartitionReader: StreamsClient {
             )
         }
         // A read from disk may fail or be rejected, and the consumer then fetches again.
-        if isResponseEmpty, world.diskReads == diskReadsBefore {
+        let isRemote = positions[place].offset < world.allPartitions[place].remote.localStart
+        if isResponseEmpty, world.diskReads == diskReadsBefore, !isRemote {
             try log.checkNothing(upTo: ends.end(for: isolation), for: positions[place].offset)
         }
         let found = try ObservedBatch.all(in: answer.records?.joined ?? .empty)

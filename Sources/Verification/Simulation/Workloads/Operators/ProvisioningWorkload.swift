@@ -82,7 +82,7 @@ final class ProvisioningWorkload: SimulationComponent, Workload {
 
     private var topics: [CreateTopicsRequest.Topic] {
         let streams = options.streams
-        var settings = [("retention.ms", "-1")]
+        var settings = [("retention.ms", "-1")] + options.tieredTopicSettings
         if streams.keys > 0 {
             settings += [
                 ("cleanup.policy", "compact,delete"),

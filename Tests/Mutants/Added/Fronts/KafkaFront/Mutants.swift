@@ -14,4 +14,7 @@ public enum KafkaMutant: CaseIterable, Sendable {
 
     /// A listener that requires SASL serves clients that have not logged in.
     case loginIsNotRequired
+
+    /// An upload that the store dropped is committed, and its local records are deleted.
+    case uploadIsNotVerified
 }

@@ -169,6 +169,9 @@ extension Mutant {
         case .kafka(.loginIsNotRequired):
             options.streams.requiresLogin = true
             options.level = .newest
+        case .kafka(.uploadIsNotVerified):
+            options.streams.isTiered = true
+            options.level = .newest
         case .kafka(.fetchSkipsConfirmation): options.streams.nearPermille = 300
         case .etcd(.remoteStreamGetsNoCredit):
             options.concentrate(on: [.stalledWatchers])

@@ -1,0 +1,63 @@
+internal import Bytes
+internal import Compression
+internal import Model
+internal import Streams
+internal import Synchronization
+
+/// A `Compactor` that workers use in turn, so that its key map is never copied.
+final class RemoteCompactor: Sendable {
+    private let compactor: Mutex<Compactor>
+
+    /// The first offset whose key is learned: the previous compaction may have kept the whole batch
+    /// before its end.
+    let dirtyStart: Offset
+
+    init(_ compaction: Compaction, after compactedEnd: Offset) {
+        compactor = Mutex(Compactor(compaction))
+        dirtyStart = compactedEnd + -1
+    }
+
+    /// Less than was planned once there are too many keys.
+    var compaction: Compaction { compactor.withLock { $0.compaction } }
+
+    /// Notes the keys of a block; returns false if no further one is wanted.
+    func learn(_ block: RemoteBlock, _ index: RemoteIndex) -> Bool {
+        compactor.withLock { compactor in
+            compactor.use(aborted: index.aborted)
+            for batch in block.batches where batch.lastOffset >= dirtyStart {
+                guard compactor.learn(batch, payload: try? batch.decompressedPayload()) else {
+                    return false
+                }
+            }
+            return true
+        }
+    }
+
+    /// What stays of a block.
+    ///
+    /// The batch that ends at `end` always does, so that the remote log ends where it did.
+    func filter(
+        _ block: RemoteBlock,
+        _ index: RemoteIndex,
+        end: Offset
+    ) -> Result<[StoredBatch], TieringError> {
+        compactor.withLock { compactor in
+            compactor.use(aborted: index.aborted)
+            var kept: [StoredBatch] = []
+            for batch in block.batches {
+                switch compactor.left(of: batch, payload: try? batch.decompressedPayload()) {
+                case .whole: kept.append(batch)
+                case .nothing: if batch.lastOffset.next == end { kept.append(batch) }
+                case .part(let records):
+                    let codec = batch.header?.attributes.codec ?? CompressionCodec.none
+                    // Keeping it whole would let a value outlive its tombstone.
+                    guard let payload = codec.compressed(records.payload),
+                        let part = try? batch.keeping(records, payload: payload)
+                    else { return .failure(.superseded) }
+                    kept.append(part)
+                }
+            }
+            return .success(kept)
+        }
+    }
+}

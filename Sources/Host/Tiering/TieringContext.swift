@@ -1,0 +1,199 @@
+internal import Bytes
+internal import Controller
+internal import Environment
+public import Groups
+public import Model
+internal import Sessions
+internal import Streams
+
+/// What tiering needs from the front that hosts it.
+public protocol TieringHost: AnyObject {
+    /// Returns a waiter for a request to the shard, whose result goes to `completion`.
+    func waiter(_ completion: @escaping (CompletionResult) -> Void) -> Waiter
+
+    /// Calls `completion` once the shard's metadata has every committed change, or with false.
+    func syncMetadata(_ completion: @escaping (_ isCurrent: Bool) -> Void)
+
+    /// The policy of a partition's topic; nil if the shard's metadata has no such partition.
+    func tieringPolicy(of group: GroupID) -> TieringPolicy?
+}
+
+/// The totals that a shard reports as metrics.
+struct TieringCounters {
+    var uploadedBytes: UInt64 = 0
+    var downloadedBytes: UInt64 = 0
+    var deletedObjects: UInt64 = 0
+    var storeErrors: UInt64 = 0
+    var damagedObjects: UInt64 = 0
+    var cacheHits: UInt64 = 0
+    var cacheMisses: UInt64 = 0
+}
+
+/// The outcome of a step of a job, which arrives on the shard's thread.
+typealias Then<Value> = (Result<Value, TieringError>) -> Void
+
+/// Runs store requests and worker jobs for one shard, and continues on its thread.
+///
+/// The service owns it and outlives all pending continuations, so those may refer to it as `unowned`.
+final class TieringContext {
+    let environment: FrontContext
+    let settings: TieringSettings
+    unowned let host: any TieringHost
+    var counters = TieringCounters()
+
+    private let post: TieringService.Poster
+    private var continuations: [UInt64: (any Sendable) -> Void] = [:]
+    private var lastContinuation: UInt64 = 0
+    private var nextWarning = Instant.zero
+    private var knownKeys: RemoteKeys?
+
+    init(
+        _ environment: FrontContext,
+        settings: TieringSettings,
+        host: any TieringHost,
+        post: @escaping TieringService.Poster
+    ) {
+        self.environment = environment
+        self.settings = settings
+        self.host = host
+        self.post = post
+    }
+
+    var shard: Shard { environment.shard }
+    var now: Instant { environment.clock.now }
+    var wallTime: Int64 { environment.wallClock.milliseconds }
+
+    /// Nil until the cluster has chosen its namespace, which never changes.
+    var keys: RemoteKeys? {
+        if knownKeys == nil {
+            let name = ClusterConfigChange.remoteNamespaceSetting
+            let setting = shard.metadata?.clusterSettings.first { $0.name == name }
+            knownKeys = setting.map { RemoteKeys(namespace: $0.value) }
+        }
+        return knownKeys
+    }
+
+    func warn(_ message: String) {
+        guard now >= nextWarning else { return }
+        nextWarning = now + TieringLimits.warningNanoseconds
+        settings.warn(message)
+    }
+
+    /// Counts and logs a failure.
+    func report(_ error: TieringError) {
+        switch error {
+        case .unavailable(let reason):
+            counters.storeErrors += 1
+            warn("a request to the object store failed: \(reason)")
+        case .damaged(let reason):
+            counters.damagedObjects += 1
+            warn("a tiered object is missing or damaged: \(reason)")
+        case .superseded: break
+        }
+    }
+
+    /// Runs `work` on a worker thread; `then` is not called if the node is stopping.
+    func offload<Value: Sendable>(
+        _ work: @escaping @Sendable () -> Value,
+        then: @escaping (Value) -> Void
+    ) {
+        let resume = suspend(then)
+        _ = environment.workers.submit(.continuation) { resume(work()) }
+    }
+
+    func request(_ request: StoreRequest, then: @escaping Then<StoreReply>) {
+        settings.store.submit(request, completion: suspend(then))
+    }
+
+    func list(
+        _ prefix: String,
+        after: String?,
+        then: @escaping Then<(objects: [StoredObject], hasMore: Bool)>
+    ) {
+        request(.list(prefix: prefix, after: after)) { result in
+            then(
+                result.flatMap {
+                    guard case .objects(let objects, let hasMore) = $0 else {
+                        return .failure(.unavailable("unexpected reply to a listing"))
+                    }
+                    return .success((objects, hasMore))
+                }
+            )
+        }
+    }
+
+    func delete(_ keys: [String], then: @escaping Then<Void>) {
+        guard !keys.isEmpty else { return then(.success(())) }
+        request(.delete(keys)) { [unowned self] result in
+            if case .success = result { counters.deletedObjects += UInt64(keys.count) }
+            then(result.map { _ in })
+        }
+    }
+
+    func loadIndex(of segment: RemoteSegment, in group: GroupID, then: @escaping Then<RemoteIndex>)
+    {
+        download(segment, nil, in: group, then: then) { (bytes) throws(DecodeError) in
+            try RemoteIndex(stored: bytes, of: segment)
+        }
+    }
+
+    func loadBlock(
+        _ number: Int,
+        of segment: RemoteSegment,
+        _ index: RemoteIndex,
+        in group: GroupID,
+        then: @escaping Then<RemoteBlock>
+    ) {
+        download(segment, index.blocks[number], in: group, then: then) {
+            (bytes) throws(DecodeError) in
+            try RemoteBlock(stored: bytes, number, of: segment, index)
+        }
+    }
+
+    func resume(_ id: UInt64, with value: any Sendable) {
+        continuations.removeValue(forKey: id)?(value)
+    }
+
+    private func download<Value: Sendable>(
+        _ segment: RemoteSegment,
+        _ block: RemoteIndex.Block?,
+        in group: GroupID,
+        then: @escaping Then<Value>,
+        decode: @escaping @Sendable (ByteSlice) throws(DecodeError) -> Value
+    ) {
+        guard let key = keys?.key(of: segment.id, part: block?.part, in: group) else {
+            preconditionFailure("a download was started before the namespace was known")
+        }
+        request(.get(key, range: block?.range)) { [unowned self] result in
+            switch result {
+            case .failure(let error): then(.failure(error))
+            case .success(.bytes(let bytes)):
+                counters.downloadedBytes += UInt64(bytes.count)
+                offload({ Self.decoded(bytes, of: key, by: decode) }, then: then)
+            case .success: then(.failure(.unavailable("unexpected reply to a read")))
+            }
+        }
+    }
+
+    private static func decoded<Value>(
+        _ bytes: ByteSlice,
+        of key: String,
+        by decode: (ByteSlice) throws(DecodeError) -> Value
+    ) -> Result<Value, TieringError> {
+        do throws(DecodeError) {
+            return .success(try decode(bytes))
+        } catch {
+            return .failure(.damaged("\(key): \(error)"))
+        }
+    }
+
+    /// Keeps `then` on this shard, and returns a function with which any thread can have it called.
+    private func suspend<Value: Sendable>(
+        _ then: @escaping (Value) -> Void
+    ) -> @Sendable (Value) -> Void {
+        lastContinuation += 1
+        let (id, post) = (lastContinuation, post)
+        continuations[id] = { if let value = $0 as? Value { then(value) } }
+        return { value in post { $0.context.resume(id, with: value) } }
+    }
+}

@@ -1,0 +1,300 @@
+internal import Controller
+internal import Environment
+public import Groups
+public import Model
+internal import Segments
+public import Sessions
+internal import Streams
+public import Telemetry
+
+/// Tiered storage on one shard: it runs the jobs of the partitions that the shard leads, and serves
+/// reads of records that are only in the object store.
+///
+/// It keeps no durable state. Every change is a `RemoteLogCommand`, and a job that fails or is
+/// interrupted leaves only orphans, which a sweep deletes.
+public final class TieringService {
+    /// Lets any thread run a closure on the service's shard.
+    public typealias Poster = @Sendable (@escaping @Sendable (TieringService) -> Void) -> Void
+
+    /// What this node remembers about a partition during one term of its leadership.
+    private final class Leadership {
+        let term: Term
+        var sweeps: SweepSchedule
+        var isBusy = false
+
+        /// The first remote segment at the last look; a change means that objects have expired.
+        var firstSegment: RemoteSegment.ID?
+
+        /// The first offset that is not uploaded, and since when it has been there.
+        var pending: (offset: Offset, since: Int64)?
+
+        /// Uploads and rewrites alternate, so that neither starves the other.
+        var prefersRewrite = false
+
+        /// Less than a segment is uploaded once per check, or steady writes would make tiny objects.
+        var mayUploadRest = true
+        var backlog = Backlog()
+        var remoteBytes = 0
+
+        init(term: Term, sweeps: SweepSchedule) {
+            self.term = term
+            self.sweeps = sweeps
+        }
+    }
+
+    let context: TieringContext
+    private let reader: RemoteReader
+    private let probe: SharedStoreProbe
+    private let deletedTopics: DeletedTopicSweeper
+    private var led: [GroupID: Leadership] = [:]
+
+    /// The partitions that wait for a job slot, each once.
+    private var queue: [GroupID] = []
+    private var jobCount = 0
+    private var isNamingCluster = false
+    private var nextCleanup = Instant.zero
+
+    public init(
+        _ environment: FrontContext,
+        settings: TieringSettings,
+        host: any TieringHost,
+        post: @escaping Poster
+    ) {
+        context = TieringContext(environment, settings: settings, host: host, post: post)
+        let share = settings.cacheBytes / environment.shard.map.count
+        reader = RemoteReader(context, cacheBytes: max(share, settings.shardCacheBytesMin))
+        probe = SharedStoreProbe(context)
+        deletedTopics = DeletedTopicSweeper(context)
+    }
+
+    /// Like `Shard.read(_:of:for:)`, but across both tiers; `completion` may be called at once.
+    ///
+    /// It gets `Refusal.groupDamaged` if the store is down or an object is damaged.
+    public func read(
+        _ query: RecordQuery,
+        of group: GroupID,
+        completion: @escaping (CompletionResult) -> Void
+    ) {
+        reader.read(query, of: group, completion: completion)
+    }
+
+    /// A topic wants to be tiered: gives the cluster its namespace in the store, if it has none.
+    public func prepare() {
+        guard context.shard.id == .home, context.keys == nil, !isNamingCluster else { return }
+        isNamingCluster = true
+        let random = context.environment.random
+        let setting = TopicSetting(
+            name: ClusterConfigChange.remoteNamespaceSetting,
+            value: FileNumber.text(random.next()) + FileNumber.text(random.next())
+        )
+        context.shard.propose(
+            .clusterConfigured(ClusterConfigChange(settings: [setting])),
+            for: context.host.waiter { [unowned self] _ in isNamingCluster = false }
+        )
+    }
+
+    /// Looks for work in a partition; the front calls it periodically for each one on the shard.
+    public func check(_ group: GroupID, isTiered: Bool) {
+        guard context.keys != nil, let term = context.shard.servingTerm(group),
+            let partition = context.shard.partition(group),
+            isTiered || partition.remote.generation > 0
+        else { return }
+        if led[group]?.term != term {
+            led[group] = Leadership(
+                term: term,
+                sweeps: SweepSchedule(context.settings.sweepNanoseconds)
+            )
+            queue.removeAll { $0 == group }
+        }
+        guard let state = led[group] else { return }
+        measure(partition, of: group, state, isTiered: isTiered)
+        state.mayUploadRest = true
+        enqueue(group, state)
+    }
+
+    public func tick() {
+        guard let keys = context.keys else { return }
+        reader.tick()
+        probe.tick(keys) { [unowned self] in
+            for (group, state) in led.sorted(by: { $0.key < $1.key }) { enqueue(group, state) }
+        }
+        if context.shard.id == .home { deletedTopics.tick(keys) }
+        startJobs()
+        guard context.now >= nextCleanup else { return }
+        nextCleanup = context.now + TieringLimits.cacheIdleNanoseconds
+        led = led.filter { context.shard.servingTerm($0.key) == $0.value.term }
+        reader.removeIdle()
+    }
+
+    public func writeMetrics(into page: inout Exposition) {
+        let counters = context.counters
+        let states = led.filter { context.shard.servingTerm($0.key) == $0.value.term }.values
+        page.write(.tieredBytes, UInt64(states.reduce(0) { $0 + $1.remoteBytes }))
+        page.write(.tieredLagBytes, UInt64(states.reduce(0) { $0 + $1.backlog.byteCount }))
+        page.write(.tieredUploadedBytes, counters.uploadedBytes)
+        page.write(.tieredDownloadedBytes, counters.downloadedBytes)
+        page.write(.tieredDeletedObjects, counters.deletedObjects)
+        page.write(.tieredStoreErrors, counters.storeErrors)
+        page.write(.tieredDamagedObjects, counters.damagedObjects)
+        page.write(.tieredCacheBytes, UInt64(reader.cache.byteCount))
+        page.write(.tieredCacheHits, counters.cacheHits)
+        page.write(.tieredCacheMisses, counters.cacheMisses)
+        page.write(.tieredPaused, isTrue: context.keys != nil && !probe.isShared)
+    }
+
+    private func measure(
+        _ partition: Partition,
+        of group: GroupID,
+        _ state: Leadership,
+        isTiered: Bool
+    ) {
+        let start = partition.uploadStartOffset
+        state.remoteBytes = partition.remote.segments.reduce(0) { $0 + $1.byteCount }
+        guard isTiered, start < partition.highWatermark,
+            let manifest = context.shard.partitions.segments(of: group)
+        else {
+            (state.pending, state.backlog) = (nil, Backlog())
+            return
+        }
+        let since =
+            state.pending.flatMap { $0.offset == start ? $0.since : nil } ?? context.wallTime
+        state.pending = (start, since)
+        state.backlog = Backlog(of: partition, manifest, since: since)
+    }
+
+    private func enqueue(_ group: GroupID, _ state: Leadership) {
+        guard !state.isBusy else { return }
+        state.isBusy = true
+        queue.append(group)
+    }
+
+    private func startJobs() {
+        while jobCount < TieringLimits.jobsMax, !queue.isEmpty, let keys = context.keys {
+            let group = queue.removeFirst()
+            guard let state = led[group] else { continue }
+            let scope = LeaderScope(context: context, group: group, term: state.term, keys: keys)
+            jobCount += 1
+            if !startJob(in: scope, state) {
+                jobCount -= 1
+                state.isBusy = false
+            }
+        }
+    }
+
+    /// After a failure the partition waits for its next check.
+    private func finishJob(
+        _ result: Result<Void, TieringError>,
+        in scope: LeaderScope,
+        _ state: Leadership
+    ) {
+        jobCount -= 1
+        state.isBusy = false
+        if case .failure(let error) = result {
+            context.report(error)
+            return state.sweeps.requestSoon(after: context.now)
+        }
+        if led[scope.group] === state { enqueue(scope.group, state) }
+        startJobs()
+    }
+
+    /// Returns false if there is nothing to do.
+    private func startJob(in scope: LeaderScope, _ state: Leadership) -> Bool {
+        guard let partition = scope.partition,
+            let policy = context.host.tieringPolicy(of: scope.group)
+        else { return false }
+        measure(partition, of: scope.group, state, isTiered: policy.mode == .copy)
+        let done: Then<Void> = { [unowned self] in finishJob($0, in: scope, state) }
+        if startSweep(of: partition, in: scope, state, then: done) { return true }
+        switch policy.mode {
+        case .readOnly: return false
+        case .discard:
+            guard !partition.remote.segments.isEmpty else { return false }
+            let command = RemoteLogCommand.discard(generation: partition.remote.generation)
+            scope.propose(command, confirming: policy, then: done)
+            return true
+        case .copy:
+            guard probe.isShared else { return false }
+            let planner = TieringPlanner(
+                partition: partition,
+                policy: policy,
+                backlog: state.backlog,
+                settings: context.settings,
+                now: context.wallTime
+            )
+            return startCopying(planner, in: scope, state, then: done)
+        }
+    }
+
+    private func startSweep(
+        of partition: Partition,
+        in scope: LeaderScope,
+        _ state: Leadership,
+        then done: @escaping Then<Void>
+    ) -> Bool {
+        let first = partition.remote.segments.first?.id
+        let hasExpired = state.firstSegment != nil && state.firstSegment != first
+        state.firstSegment = first
+        guard partition.remote.generation > 0 else { return false }
+        let isDue = state.sweeps.take(at: context.now)
+        guard isDue || hasExpired else { return false }
+        let job = SweepJob(scope: scope, isComplete: isDue) { result in
+            if case .success(true) = result { state.sweeps.requestNow() }
+            done(result.map { _ in })
+        }
+        job.run()
+        return true
+    }
+
+    private func startCopying(
+        _ planner: TieringPlanner,
+        in scope: LeaderScope,
+        _ state: Leadership,
+        then done: @escaping Then<Void>
+    ) -> Bool {
+        let partition = planner.partition
+        if let start = planner.localStart {
+            scope.propose(.trimLocal(before: start), then: done)
+            return true
+        }
+        let local = context.shard.partitions.segments(of: scope.group)?.compaction
+        let uploads =
+            planner.needsUpload && local?.tombstonesEnd == partition.compaction.tombstonesEnd
+            && (state.mayUploadRest || planner.backlog.byteCount >= planner.segmentBytes)
+        if !uploads || state.prefersRewrite, startRewrite(planner, in: scope, state, then: done) {
+            state.prefersRewrite = false
+            return true
+        }
+        guard uploads else { return false }
+        guard partition.remote.generation > 0 else {
+            // From now on the partition's leaders look for orphans, even if no upload succeeds.
+            scope.propose(.fence(generation: 0), then: done)
+            return true
+        }
+        state.prefersRewrite = true
+        if planner.backlog.byteCount < planner.segmentBytes { state.mayUploadRest = false }
+        UploadJob(scope, of: partition, segmentBytes: planner.segmentBytes, then: done).run()
+        return true
+    }
+
+    private func startRewrite(
+        _ planner: TieringPlanner,
+        in scope: LeaderScope,
+        _ state: Leadership,
+        then done: @escaping Then<Void>
+    ) -> Bool {
+        let compacted = planner.segmentsToCompact
+        guard let segments = compacted ?? planner.segmentsToMerge else { return false }
+        let job = RewriteJob(
+            scope,
+            segments,
+            of: planner.partition,
+            policy: planner.policy,
+            compacts: compacted != nil
+        ) { result in
+            if case .success = result { state.sweeps.requestNow() }
+            done(result)
+        }
+        job.run()
+        return true
+    }
+}

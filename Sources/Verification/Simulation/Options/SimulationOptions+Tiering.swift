@@ -1,0 +1,37 @@
+internal import Controller
+internal import Tiering
+
+extension SimulationOptions {
+    /// A streams run whose topics are tiered to a faulty object store.
+    public init(tieringSeed seed: UInt64) {
+        self.init(streamsSeed: seed)
+        streams.isTiered = true
+        level = .newest
+    }
+
+    /// The topic settings of a tiered run.
+    var tieredTopicSettings: [(String, String)] {
+        guard streams.isTiered else { return [] }
+        var random = SeededGenerator(seed: seed, subsystem: "local retention")
+        let limits = [("ms", "0"), ("bytes", "0"), ("bytes", "2000")]
+        let (unit, value) = random.pick(limits)
+        return [("remote.storage.enable", "true"), ("local.retention.\(unit)", value)]
+    }
+
+    /// A node's settings, scaled down to the size of a run; nil unless it is tiered.
+    func tieringSettings(store: StoreRequests) -> TieringSettings? {
+        guard streams.isTiered else { return nil }
+        var random = SeededGenerator(seed: seed, subsystem: "tiering")
+        var settings = TieringSettings(store: store)
+        settings.encrypts = random.happens(permille: 300)
+        settings.cacheBytes = random.pick([1, 200_000, settings.cacheBytes])
+        settings.shardCacheBytesMin = 1
+        settings.blockBytes = random.pick([300, 2_000])
+        settings.partBytes = random.pick([1, 4]) * settings.blockBytes
+        settings.segmentBytes = 500...random.pick([2_000, 50_000])
+        settings.unmergedSegmentsMax = random.pick([8, settings.unmergedSegmentsMax])
+        settings.probeNanoseconds = 3_000_000_000
+        settings.sweepNanoseconds = 500_000_000...3_000_000_000
+        return settings
+    }
+}

@@ -1,0 +1,67 @@
+import Groups
+import Model
+import Streams
+import Testing
+
+@testable import Tiering
+
+struct RemoteReadTests {
+    @Test func queriesFindWhatAScanFinds() throws {
+        var partition = try Partition(records: 20)
+        let batches = partition.batches
+        var items: [RemoteCache.Key: RemoteCache.Item] = [:]
+        for range in [0..<9, 9..<20] {
+            let built = BuiltSegment(Array(batches[range]), generation: partition.remote.generation)
+            let (id, start) = (built.segment.id, partition.uploadStartOffset)
+            partition.accepts(.append(built.segment, from: start, tombstonesEnd: .zero))
+            items[RemoteCache.Key(segment: id, block: nil)] = .index(try built.index())
+            for (number, block) in try built.blocks().enumerated() {
+                items[RemoteCache.Key(segment: id, block: number)] = .block(block)
+            }
+        }
+        let (query, end) = (RemoteQuery(remote: partition.remote) { items[$0] }, Offset(20))
+        for batch in batches {
+            let offset = batch.baseOffset
+            let found = try query.batches(from: offset, bytesMax: 1).found
+            guard case .remoteBatches(let bytes, let offsets, let aborted) = found else {
+                Issue.record("nothing at \(offset)")
+                continue
+            }
+            #expect(bytes == batch.stamped && offsets == offset..<offset.next)
+            #expect(aborted.count == ((1...2).contains(offset.number) ? 1 : 0))
+            let byTime = try query.firstBatch(
+                notBefore: offset.number,
+                from: Offset(3),
+                before: end
+            )
+            #expect(byTime?.baseOffset == max(offset, Offset(3)))
+            #expect(try query.latestBatch(from: offset, before: end)?.baseOffset == Offset(19))
+        }
+        #expect(query.upcoming(from: Offset(8), before: end).map(\.key.block) == [4, 0, 1, 2, 3])
+    }
+
+    @Test func theCacheStaysWithinItsCapacity() {
+        let size = TieringLimits.cacheEntryBytesMin
+        var cache = RemoteCache(capacity: 2 * size)
+        let keys = (0..<4).map {
+            RemoteCache.Key(segment: RemoteSegment.ID(generation: 1, nonce: 1), block: $0)
+        }
+        func reserve(_ number: Int, isReadAhead: Bool = false) -> Bool {
+            cache.reserve(keys[number], byteCount: size, isReadAhead: isReadAhead, at: Instant(9))
+        }
+        #expect([reserve(0), reserve(1), reserve(2)] == [true, true, false])
+        for number in 0..<2 {
+            cache.finish(keys[number], with: .index(RemoteIndex()), at: Instant(5))
+        }
+        #expect(
+            !reserve(2, isReadAhead: true),
+            "read-ahead evicts nothing that is still to be read"
+        )
+        cache.markConsumed(keys[1])
+        #expect(reserve(2, isReadAhead: true))
+        #expect(keys.map { cache.contains($0) } == [true, false, true, false])
+        #expect(reserve(3))
+        cache.finish(keys[3], with: nil, at: Instant(9))
+        #expect(cache.byteCount == size)
+    }
+}

@@ -1,0 +1,61 @@
+import Model
+import Streams
+import Testing
+
+@testable import Tiering
+
+struct TieringPlannerTests {
+    /// Segments of 100 bytes per record, whose timestamps are their end offsets; the time is 100.
+    private func planner(
+        ends: [Int64],
+        localStart: Int64? = nil,
+        _ change: (inout TieringPolicy) -> Void = { _ in }
+    ) throws -> TieringPlanner {
+        var partition = try Partition(records: 40)
+        for end in ends { partition.upload(to: end) }
+        if let localStart { partition.accepts(.trimLocal(before: Offset(localStart))) }
+        var (policy, backlog) = (TieringPolicy(), Backlog())
+        change(&policy)
+        (backlog.byteCount, backlog.oldest) = (500, 90)
+        var settings = TieringSettings(store: UnusedStore())
+        settings.unmergedSegmentsMax = 9
+        return TieringPlanner(
+            partition: partition,
+            policy: policy,
+            backlog: backlog,
+            settings: settings,
+            now: 100
+        )
+    }
+
+    @Test func aSmallBacklogWaitsUntilALimitNeedsIt() throws {
+        #expect(try !planner(ends: []).needsUpload)
+        #expect(try planner(ends: []) { $0.localMilliseconds = 10 }.needsUpload)
+        #expect(try planner(ends: []) { $0.roll.milliseconds = 10 }.needsUpload)
+        #expect(try planner(ends: []) { $0.localBytes = 499 }.needsUpload)
+        #expect(try !planner(ends: [40]) { $0.localBytes = 0 }.needsUpload)
+    }
+
+    @Test func localLimitsDeleteWholeUploadedSegments() throws {
+        let ends: [Int64] = [10, 20, 30]
+        #expect(try planner(ends: ends).localStart == nil)
+        #expect(try planner(ends: ends) { $0.localMilliseconds = 75 }.localStart == Offset(20))
+        #expect(try planner(ends: ends) { $0.localBytes = 1_501 }.localStart == Offset(10))
+        #expect(try planner(ends: ends) { $0.localBytes = 0 }.localStart == Offset(30))
+    }
+
+    @Test func onlySegmentsWithoutALocalCopyAreCompacted() throws {
+        let ends: [Int64] = [10, 20, 30]
+        #expect(
+            try planner(ends: ends) { $0.compaction = CompactionRules() }.segmentsToCompact == nil
+        )
+        let trimmed = try planner(ends: ends, localStart: 20) { $0.compaction = CompactionRules() }
+        #expect(trimmed.segmentsToCompact?.map(\.endOffset.number) == [10, 20])
+    }
+
+    @Test func aLongListMergesItsSmallestNeighbours() throws {
+        #expect(try planner(ends: Array(1...9)).segmentsToMerge == nil)
+        let merged = try planner(ends: [10] + Array(11...18) + [30]).segmentsToMerge
+        #expect(merged?.map(\.endOffset.number) == Array(11...18))
+    }
+}
