@@ -76,7 +76,9 @@ extension Keyspace {
         case .expireLeases, .expireHistory, .advanceTime, .alarm, .leaseKeepAlive: return
         // A keyspace with users rejects every import, but answers the repeated end of its own.
         case .importKeyspace: return
-        case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .changeAccess: break
+        case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .changeAccess,
+            .mirrorTxn:
+            break
         }
         let permit = try permit(for: login)
         guard !permit.isUnlimited else { return }
@@ -87,7 +89,7 @@ extension Keyspace {
             case .deleteRange(let request): try rights.check(request)
             case .txn(let request): try rights.check(request)
             case .leaseRevoke(let request): try rights.check(LeaseID(request.id))
-            case .compact, .changeAccess: try permit.checkAll()
+            case .compact, .changeAccess, .mirrorTxn: try permit.checkAll()
             case .leaseGrant, .expireLeases, .expireHistory, .advanceTime, .alarm,
                 .leaseKeepAlive, .importKeyspace:
                 return

@@ -39,7 +39,7 @@ extension Keyspace {
         case .put:
             if alarms.isCorrupt { throw .corrupt }
             if alarms.isShortOfSpace { throw .noSpace }
-        case .txn(let request):
+        case .txn(let request), .mirrorTxn(let request):
             if alarms.isCorrupt { throw .corrupt }
             if alarms.isShortOfSpace, Self.cost(of: request) > 0 { throw .noSpace }
         case .leaseGrant:

@@ -90,7 +90,7 @@ extension Keyspace {
         switch command {
         case .importKeyspace, .alarm, .advanceTime: return
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
-            .expireLeases, .expireHistory, .changeAccess:
+            .expireLeases, .expireHistory, .changeAccess, .mirrorTxn:
             throw .importing(.inProgress)
         }
     }

@@ -51,6 +51,9 @@ public struct Keyspace: Sendable {
     /// Nil unless an import has begun and was not aborted.
     public internal(set) var importState: KeyspaceImportState?
 
+    /// Whether only a mirror may change keys.
+    public internal(set) var isMirror = false
+
     var history = KeyHistory()
     var leaseTable = LeaseTable()
 
@@ -86,6 +89,7 @@ public struct Keyspace: Sendable {
             if access.isEnabled { try authorize(command, by: login) }
             if !alarms.isEmpty { try refuseAlarmed(command) }
             if isImporting { try rejectDuringImport(command) }
+            if isMirror { try rejectInMirror(command) }
             return .success(try execute(command))
         } catch {
             return .failure(error)
@@ -99,6 +103,7 @@ public struct Keyspace: Sendable {
         case .put(let request): .put(try put(request))
         case .deleteRange(let request): .deleteRange(try deleteRange(request))
         case .txn(let request): .txn(try transact(request))
+        case .mirrorTxn(let request): .txn(try transactAsMirror(request))
         case .compact(let request), .expireHistory(let request):
             .compaction(try compact(request))
         case .leaseGrant(let request): .leaseGrant(try grantLease(request))

@@ -20,6 +20,9 @@ public enum KeyspaceCommand: Sendable {
     /// Proposed by a leader, so that time passes where nobody writes.
     case advanceTime
 
+    /// A transaction that writes a mirror's checkpoint, and so starts, continues or ends the read-only mode.
+    case mirrorTxn(TxnRequest)
+
     /// Raises, disarms or lists alarms.
     case alarm(AlarmRequest)
 

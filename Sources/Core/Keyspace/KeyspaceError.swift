@@ -39,6 +39,9 @@ public enum KeyspaceError: Error, Sendable, Equatable {
     /// A member has raised the alarm that its data differs from the others'.
     case corrupt
 
+    /// The keyspace is the target of a mirror, and has not been promoted.
+    case readOnly
+
     /// More alarms than any cluster has members; disarm some.
     case tooManyAlarms
 

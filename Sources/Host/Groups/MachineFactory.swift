@@ -26,7 +26,7 @@ struct MachineFactory {
         catalog.add([.changeAccess], since: .access)
         catalog.add([.expireHistory], since: .history)
         catalog.add([.largeTxn], since: .lifecycle)
-        catalog.add([.importRecords], since: .dataMovement)
+        catalog.add([.importRecords, .mirrorTxn], since: .dataMovement)
         catalog.add([.importKeyspace], since: .dataMovement)
         catalog.add([.append, .changePartition, .coordinate], since: .streams)
         catalog.add([.changeRemoteLog], since: .dataMovement)

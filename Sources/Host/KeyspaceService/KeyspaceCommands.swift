@@ -35,6 +35,9 @@ extension CommandKind {
 
     /// One step of filling an untouched keyspace from a snapshot.
     public static let importKeyspace = CommandKind(14)
+
+    /// A `txn` of any size that writes a mirror's checkpoint.
+    public static let mirrorTxn = CommandKind(22)
 }
 
 extension KeyspaceCommand {
@@ -45,6 +48,7 @@ extension KeyspaceCommand {
         case .deleteRange: self = .deleteRange(try DeleteRangeRequest(decoding: body))
         case .txn: self = .txn(try TxnRequest(decoding: body))
         case .largeTxn: self = .txn(try TxnRequest(decoding: body, allowing: .max))
+        case .mirrorTxn: self = .mirrorTxn(try TxnRequest(decoding: body, allowing: .max))
         case .compact: self = .compact(try CompactionRequest(decoding: body))
         case .leaseGrant: self = .leaseGrant(try LeaseGrantRequest(decoding: body))
         case .leaseRevoke: self = .leaseRevoke(try LeaseRevokeRequest(decoding: body))

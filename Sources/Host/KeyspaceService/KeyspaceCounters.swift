@@ -31,7 +31,7 @@ public struct KeyspaceCounters: Sendable, Equatable {
             putBytes += UInt64(request.key.count + request.value.count)
         case .deleteRange: deletes += 1
         case .leaseRevoke: leasesRevoked += 1
-        case .txn, .leaseGrant, .leaseKeepAlive: count(response)
+        case .txn, .mirrorTxn, .leaseGrant, .leaseKeepAlive: count(response)
         case .compact, .expireHistory, .expireLeases, .advanceTime, .alarm, .changeAccess,
             .importKeyspace:
             return

@@ -14,7 +14,9 @@ struct QuotaWatch {
     mutating func check(_ keyspace: borrowing Keyspace, after kind: CommandKind, _ quotaBytes: Int)
     {
         guard keyspace.byteCount > quotaBytes, !keyspace.alarms.isShortOfSpace else { return }
-        if kind == .put || kind == .txn || kind == .largeTxn || kind == .leaseGrant {
+        if kind == .put || kind == .txn || kind == .largeTxn || kind == .mirrorTxn
+            || kind == .leaseGrant
+        {
             isExceeded = true
         }
     }

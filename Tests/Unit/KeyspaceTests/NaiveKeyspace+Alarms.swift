@@ -31,7 +31,8 @@ extension NaiveKeyspace {
         var isGrowth = false
         switch command {
         case .put, .leaseGrant: isGrowth = true
-        case .txn(let request): isGrowth = (request.success + request.failure).contains(where: puts)
+        case .txn(let request), .mirrorTxn(let request):
+            isGrowth = (request.success + request.failure).contains(where: puts)
         case .deleteRange, .compact, .expireHistory, .leaseRevoke: break
         case .leaseKeepAlive, .expireLeases, .advanceTime, .alarm, .changeAccess, .importKeyspace:
             isChange = false

@@ -25,6 +25,11 @@ enum ErrorMapping {
         case .leaseExists: GRPCStatus(.failedPrecondition, "etcdserver: lease already exists")
         case .noSpace: noSpace
         case .corrupt: corrupt
+        case .readOnly:
+            GRPCStatus(
+                .failedPrecondition,
+                "martlet: the keyspace is a read-only mirror; write to its source, or run 'martlet mirror promote'"
+            )
         case .tooManyAlarms:
             GRPCStatus(.resourceExhausted, "etcdserver: too many alarms, disarm some")
         case .malformedSnapshot: corrupt

@@ -156,7 +156,10 @@ final class KVHandler: CallHandler {
             calls.charge(call, .interactive, .write(byteCount: message.count)),
             proposer.admits(call, growth: Keyspace.cost(of: request))
         else { return }
-        if limits == .standard || TxnLimits.standard.admits(request) {
+        if Keyspace.isMirrorWrite(request) {
+            guard let payload = proposer.prepare(call, .mirrorTxn, message) else { return }
+            proposer.submit(call, payload)
+        } else if limits == .standard || TxnLimits.standard.admits(request) {
             proposer.submit(call, payload)
         } else if let payload = proposer.prepare(call, .largeTxn, message) {
             proposer.submit(call, payload)

@@ -16,6 +16,7 @@ struct KeyspaceChunks: Sendable {
     private let alarms: [AlarmMember]
     private var access: ArraySlice<AccessRecord>
     private var leases: ArraySlice<LeaseRecord>
+    private var isMirrorFlagDue: Bool
     private var stage = Stage.header
 
     private enum Stage {
@@ -33,6 +34,7 @@ struct KeyspaceChunks: Sendable {
     init(_ keyspace: Keyspace, forThisCluster: Bool) {
         self.keyspace = keyspace
         importState = forThisCluster ? keyspace.importState : nil
+        isMirrorFlagDue = forThisCluster && keyspace.isMirror
         alarms = forThisCluster ? keyspace.alarms.members : []
         access = keyspace.access.records(withTokenKey: forThisCluster)[...]
         leases = keyspace.leaseRecords[...]
@@ -46,6 +48,9 @@ struct KeyspaceChunks: Sendable {
             chunk.byte(SnapshotChunkKind.keyspaceHeader.rawValue)
             KeyspaceCodec.encode(keyspace.snapshotHeader(), takeLeases(), into: &chunk)
             stage = .alarms
+        case .alarms where isMirrorFlagDue:
+            isMirrorFlagDue = false
+            chunk.byte(SnapshotChunkKind.keyspaceMirror.rawValue)
         case .alarms:
             stage = .access
             guard !alarms.isEmpty else { return next() }
@@ -133,6 +138,9 @@ enum SnapshotChunkKind: UInt8 {
     /// further chunks are its content.
     case keyspaceImport = 0x20
 
+    /// Empty; only while the keyspace is a mirror's read-only target.
+    case keyspaceMirror = 0x21
+
     /// The chunks of an `EncodedSnapshot`, after an empty one that marks the type.
     case encoded = 0x40
 }
@@ -182,6 +190,9 @@ struct KeyspaceAssembler {
             try change { (keyspace) throws(KeyspaceError) in
                 for record in records { try keyspace.restore(record) }
             }
+        case .keyspaceMirror:
+            guard reader.isAtEnd else { throw .malformed("trailing bytes after the mirror flag") }
+            try change { (keyspace) throws(KeyspaceError) in keyspace.restoreAsMirror() }
         case .keyspaceLeases:
             let leases = try KeyspaceCodec.leases(from: &reader)
             try change { (keyspace) throws(KeyspaceError) in try keyspace.restore(leases) }

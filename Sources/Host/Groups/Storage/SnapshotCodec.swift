@@ -139,7 +139,7 @@ private struct SourceAssembler {
         switch kind {
         case .controlImage: image = try MetadataImage(decoding: rest)
         case .keyspaceHeader, .keyspaceRecords, .keyspaceLeases, .keyspaceAlarms,
-            .keyspaceAccess, .keyspaceImport:
+            .keyspaceAccess, .keyspaceImport, .keyspaceMirror:
             try keyspace.receive(kind, &reader)
         case .partition:
             var assembler = partition.take() ?? PartitionAssembler()
