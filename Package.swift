@@ -372,6 +372,14 @@ let modules: [Module] = [
         excluded: ["openapi.yaml"]
     ),
 
+    Module(
+        name: "Mirroring",
+        layer: .client,
+        uses: [
+            "Bytes", "Client", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
+            "Streams",
+        ]
+    ),
     Module(name: "Resources", layer: .client, uses: ["Client", "Controller", "KeyspaceModel"]),
     Module(
         name: "Client",
@@ -425,6 +433,7 @@ let modules: [Module] = [
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
             "ObjectStorage", "S3Storage",
+            "Mirroring",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,

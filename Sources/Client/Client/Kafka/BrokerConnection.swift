@@ -74,9 +74,9 @@ struct BrokerConnection: Sendable {
         try? await channel.close()
     }
 
-    /// The latest version that both sides speak.
-    func version(of api: KafkaAPI) throws(KafkaClientError) -> Int16 {
-        let ours = api.versions.lowerBound...api.lastVersionSpoken
+    /// The latest version that both sides speak; `limit` replaces the client's usual one.
+    func version(of api: KafkaAPI, atMost limit: Int16? = nil) throws(KafkaClientError) -> Int16 {
+        let ours = api.versions.lowerBound...(limit ?? api.lastVersionSpoken)
         guard let theirs = versions[api.rawValue], theirs.overlaps(ours) else {
             throw .refused(
                 .unsupportedVersion,

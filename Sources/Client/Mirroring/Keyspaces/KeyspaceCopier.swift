@@ -1,0 +1,243 @@
+internal import Bytes
+internal import Client
+internal import KeyspaceModel
+
+/// Copies one keyspace until it is promoted.
+struct KeyspaceCopier: Sendable {
+    let sourceName: String
+    let targetName: String
+    let ports: (source: ClusterAddress.Port, target: ClusterAddress.Port)
+    let settings: MirrorSettings
+    let monitor: MirrorMonitor
+
+    private var subject: MirrorMonitor.Subject { MirrorMonitor.Subject(.keyspace, targetName) }
+
+    func run() async {
+        var backoff = Backoff()
+        while !Task.isCancelled {
+            let start = ContinuousClock.now
+            do {
+                try await attempt()
+            } catch {
+                guard error as? MirrorError != .promoted else {
+                    monitor.forget(subject)
+                    return monitor.note(subject, "promoted, and no longer copied")
+                }
+                monitor.report(error, of: subject)
+            }
+            if ContinuousClock.now - start > .seconds(10) { backoff.reset() }
+            await backoff.wait()
+        }
+    }
+
+    /// The target comes first, so that a promotion is noticed while the source is unreachable.
+    private func attempt() async throws {
+        let existing = try await ports.target.withEtcd { try await KeyspaceDescription.all(on: $0) }
+        if existing[targetName] != nil {
+            _ = try await ports.target.withEtcd(keyspace: targetName) {
+                try await usableContent($0)
+            }
+        } else if existing.values.contains(where: { $0.summary == nil }) {
+            throw MirrorError.blocked(
+                "etcd has one keyspace: copy to it with --keyspaces \(sourceName)=default"
+            )
+        }
+        let described = try await enforceResidency()
+        try await ports.target.withEtcd(keyspace: targetName) { targetClient in
+            try await ports.source.withEtcd(keyspace: sourceName) { source in
+                let target = try await open(
+                    targetClient,
+                    existing[targetName],
+                    from: source,
+                    described
+                )
+                try await copy(from: source, described, to: target)
+            }
+        }
+    }
+
+    private func usableContent(_ client: EtcdClient) async throws -> KeyspaceTarget.Content {
+        let content = try await KeyspaceTarget.inspect(client)
+        switch content {
+        case .promoted: throw MirrorError.promoted
+        case .unrelated: throw MirrorError.keyspaceNotEmpty
+        case .empty: break
+        case .copy(let target):
+            guard target.checkpoint.phase != .promoting else { throw MirrorError.promoted }
+            try target.checkUntouched()
+        }
+        return content
+    }
+
+    private func open(
+        _ client: EtcdClient,
+        _ existing: KeyspaceDescription?,
+        from source: EtcdClient,
+        _ described: KeyspaceDescription
+    ) async throws -> KeyspaceTarget {
+        switch try await usableContent(client) {
+        case .copy(let target):
+            _ = try await described.verify(target.checkpoint, on: source)
+            return target
+        case .empty(let revision):
+            let identity = described.identity(try await source.currentHeader())
+            guard existing?.identity(try await client.currentHeader()) != identity else {
+                throw MirrorError.blocked("the source and the target are the same keyspace")
+            }
+            return try await KeyspaceTarget.claim(
+                client,
+                at: revision,
+                as: KeyspaceCheckpoint(source: identity, name: sourceName)
+            )
+        case .promoted, .unrelated: throw CheckpointConflict()
+        }
+    }
+
+    /// Creates the target keyspace if necessary, within the source's regions, and describes the source.
+    private func enforceResidency() async throws -> KeyspaceDescription {
+        let (described, residency) = try await ports.source.withEtcd {
+            (client) async throws -> (KeyspaceDescription, Residency) in
+            guard let found = try await KeyspaceDescription.all(on: client)[sourceName] else {
+                throw MirrorError.keyspaceMissing
+            }
+            guard found.summary != nil else { return (found, Residency()) }
+            return (found, found.residency.intersection(try await Residency.ofTenant(client)))
+        }
+        try await ports.target.withEtcd { try await place(on: $0, within: residency) }
+        return described
+    }
+
+    private func place(on client: EtcdClient, within residency: Residency) async throws {
+        let existing = try await KeyspaceDescription.all(on: client)[targetName]
+        if let existing {
+            guard existing.summary != nil else {
+                return try residency.check(declared: settings.targetRegion)
+            }
+            if residency.contains(existing.residency) { return }
+        }
+        guard residency.regions?.isEmpty != true else {
+            throw residency.violation("no cluster may store it")
+        }
+        do {
+            if existing == nil {
+                let policy =
+                    residency.regions == nil ? nil : KeyspacePolicy(regions: residency.list)
+                _ = try await client.createKeyspace(targetName, policy: policy)
+                monitor.note(subject, "created on the target")
+            } else {
+                _ = try await client.setKeyspacePolicy(targetName, regions: residency.list)
+            }
+        } catch {
+            guard residency.regions != nil, !error.isTransient else { throw error }
+            throw residency.violation(error.description)
+        }
+    }
+
+    private func copy(
+        from source: EtcdClient,
+        _ described: KeyspaceDescription,
+        to target: KeyspaceTarget
+    ) async throws {
+        var writer = KeyspaceWriter(
+            source: source,
+            target: target,
+            monitor: monitor,
+            subject: subject
+        )
+        var needsFullCopy = target.checkpoint.phase == .copying
+        while true {
+            do {
+                if needsFullCopy { try await FullCopy.run(&writer) }
+                try await follow(source, described, &writer)
+            } catch {
+                guard error.isCompaction else { throw error }
+                monitor.note(
+                    subject,
+                    "the source has compacted revisions that were not copied: comparing all keys"
+                )
+                needsFullCopy = true
+            }
+        }
+    }
+
+    /// Applies the source's revisions until something fails.
+    private func follow(
+        _ source: EtcdClient,
+        _ described: KeyspaceDescription,
+        _ writer: inout KeyspaceWriter
+    ) async throws {
+        let feed = RevisionFeed(after: writer.target.checkpoint.revision)
+        let (initial, monitor, subject) = (writer.target, monitor, subject)
+        let start = writer
+        monitor.observe(copied: initial.checkpoint.revision, of: subject)
+        let tasks = await withTaskGroup(of: (error: (any Error)?, writer: KeyspaceWriter?).self) {
+            group in
+            group.addTask { (await failure { try await feed.watch(source) }, nil) }
+            group.addTask {
+                (await failure { try await supervise(source, described, feed, initial) }, nil)
+            }
+            group.addTask {
+                var writer = start
+                return (await failure { try await Self.drain(feed, into: &writer) }, writer)
+            }
+            var results: [(error: (any Error)?, writer: KeyspaceWriter?)] = []
+            for await result in group {
+                results.append(result)
+                group.cancelAll()
+            }
+            return results
+        }
+        writer = tasks.compactMap(\.writer).first ?? start
+        throw tasks.first?.error ?? CancellationError()
+    }
+
+    private static func drain(_ feed: RevisionFeed, into writer: inout KeyspaceWriter) async throws
+    {
+        for await _ in feed.arrivals {
+            while case let revisions = feed.take(), !revisions.isEmpty {
+                try await writer.apply(revisions, sourceRevision: feed.latest)
+                writer.monitor.observe(
+                    copied: writer.target.checkpoint.revision,
+                    of: writer.subject
+                )
+            }
+        }
+    }
+
+    /// Notices what a silent watch would not: a dead connection, a promotion, and new restrictions.
+    private func supervise(
+        _ source: EtcdClient,
+        _ described: KeyspaceDescription,
+        _ feed: RevisionFeed,
+        _ initial: KeyspaceTarget
+    ) async throws {
+        var checkedAt = ContinuousClock.now
+        while true {
+            let known = feed.latest
+            let revision = try await source.currentHeader().revision
+            guard revision >= known else { throw MirrorError.keyspaceRewound }
+            feed.observe(latest: revision)
+            monitor.observe(sourceEnd: revision, of: subject)
+            _ = try await usableContent(initial.client)
+            // It logs in to both clusters, so it is done less often.
+            if ContinuousClock.now - checkedAt > settings.refreshInterval * 6 {
+                guard try await enforceResidency().summary?.group == described.summary?.group else {
+                    throw MirrorError.keyspaceReplaced
+                }
+                checkedAt = .now
+            }
+            try await Task.sleep(for: .seconds(1))
+            monitor.resolve(subject)
+        }
+    }
+}
+
+/// Runs `body`, and returns its error.
+private func failure(of body: () async throws -> Void) async -> (any Error)? {
+    do {
+        try await body()
+        return nil
+    } catch {
+        return error
+    }
+}

@@ -1,0 +1,217 @@
+internal import Bytes
+internal import Client
+internal import EtcdWire
+internal import KeyspaceModel
+
+/// Writes to a keyspace's copy.
+///
+/// Every write compares and replaces the checkpoint. It is therefore applied at most once, and a second
+/// mirror or a promotion makes it fail.
+struct KeyspaceTarget {
+    /// What a keyspace on the target holds.
+    enum Content {
+        case copy(KeyspaceTarget)
+        case promoted(KeyspaceCheckpoint?)
+        case empty(revision: Int64)
+        case unrelated
+    }
+
+    let client: EtcdClient
+    private(set) var checkpoint: KeyspaceCheckpoint
+
+    /// The checkpoint key's modification revision.
+    private var writtenAt: Int64
+
+    /// The target's revision in its last response.
+    private var revision: Int64
+
+    static func inspect(_ client: EtcdClient) async throws -> Content {
+        let reads = [MirrorKeys.checkpoint, KeyspaceCheckpoint.promotedKey].map {
+            RequestOp(request: .requestRange(RangeRequest(key: $0)))
+        }
+        let response: TxnResponse = try await client.call(.txn, TxnRequest(success: reads))
+        let found = response.responses.map { operation -> KeyValue? in
+            if case .responseRange(let range)? = operation.response { range.kvs.first } else { nil }
+        }
+        guard found.count == 2, let revision = response.header?.revision, revision.isPosition else {
+            throw ClientError.invalidResponse("incomplete transaction response")
+        }
+        if let stored = found[0] {
+            guard let checkpoint = KeyspaceCheckpoint(decoding: stored.value) else {
+                throw MirrorError.blocked(
+                    "the checkpoint was changed, or is from a newer version of Martlet"
+                )
+            }
+            return .copy(
+                KeyspaceTarget(
+                    client: client,
+                    checkpoint: checkpoint,
+                    writtenAt: stored.modRevision,
+                    revision: revision
+                )
+            )
+        }
+        if let stored = found[1] { return .promoted(KeyspaceCheckpoint(decoding: stored.value)) }
+        return try await client.count(from: .zeroKey, before: .zeroKey) == 0
+            ? .empty(revision: revision) : .unrelated
+    }
+
+    /// Makes an empty keyspace a copy.
+    static func claim(
+        _ client: EtcdClient,
+        at revision: Int64,
+        as checkpoint: KeyspaceCheckpoint
+    ) async throws -> KeyspaceTarget {
+        var target = KeyspaceTarget(
+            client: client,
+            checkpoint: checkpoint,
+            writtenAt: 0,
+            revision: revision
+        )
+        let isEmpty = Compare(
+            result: .equal,
+            target: .create,
+            key: .zeroKey,
+            targetUnion: .createRevision(0),
+            rangeEnd: .zeroKey
+        )
+        try await target.write([], checkpoint, if: isEmpty)
+        return target
+    }
+
+    /// Throws if another client has written to the copy, which only etcd allows.
+    func checkUntouched() throws {
+        guard revision == checkpoint.targetRevision else { throw MirrorError.keyspaceWritten }
+    }
+
+    /// Applies the operations and the checkpoint atomically.
+    mutating func write(
+        _ operations: [RequestOp],
+        _ next: KeyspaceCheckpoint,
+        if condition: Compare? = nil
+    ) async throws {
+        var next = next
+        next.targetRevision = revision + 1
+        // Nested lists hold far more operations than the limit of one list.
+        let lists =
+            operations.count < Limits.operationsPerList
+            ? operations : operations.chunks(of: Limits.operationsPerList).map { RequestOp.txn($0) }
+        try await transact([.put(MirrorKeys.checkpoint, try next.encoded)] + lists, if: condition)
+        checkpoint = next
+        if next.phase != .promoting { try checkUntouched() }
+    }
+
+    /// Makes the mirror's next write fail, without a comparison that a busy mirror would always win.
+    ///
+    /// To the mirror it is another client's write, so it does not resume.
+    static func interruptMirror(_ client: EtcdClient) async throws {
+        let exists = Compare(
+            result: .greater,
+            target: .mod,
+            key: MirrorKeys.checkpoint,
+            targetUnion: .modRevision(0)
+        )
+        let touch = RequestOp(
+            request: .requestPut(PutRequest(key: MirrorKeys.checkpoint, ignoreValue: true))
+        )
+        let _: TxnResponse = try await client.call(
+            .txn,
+            TxnRequest(compare: [exists], success: [touch])
+        )
+    }
+
+    /// Fences the mirror, attaches the keys to their leases, and makes the keyspace writable.
+    mutating func promote() async throws {
+        var last = checkpoint
+        last.phase = .promoting
+        try await write([], last)
+        while try await attachLeases() {}
+        try await transact(
+            [
+                .delete(MirrorKeys.checkpoint),
+                .put(KeyspaceCheckpoint.promotedKey, try last.encoded),
+            ],
+            if: nil
+        )
+    }
+
+    /// Handles the next markers, and returns false if there were none.
+    private mutating func attachLeases() async throws -> Bool {
+        let limit = Int64(Limits.operationsPerList - 2)
+        let markers = try await client.range(
+            RangeRequest(key: LeaseMarker.start, rangeEnd: LeaseMarker.end, limit: limit)
+        ).kvs
+        guard let last = markers.last else { return false }
+        var operations = [RequestOp.delete(LeaseMarker.start, before: last.key.successor)]
+        var leases: [Int64: Int64] = [:]
+        for stored in markers {
+            guard let marker = LeaseMarker(decoding: stored.value),
+                stored.key.count > LeaseMarker.start.count
+            else { continue }
+            let key = stored.key[LeaseMarker.start.count..<stored.key.count]
+            let attach = PutRequest(key: key, lease: marker.id, ignoreValue: true)
+            operations.append(
+                .txn(
+                    if: [.modified(key, at: stored.modRevision)],
+                    [RequestOp(request: .requestPut(attach))]
+                )
+            )
+            leases[marker.id] = marker.seconds
+        }
+        _ = try await leases.map { LeaseGrantRequest(ttl: $1, id: $0) }.concurrentMap {
+            [client] request in
+            do {
+                let _: LeaseGrantResponse = try await client.call(.leaseGrant, request)
+            } catch {
+                guard error.isEtcdRejection("lease already exists") else { throw error }
+            }
+        }
+        try await write(operations, checkpoint)
+        return true
+    }
+
+    private mutating func transact(_ operations: [RequestOp], if condition: Compare?) async throws {
+        let request = TxnRequest(
+            compare: [condition ?? .modified(MirrorKeys.checkpoint, at: writtenAt)],
+            success: operations
+        )
+        let response: TxnResponse = try await client.call(.txn, request)
+        guard response.succeeded, let written = response.header?.revision, written.isPosition else {
+            throw CheckpointConflict()
+        }
+        (writtenAt, revision) = (written, written)
+    }
+}
+
+struct CheckpointConflict: Error, CustomStringConvertible {
+    var description: String { "another mirror or a promotion has changed the target's checkpoint" }
+}
+
+extension EtcdClient {
+    func range(_ request: RangeRequest) async throws -> RangeResponse {
+        try await call(.range, request)
+    }
+
+    func count(from key: ByteSlice, before end: ByteSlice) async throws -> Int64 {
+        try await range(RangeRequest(key: key, rangeEnd: end, countOnly: true)).count
+    }
+
+    /// The header of a linearizable read.
+    func currentHeader() async throws -> ResponseHeader {
+        let header = try await range(RangeRequest(key: .zeroKey, countOnly: true)).header
+        guard let header, header.revision.isPosition else {
+            throw ClientError.invalidResponse("invalid header")
+        }
+        return header
+    }
+
+    /// A Martlet cluster's keyspaces; nil for etcd.
+    func keyspacesIfSupported() async throws -> [KeyspaceSummary]? {
+        do {
+            return try await keyspaces()
+        } catch {
+            guard error.isUnimplemented else { throw error }
+            return nil
+        }
+    }
+}

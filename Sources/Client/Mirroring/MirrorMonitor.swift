@@ -1,0 +1,163 @@
+internal import Synchronization
+
+/// Collects the progress and the problems of a running mirror, for its log and its metrics.
+public final class MirrorMonitor: Sendable {
+    public enum Event: Sendable {
+        case info(String)
+        case warning(String)
+    }
+
+    /// A topic, keyspace or group, or a part of the mirror itself.
+    struct Subject: Hashable, Comparable, CustomStringConvertible {
+        enum Kind: String { case topic, keyspace, group, task }
+
+        let kind: Kind
+        let name: String
+
+        init(_ kind: Kind, _ name: String) {
+            self.kind = kind
+            self.name = name
+        }
+
+        var description: String { kind == .task ? name : "\(kind.rawValue) '\(name)'" }
+
+        static func < (left: Subject, right: Subject) -> Bool {
+            (left.kind.rawValue, left.name) < (right.kind.rawValue, right.name)
+        }
+    }
+
+    /// The position of one partition or keyspace.
+    private struct Lag {
+        var sourceEnd: Int64 = 0
+        var copied: Int64?
+
+        /// The last time at which the source had nothing that the target lacks now.
+        var completeAt = ContinuousClock.now
+
+        /// The oldest observation of the source's end that the copy has not reached.
+        var awaited: (end: Int64, time: ContinuousClock.Instant)?
+
+        mutating func settle() {
+            guard let (end, time) = awaited, let copied, copied >= end else { return }
+            completeAt = time
+            awaited = nil
+        }
+    }
+
+    /// The dictionaries are by partition; -1 is the subject as a whole.
+    private struct Entry {
+        var lags: [Int32: Lag] = [:]
+        var problems: [Int32: String] = [:]
+        var records = 0
+        var bytes = 0
+    }
+
+    private let entries = Mutex<[Subject: Entry]>([:])
+    private let log: @Sendable (Event) -> Void
+
+    public init(log: @escaping @Sendable (Event) -> Void) { self.log = log }
+
+    func note(_ subject: Subject, _ text: String) { log(.info("\(subject): \(text)")) }
+
+    func warn(_ subject: Subject, _ text: String) { log(.warning("\(subject): \(text)")) }
+
+    /// Records a problem.
+    ///
+    /// Failed requests are logged only if the subject had no problem before.
+    func report(_ error: any Error, of subject: Subject, partition: Int32 = -1) {
+        guard !Task.isCancelled else { return }
+        let problem = explain(error)
+        let isNews = entries.withLock { entries in
+            let known = entries[subject]?.problems ?? [:]
+            entries[subject, default: Entry()].problems[partition] = problem
+            return known.isEmpty || error is MirrorError && known[partition] != problem
+        }
+        if isNews { warn(subject, (partition < 0 ? "" : "partition \(partition): ") + problem) }
+    }
+
+    func resolve(_ subject: Subject, partition: Int32 = -1) {
+        let isRecovered = entries.withLock {
+            $0[subject]?.problems.removeValue(forKey: partition) != nil
+                && $0[subject]?.problems.isEmpty == true
+        }
+        if isRecovered { note(subject, "recovered") }
+    }
+
+    /// The problem of a partition, or else of its topic.
+    func problem(of subject: Subject, partition: Int32) -> String? {
+        entries.withLock { $0[subject]?.problems[partition] ?? $0[subject]?.problems[-1] }
+    }
+
+    /// Drops the subjects of a kind that are not in `names`.
+    func retain(_ names: Set<String>, of kind: Subject.Kind) {
+        entries.withLock { $0 = $0.filter { $0.key.kind != kind || names.contains($0.key.name) } }
+    }
+
+    func forget(_ subject: Subject) { entries.withLock { $0[subject] = nil } }
+
+    func observe(sourceEnd: Int64, of subject: Subject, partition: Int32 = -1) {
+        changeLag(of: subject, partition) {
+            $0.sourceEnd = sourceEnd
+            $0.awaited = $0.awaited ?? (sourceEnd, .now)
+        }
+    }
+
+    func observe(copied: Int64, of subject: Subject, partition: Int32 = -1) {
+        changeLag(of: subject, partition) { $0.copied = copied }
+    }
+
+    func count(records: Int, bytes: Int, of subject: Subject) {
+        entries.withLock {
+            $0[subject, default: Entry()].records += records
+            $0[subject, default: Entry()].bytes += bytes
+        }
+    }
+
+    private func changeLag(of subject: Subject, _ partition: Int32, _ change: (inout Lag) -> Void) {
+        entries.withLock { entries in
+            var lag = entries[subject]?.lags[partition] ?? Lag()
+            change(&lag)
+            lag.settle()
+            entries[subject, default: Entry()].lags[partition] = lag
+        }
+    }
+
+    /// The metrics in Prometheus' text format.
+    public var metrics: String {
+        let all = entries.withLock { $0 }.sorted { $0.key < $1.key }
+        let copies = all.filter { $0.key.kind == .topic || $0.key.kind == .keyspace }
+        let now = ContinuousClock.now
+        var text = ""
+        func add(
+            _ name: String,
+            _ help: String,
+            _ rows: [(key: Subject, value: Entry)],
+            _ value: (Entry) -> Int64
+        ) {
+            let type = name.hasSuffix("_total") ? "counter" : "gauge"
+            text += "# HELP \(name) \(help)\n# TYPE \(name) \(type)\n"
+            for (subject, entry) in rows {
+                let label = subject.name.unicodeScalars.map { scalar -> String in
+                    scalar == "\n"
+                        ? "\\n" : scalar == "\\" || scalar == "\"" ? "\\\(scalar)" : "\(scalar)"
+                }
+                text += "\(name){kind=\"\(subject.kind.rawValue)\",name=\"\(label.joined())\"} "
+                text += "\(value(entry))\n"
+            }
+        }
+        add("martlet_mirror_lag", "Offsets or revisions that are not copied yet.", copies) {
+            $0.lags.values.reduce(Int64(0)) { $0 &+ max(0, $1.sourceEnd &- ($1.copied ?? 0)) }
+        }
+        add("martlet_mirror_lag_seconds", "The age of the newest complete copy.", copies) {
+            $0.lags.values.map { (now - $0.completeAt).components.seconds }.max() ?? 0
+        }
+        add("martlet_mirror_records_total", "Records or key changes copied.", copies) {
+            Int64($0.records)
+        }
+        add("martlet_mirror_bytes_total", "Bytes copied.", copies) { Int64($0.bytes) }
+        add("martlet_mirror_problems", "Partitions or tasks that are failing or blocked.", all) {
+            Int64($0.problems.count)
+        }
+        return text
+    }
+}

@@ -1,0 +1,143 @@
+public import Client
+
+/// What to copy between two clusters, and how.
+public struct MirrorSettings: Sendable {
+    public var source: ClusterAddress
+    public var target: ClusterAddress
+
+    /// Nil selects no topics for a run, and all mirrored ones for a report.
+    public var topics: NameFilter?
+    public var groups = NameFilter(["*"])
+
+    /// Empty selects no keyspaces for a run, and all mirrored ones for a report.
+    public var keyspaces: [KeyspaceRule] = []
+
+    /// Whether records are written with transactions, which any Kafka accepts, and get new offsets.
+    public var translatesOffsets = false
+
+    /// Whether a partition continues after records that the source deleted before they were copied.
+    public var skipsLostRecords = false
+
+    /// The region of a target that cannot enforce placement itself, as Kafka and etcd cannot.
+    public var targetRegion: String?
+
+    /// The time between two copies of topic lists, settings and group offsets.
+    public var refreshInterval = Duration.seconds(5)
+
+    public init(source: ClusterAddress, target: ClusterAddress) {
+        self.source = source
+        self.target = target
+    }
+}
+
+/// The ports of one cluster; a port that is not needed may be nil.
+public struct ClusterAddress: Sendable {
+    public struct Port: Sendable {
+        let endpoints: [Endpoint]
+        let access: @Sendable () throws -> ClientAccess
+
+        /// `access` is called for each reconnection, so that it can read a renewed token.
+        public init(_ endpoints: [Endpoint], access: @escaping @Sendable () throws -> ClientAccess)
+        {
+            self.endpoints = endpoints
+            self.access = access
+        }
+
+        func withKafka<Value>(_ body: (KafkaClient) async throws -> Value) async throws -> Value {
+            try await KafkaClient.withConnection(to: endpoints, access(), body)
+        }
+
+        func withEtcd<Value>(
+            keyspace: String? = nil,
+            _ body: (EtcdClient) async throws -> Value
+        ) async throws -> Value {
+            // At random, so that a member without a quorum is not chosen every time.
+            try await EtcdClient.withConnection(
+                to: endpoints.shuffled(),
+                keyspace: keyspace,
+                access(),
+                body
+            )
+        }
+    }
+
+    public var kafka: Port?
+    public var etcd: Port?
+
+    public init(kafka: Port?, etcd: Port?) {
+        self.kafka = kafka
+        self.etcd = etcd
+    }
+}
+
+/// Selects names by patterns in which `*` stands for any text.
+public struct NameFilter: Sendable, Equatable {
+    private let included: [String]
+    private let excluded: [String]
+
+    public init(_ included: [String], excluding excluded: [String] = []) {
+        self.included = included
+        self.excluded = excluded
+    }
+
+    /// The included patterns that stand for exactly one name.
+    var literals: [String] { included.filter { !$0.contains("*") && matches($0) } }
+
+    func matches(_ name: String) -> Bool {
+        included.contains { Self.matches(name, $0) }
+            && !excluded.contains { Self.matches(name, $0) }
+    }
+
+    private static func matches(_ name: String, _ pattern: String) -> Bool {
+        let parts = pattern.utf8.split(
+            separator: UInt8(ascii: "*"),
+            omittingEmptySubsequences: false
+        )
+        guard parts.count > 1, let first = parts.first, let last = parts.last else {
+            return name.utf8.elementsEqual(pattern.utf8)
+        }
+        guard name.utf8.starts(with: first) else { return false }
+        var rest = Array(name.utf8).dropFirst(first.count)
+        for part in parts.dropFirst().dropLast() where !part.isEmpty {
+            guard let found = rest.firstRange(of: Array(part)) else { return false }
+            rest = rest[found.upperBound...]
+        }
+        return rest.suffix(last.count).elementsEqual(last)
+    }
+}
+
+/// Keyspaces of the source, and the name of the copy if it differs.
+public struct KeyspaceRule: Sendable, Equatable {
+    /// A name, or a pattern if `target` is nil.
+    let source: String
+    let target: String?
+
+    /// Parses `PATTERN` or `SOURCE=TARGET`.
+    public init?(_ text: String) {
+        let parts = text.split(separator: "=", omittingEmptySubsequences: false).map(String.init)
+        guard parts.count == 1 || parts.count == 2 && !text.contains("*"), !parts.contains("")
+        else { return nil }
+        source = parts[0]
+        target = parts.count == 2 ? parts[1] : nil
+    }
+
+    var isPattern: Bool { source.contains("*") }
+
+    func selects(target name: String) -> Bool { NameFilter([target ?? source]).matches(name) }
+}
+
+extension [KeyspaceRule] {
+    /// Maps each target keyspace to its source; the first rule for a target wins.
+    func resolved(among sourceNames: [String]) -> [String: String] {
+        var sources: [String: String] = [:]
+        for rule in self {
+            let names =
+                rule.isPattern
+                ? sourceNames.filter(NameFilter([rule.source]).matches) : [rule.source]
+            for name in names where sources[rule.target ?? name] == nil {
+                sources[rule.target ?? name] = name
+            }
+        }
+        return sources
+    }
+}

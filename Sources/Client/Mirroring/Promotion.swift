@@ -1,0 +1,151 @@
+internal import Client
+internal import KafkaWire
+
+/// Makes copies writable and fences their mirror.
+///
+/// It needs only the target, and can be repeated.
+public struct Promotion {
+    /// Attempts of a step that a running mirror can make fail.
+    private static let attemptsMax = 20
+
+    private let settings: MirrorSettings
+
+    public init(_ settings: MirrorSettings) { self.settings = settings }
+
+    /// Promotes the copies of a report, and returns them with the positions at which they ended.
+    ///
+    /// With `acceptsIncomplete`, a keyspace may be promoted in the middle of a full copy.
+    public func run(
+        _ copies: [MirrorReport.Copy],
+        acceptsIncomplete: Bool
+    ) async throws -> [MirrorReport.Copy] {
+        var promoted: [MirrorReport.Copy] = []
+        let topics = copies.filter {
+            $0.kind == .topic && ($0.isPromotable || $0.state == .promoted)
+        }
+        if let port = settings.target.kafka, !topics.isEmpty {
+            promoted += try await port.withKafka { client in
+                try await topics.concurrentMap { try await Self.promote(topic: $0, on: client) }
+            }
+        }
+        guard let port = settings.target.etcd else { return promoted }
+        for copy in copies where copy.kind == .keyspace {
+            guard copy.isPromotable else {
+                if copy.state == .promoted { promoted.append(copy) }
+                continue
+            }
+            promoted.append(
+                try await port.withEtcd(keyspace: copy.name) { client in
+                    try await Self.repeating {
+                        try await Self.promote(keyspace: copy, on: client, acceptsIncomplete)
+                    }
+                }
+            )
+        }
+        return promoted
+    }
+
+    private static func promote(
+        topic copy: MirrorReport.Copy,
+        on client: KafkaClient
+    ) async throws -> MirrorReport.Copy {
+        var ends: [Int32: Int64] = [:]
+        if copy.isTranslated {
+            guard
+                let topic = try await TopicDescription.all(
+                    matching: NameFilter([copy.name]),
+                    on: client
+                )[copy.name]
+            else { throw MirrorError.blocked("topic '\(copy.name)' was deleted") }
+            for partition in topic.partitions {
+                ends[partition.index] = try await repeating {
+                    try await fence(partition, of: topic, on: client)
+                }
+            }
+        } else {
+            // The status tells a mirror that the topic is promoted, and not somebody else's.
+            let first = TopicPartition(copy.name, 0)
+            if try await client.groupOffsets(PartitionStatus.group, in: first).isEmpty {
+                let status = PartitionStatus(sourceEnd: 0, time: 0, isTranslated: false)
+                try await client.commitOffsets(
+                    [first: GroupOffset(offset: 0, metadata: try status.encoded)],
+                    PartitionStatus.group
+                )
+            }
+            ends = try await client.promoteTopic(copy.name)
+        }
+        var result = copy
+        result.state = .promoted
+        for index in result.positions.indices {
+            result.positions[index].copied =
+                result.positions[index].partition.flatMap { ends[$0] }
+                ?? result.positions[index].copied
+        }
+        return result
+    }
+
+    /// Aborts the mirror's open transaction, and marks the checkpoint; returns its position.
+    private static func fence(
+        _ partition: TopicPartition,
+        of topic: TopicDescription,
+        on client: KafkaClient
+    ) async throws -> Int64 {
+        var producer = try await TransactionalProducer(client, partition)
+        let none = PartitionCheckpoint(
+            source: "",
+            target: topic.identity,
+            map: OffsetMap(sourceStart: 0, targetStart: 0)
+        )
+        let (position, stored) = try await producer.checkpoint(of: topic) ?? (0, none)
+        var checkpoint = stored
+        checkpoint.isPromoted = true
+        try await producer.commit(checkpoint, at: position)
+        return position
+    }
+
+    private static func promote(
+        keyspace copy: MirrorReport.Copy,
+        on client: EtcdClient,
+        _ acceptsIncomplete: Bool
+    ) async throws -> MirrorReport.Copy {
+        var result = copy
+        result.state = .promoted
+        func current() async throws -> KeyspaceTarget? {
+            guard case .copy(let target) = try await KeyspaceTarget.inspect(client) else {
+                return nil
+            }
+            guard acceptsIncomplete || [.following, .promoting].contains(target.checkpoint.phase)
+            else {
+                throw MirrorError.blocked("keyspace '\(copy.name)' is not completely copied")
+            }
+            return target
+        }
+        guard try await current() != nil else { return result }
+        try await KeyspaceTarget.interruptMirror(client)
+        guard var target = try await current() else { return result }
+        try await target.promote()
+        result.positions = [
+            MirrorReport.Position(
+                copied: target.checkpoint.revision,
+                sourceEnd: copy.positions.first?.sourceEnd
+            )
+        ]
+        return result
+    }
+
+    private static func repeating<Value>(_ body: () async throws -> Value) async throws -> Value {
+        for _ in 1..<attemptsMax {
+            do {
+                return try await body()
+            } catch {
+                let isFenced =
+                    error.kafkaCode == .producerFenced || error.kafkaCode == .invalidProducerEpoch
+                guard
+                    isFenced || error is CheckpointConflict
+                        || error.isEtcdRejection("lease not found")
+                else { throw error }
+            }
+        }
+        return try await body()
+    }
+}

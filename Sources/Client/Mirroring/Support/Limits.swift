@@ -1,0 +1,56 @@
+/// The limits of this module, each with its reason.
+enum Limits {
+    /// Record bytes that all partitions together may have fetched and not yet written.
+    static let recordBytesMax = 64 << 20
+
+    /// A partition's fetch size, which grows while it is behind.
+    ///
+    /// The largest is 100 MB/s at 80 ms.
+    static let fetchBytes = (256 << 10)...(8 << 20)
+
+    /// Fetches after which a partition returns its memory, so that others get a turn.
+    static let fetchesPerTurn = 8
+
+    /// The memory that opening a partition is charged, which limits how many open at once.
+    static let openingBytes = 2 << 20
+
+    /// Gap batches that are skipped when looking for a copy's last record.
+    static let trailingGapsSearchedMax = 16
+
+    /// The uncompressed size of a batch that is written with transactions, unless the topic's is lower.
+    static let translatedBatchBytes = 512 << 10
+
+    /// Runs in an offset map, which must fit into the 4,096 bytes of an offset's metadata.
+    static let offsetRunsMax = 56
+
+    /// Groups, leases, keyspaces or partitions that are handled at once.
+    static let concurrentCallsMax = 16
+
+    /// Topics in one DescribeConfigs request, and partitions in one OffsetCommit request.
+    static let itemsPerRequestMax = 500
+
+    /// Watched bytes of one keyspace above which its watch is closed until they are written.
+    static let watchedBytesMax = 16 << 20
+
+    /// Operations in each list of a two-level transaction; etcd allows 128 for both levels together.
+    static let operationsPerList = 64
+
+    /// Operations in a transaction, leaving two places in its outer list for the mirror's own keys.
+    static let operationsPerTxn = (operationsPerList - 2) * operationsPerList
+
+    /// Bytes after which no further revision joins a transaction; etcd's default limit is 1.5 MiB.
+    static let txnBytesWanted = 1 << 20
+
+    /// The keys in a page of a full copy, which adapts to about `pageBytesWanted`.
+    static let pageKeys = 1...4_000
+    static let pageBytesWanted = 2 << 20
+
+    /// Lease TTLs that are cached for each keyspace.
+    static let cachedLeasesMax = 100_000
+
+    /// The longest key that a checkpoint stores to recognize its source's history.
+    static let probeKeyBytesMax = 512
+
+    /// Characters of a problem that are stored on the target.
+    static let storedProblemLengthMax = 500
+}

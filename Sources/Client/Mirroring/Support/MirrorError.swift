@@ -1,0 +1,46 @@
+internal import Client
+internal import KafkaWire
+
+/// Why a topic or keyspace is not copied, other than a failed request.
+public enum MirrorError: Error, Sendable, Equatable, CustomStringConvertible {
+    /// An operator must act. The mirror keeps checking.
+    case blocked(String)
+
+    /// The source no longer has what was copied from it. The mirror gives up on the partition.
+    case diverged(String)
+
+    case promoted
+
+    public var description: String {
+        switch self {
+        case .blocked(let reason), .diverged(let reason): reason
+        case .promoted: "the target was promoted"
+        }
+    }
+}
+
+/// A sentence for any error of a copy.
+func explain(_ error: any Error) -> String {
+    guard let error = error as? KafkaClientError else { return "\(error)" }
+    return switch error {
+    case .connectionFailed(let failures): failures.map(\.description).joined(separator: "; ")
+    case .loginRequired: "the Kafka port requires a login"
+    case .unreachable(let reason), .refused(_, let reason): reason
+    case .timedOut: "the request timed out"
+    case .connectionLost: "the connection was lost"
+    case .invalidResponse(let reason): "invalid response: \(reason)"
+    }
+}
+
+extension Error {
+    /// The code with which a broker rejected a request.
+    var kafkaCode: KafkaErrorCode? {
+        if case .refused(let code, _)? = self as? KafkaClientError { code } else { nil }
+    }
+
+    /// Whether an etcd server rejected a request with a message that contains `text`.
+    func isEtcdRejection(_ text: String) -> Bool {
+        guard case .refused(_, let message)? = self as? ClientError else { return false }
+        return message.firstRange(of: text) != nil
+    }
+}

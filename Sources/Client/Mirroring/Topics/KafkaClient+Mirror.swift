@@ -1,0 +1,136 @@
+internal import Bytes
+internal import Client
+internal import KafkaWire
+
+/// A group's committed offset in one partition.
+struct GroupOffset: Sendable, Equatable {
+    var offset: Int64
+    var metadata: ByteSlice?
+}
+
+/// Repeats `body` for some seconds while a broker rejects it with an error that passes.
+func retrying<Value>(_ body: () async throws -> Value) async throws -> Value {
+    let deadline = ContinuousClock.now + .seconds(15)
+    var milliseconds = 10
+    while true {
+        do {
+            return try await body()
+        } catch {
+            guard error.kafkaCode?.isRetriable == true, ContinuousClock.now < deadline else {
+                throw error
+            }
+        }
+        try await Task.sleep(for: .milliseconds(milliseconds))
+        milliseconds = min(2 * milliseconds, 500)
+    }
+}
+
+extension KafkaErrorCode {
+    func require(_ subject: String, _ message: String? = nil) throws {
+        guard self != KafkaErrorCode.none else { return }
+        let detail = message.flatMap { $0.isEmpty ? nil : $0 } ?? "\(self)"
+        throw KafkaClientError.refused(self, "\(subject): \(detail)")
+    }
+}
+
+extension KafkaClient {
+    nonisolated func call<Request: KafkaMessage, Response: KafkaMessage>(
+        _ request: Request,
+        at node: Int32,
+        versionMax: Int16
+    ) async throws -> Response {
+        let responses: [Response] = try await pipeline([request], at: node, versionMax: versionMax)
+        return responses[0]
+    }
+
+    /// The coordinator of a group, or of a transactional ID.
+    nonisolated func findCoordinator(
+        _ key: String,
+        isTransaction: Bool = false
+    ) async throws -> Int32 {
+        try await retrying {
+            let response: FindCoordinatorResponse = try await call(
+                FindCoordinatorRequest(key: ByteSlice(key), keyType: isTransaction ? 1 : 0)
+            )
+            try response.errorCode.require("coordinator of '\(key)'", response.errorMessage)
+            return response.nodeID
+        }
+    }
+
+    /// A group's offsets in one partition, or in all.
+    ///
+    /// For one partition, it waits until no transaction has a pending offset there.
+    nonisolated func groupOffsets(
+        _ group: String,
+        in partition: TopicPartition? = nil
+    ) async throws -> [TopicPartition: GroupOffset] {
+        let request = OffsetFetchRequest(
+            groupID: ByteSlice(group),
+            topics: partition.map {
+                [OffsetFetchRequest.Topic(name: ByteSlice($0.topic), partitions: [$0.index])]
+            },
+            requireStable: partition != nil
+        )
+        return try await retrying {
+            let response: OffsetFetchResponse = try await call(request, at: findCoordinator(group))
+            try response.errorCode.require("offsets of group '\(group)'")
+            var offsets: [TopicPartition: GroupOffset] = [:]
+            for topic in response.topics {
+                for one in topic.partitions {
+                    try one.errorCode.require("offsets of group '\(group)'")
+                    guard one.committedOffset >= 0 else { continue }
+                    offsets[TopicPartition(topic.name.text, one.index)] = GroupOffset(
+                        offset: one.committedOffset,
+                        metadata: one.metadata
+                    )
+                }
+            }
+            return offsets
+        }
+    }
+
+    /// Commits as a non-member, which a broker rejects while the group has members.
+    ///
+    /// Leader epochs are left out, because the source's mean nothing on the target.
+    nonisolated func commitOffsets(
+        _ offsets: [TopicPartition: GroupOffset],
+        _ group: String
+    ) async throws {
+        for chunk in Array(offsets).chunks(of: Limits.itemsPerRequestMax) {
+            let topics = Dictionary(grouping: chunk, by: \.key.topic).map { name, entries in
+                OffsetCommitRequest.Topic(
+                    name: ByteSlice(name),
+                    partitions: entries.map {
+                        OffsetCommitRequest.Partition(
+                            index: $0.key.index,
+                            committedOffset: $0.value.offset,
+                            committedMetadata: $0.value.metadata
+                        )
+                    }
+                )
+            }
+            try await retrying {
+                let response: OffsetCommitResponse = try await call(
+                    OffsetCommitRequest(groupID: ByteSlice(group), topics: topics),
+                    at: findCoordinator(group)
+                )
+                for partition in response.topics.flatMap(\.partitions) {
+                    try partition.errorCode.require("offsets of group '\(group)'")
+                }
+            }
+        }
+    }
+
+    /// The offsets of all partitions of `topics`, waiting for elections where necessary.
+    nonisolated func allOffsets(
+        _ query: OffsetQuery,
+        in topics: [TopicDescription]
+    ) async throws -> [TopicPartition: Int64] {
+        var found = await availableOffsets(of: query, in: topics.map(\.metadata))
+        for topic in topics where topic.partitions.contains(where: { found[$0] == nil }) {
+            let retried = try await retrying { try await offsets(of: query, in: topic.name) }
+            for (index, offset) in retried { found[TopicPartition(topic.name, index)] = offset }
+        }
+        return found
+    }
+}

@@ -1,0 +1,172 @@
+internal import Bytes
+internal import Client
+internal import KafkaWire
+internal import Streams
+
+/// Copies one partition until it is stopped, promoted or has diverged.
+struct PartitionCopier: Sendable {
+    /// One attempt, from comparing the logs to the first error or change of the source's leader.
+    private struct Session {
+        let source: SourcePartition
+        var sink: any PartitionSink
+
+        /// The next offset to fetch.
+        var position: Int64
+        var fetchBytes = Limits.fetchBytes.lowerBound
+    }
+
+    let tracker: PartitionTracker
+    let sourceIdentity: String
+    let targetTopic: TopicDescription
+    let clients: (source: KafkaClient, target: KafkaClient)
+    let settings: MirrorSettings
+    let budget: MemoryBudget
+    let monitor: MirrorMonitor
+
+    private var index: Int32 { tracker.partition.index }
+
+    func run() async {
+        var backoff = Backoff()
+        var session: Session?
+        for await _ in tracker.wakeUps {
+            guard let source = tracker.state.source else { continue }
+            do {
+                if session?.source.epoch != source.epoch || session?.source.leader != source.leader
+                {
+                    session = try await budget.reserving(Limits.openingBytes) {
+                        try await open(source)
+                    }
+                }
+                if var current = session.take() {
+                    try await catchUp(&current, to: source.end)
+                    session = current
+                }
+                monitor.resolve(tracker.subject, partition: index)
+                backoff.reset()
+            } catch {
+                session = nil
+                guard await recover(from: error) else { return }
+                await backoff.wait()
+            }
+        }
+    }
+
+    /// Reports an error, and returns false if trying again is pointless.
+    private func recover(from error: any Error) async -> Bool {
+        guard !tracker.state.isStopped else { return false }
+        let isFenced =
+            error.kafkaCode == .producerFenced || error.kafkaCode == .invalidProducerEpoch
+        // The next refresh finds out whether it was a promotion, which must get time to finish.
+        if isFenced || error as? MirrorError == .promoted {
+            tracker.update(nil)
+            monitor.report(error, of: tracker.subject, partition: index)
+            await pause(.seconds(2))
+            return true
+        }
+        monitor.report(error, of: tracker.subject, partition: index)
+        guard case .diverged? = error as? MirrorError else { return true }
+        tracker.markDiverged()
+        return false
+    }
+
+    private func open(_ position: PartitionTracker.Source) async throws -> Session {
+        let source = SourcePartition(
+            client: clients.source,
+            partition: tracker.partition,
+            topicID: tracker.sourceID,
+            leader: position.leader,
+            epoch: position.epoch
+        )
+        let (client, partition, logStart) = (
+            clients.target, tracker.partition, try await source.logStart()
+        )
+        var sink: any PartitionSink
+        if settings.translatesOffsets {
+            sink = try await TransactionalSink(
+                client,
+                partition,
+                of: targetTopic,
+                source: sourceIdentity,
+                logStart: logStart
+            )
+        } else {
+            sink = try await ImportSink(
+                client,
+                partition,
+                source: sourceIdentity,
+                logStart: logStart
+            )
+        }
+        let copied = try await sink.flush().copied
+        if let last = try await sink.lastRecord() {
+            try await source.verify(last, before: copied, isCompacted: tracker.state.isCompacted)
+        }
+        return Session(source: source, sink: sink, position: copied)
+    }
+
+    /// Copies until a fetch reaches the source's committed end; `end` may be out of date.
+    private func catchUp(_ session: inout Session, to end: Int64) async throws {
+        var isBehind = end != session.position
+        while isBehind, !tracker.state.isStopped {
+            isBehind = try await budget.reserving(2 * session.fetchBytes) {
+                try await takeTurn(&session)
+            }
+            let (bytes, range) = (session.fetchBytes, Limits.fetchBytes)
+            session.fetchBytes =
+                isBehind ? min(4 * bytes, range.upperBound) : max(bytes / 2, range.lowerBound)
+        }
+        publish(try await session.sink.flush())
+    }
+
+    /// Overlaps each write with the next fetch, and returns whether the source has more.
+    private func takeTurn(_ session: inout Session) async throws -> Bool {
+        var isBehind = true
+        let count = session.fetchBytes == Limits.fetchBytes.upperBound ? Limits.fetchesPerTurn : 1
+        for _ in 0..<count where isBehind && !tracker.state.isStopped {
+            let fetched = try await fetch(&session)
+            publish(try await session.sink.flush())
+            try await session.sink.write(fetched.batches, upTo: fetched.nextOffset)
+            monitor.count(
+                records: fetched.batches.reduce(0) { $0 + Int($1.header.recordCount) },
+                bytes: fetched.batches.reduce(0) { $0 + $1.bytes.count },
+                of: tracker.subject
+            )
+            isBehind =
+                fetched.nextOffset > session.position
+                && fetched.nextOffset < fetched.lastStableOffset
+            session.position = fetched.nextOffset
+        }
+        publish(try await session.sink.flush())
+        monitor.resolve(tracker.subject, partition: index)
+        return isBehind
+    }
+
+    private func fetch(_ session: inout Session) async throws -> CommittedBatches {
+        let (source, position) = (session.source, session.position)
+        do {
+            return try await source.fetch(from: position, bytesMax: session.fetchBytes)
+        } catch {
+            guard error.kafkaCode == .offsetOutOfRange else { throw error }
+            let start = try await source.logStart()
+            guard start > position else {
+                if try await source.highWatermark() < position {
+                    throw MirrorError.truncated(at: position)
+                }
+                throw error
+            }
+            guard settings.skipsLostRecords else { throw MirrorError.lost(position..<start) }
+            monitor.warn(
+                tracker.subject,
+                "partition \(index): skipping the lost offsets \(position) to \(start - 1)"
+            )
+            session.position = start
+            return try await source.fetch(from: start, bytesMax: session.fetchBytes)
+        }
+    }
+
+    private func publish(_ position: CopyPosition) {
+        guard !tracker.state.isStopped else { return }
+        tracker.update(position)
+        monitor.observe(copied: position.copied, of: tracker.subject, partition: index)
+    }
+}

@@ -1,0 +1,116 @@
+internal import Bytes
+internal import Client
+
+/// What a mirror last knew about a source partition, for reports while the source is unreachable.
+struct PartitionStatus: StoredJSON, Equatable {
+    /// The group in whose offset metadata it is stored.
+    static let group = "martlet-mirror-status"
+
+    var version = 1
+    var sourceEnd: Int64
+
+    /// When the source reported that end, in milliseconds since 1970.
+    var time: Int64
+    var isTranslated: Bool
+    var problem: String?
+    var hasDiverged = false
+
+    var isValid: Bool { sourceEnd.isPosition && time.isPosition }
+}
+
+/// The state of a partition that is copied with transactions; it is committed with the records.
+struct PartitionCheckpoint: StoredJSON, Equatable {
+    /// The group whose offset is the position in the source, and whose offset metadata is this value.
+    static let group = "martlet-mirror-checkpoints"
+
+    var version = 1
+
+    /// The identities of both topics.
+    var source: String
+    var target: String
+    var map: OffsetMap
+    var lastRecord: RecordFingerprint?
+    var isPromoted = false
+
+    var isValid: Bool { lastRecord?.offset.isPosition ?? true }
+
+    static func decode(_ stored: GroupOffset) throws -> PartitionCheckpoint {
+        guard let checkpoint = PartitionCheckpoint(decoding: stored.metadata ?? .empty) else {
+            throw MirrorError.blocked(
+                "the checkpoint in group '\(group)' was changed, or is from a newer version of Martlet"
+            )
+        }
+        return checkpoint
+    }
+}
+
+/// The state of all mirrored topics that the target keeps in its two groups.
+struct TopicLedger: Sendable {
+    /// What a topic on the target is to a mirror.
+    enum Role: Equatable {
+        /// A copy of the source with this identity.
+        case copy(of: String, isTranslated: Bool)
+        case promoted(isTranslated: Bool)
+        case unrelated
+    }
+
+    let statuses: [TopicPartition: PartitionStatus]
+    private let stored: [TopicPartition: GroupOffset]
+
+    init(on target: KafkaClient) async throws {
+        statuses = try await target.groupOffsets(PartitionStatus.group).compactMapValues {
+            PartitionStatus(decoding: $0.metadata ?? .empty)
+        }
+        stored = try await target.groupOffsets(PartitionCheckpoint.group)
+    }
+
+    /// A topic's checkpoints by partition, without those of a deleted topic of the same name.
+    func checkpoints(
+        of topic: TopicDescription
+    ) throws -> [Int32: (copied: Int64, state: PartitionCheckpoint)] {
+        var found: [Int32: (copied: Int64, state: PartitionCheckpoint)] = [:]
+        for partition in topic.partitions {
+            guard let offset = stored[partition] else { continue }
+            let state = try PartitionCheckpoint.decode(offset)
+            if state.target == topic.identity { found[partition.index] = (offset.offset, state) }
+        }
+        return found
+    }
+
+    func role(of topic: TopicDescription) throws -> Role {
+        if let failure = topic.failure { throw failure }
+        if let source = topic.importSource { return .copy(of: source, isTranslated: false) }
+        let states = try checkpoints(of: topic).values.map(\.state)
+        if states.contains(where: \.isPromoted) { return .promoted(isTranslated: true) }
+        if let state = states.first { return .copy(of: state.source, isTranslated: true) }
+        return topic.partitions.contains { statuses[$0]?.isTranslated == false }
+            ? .promoted(isTranslated: false) : .unrelated
+    }
+}
+
+extension MirrorError {
+    static let topicExists = MirrorError.blocked(
+        "the target has a topic of this name that is not a mirror: delete it there, or exclude it"
+    )
+
+    static let topicReplaced = MirrorError.blocked(
+        "the target is a copy of another topic, so the source's was deleted and created again or is in "
+            + "another cluster: promote the copy, or delete it to copy the new topic"
+    )
+
+    static let topicMissing = MirrorError.blocked("the source has no such topic")
+
+    static func lost(_ offsets: Range<Int64>) -> MirrorError {
+        .blocked(
+            "the source deleted offsets \(offsets.lowerBound) to \(offsets.upperBound - 1) before they "
+                + "were copied: continue without them with --skip-lost-records"
+        )
+    }
+
+    static func truncated(at offset: Int64) -> MirrorError {
+        .diverged(
+            "the source's log was truncated or rewritten before offset \(offset), which is copied: "
+                + "promote the copy, or delete it to copy the topic again"
+        )
+    }
+}

@@ -1,0 +1,221 @@
+internal import Bytes
+internal import Client
+internal import KafkaWire
+
+/// Mirrors the selected topics: it starts and stops their copiers, and runs the periodic work.
+struct TopicMirror: Sendable {
+    /// The state of one pair of connections.
+    private struct Session {
+        let source: KafkaClient
+        let target: KafkaClient
+        let trackers = PartitionTrackers()
+        let budget = MemoryBudget(bytes: Limits.recordBytesMax)
+        var reconciler: TopicReconciler
+
+        /// The identities of both sides of each topic that has copiers.
+        var running: [String: [String]] = [:]
+        var promoted: Set<String> = []
+    }
+
+    private enum Progress { case steady, changed, finished }
+
+    private let settings: MirrorSettings
+    private let filter: NameFilter
+    private let ports: (source: ClusterAddress.Port, target: ClusterAddress.Port)
+    private let monitor: MirrorMonitor
+    private let subject = MirrorMonitor.Subject(.task, "listing topics")
+
+    init?(_ settings: MirrorSettings, _ monitor: MirrorMonitor) {
+        guard let filter = settings.topics, let source = settings.source.kafka,
+            let target = settings.target.kafka
+        else { return nil }
+        self.settings = settings
+        self.filter = filter
+        self.monitor = monitor
+        ports = (source, target)
+    }
+
+    func run() async {
+        var backoff = Backoff()
+        while !Task.isCancelled {
+            do {
+                return try await ports.source.withKafka { source in
+                    try await ports.target.withKafka { try await run(source, $0) }
+                }
+            } catch {
+                monitor.report(error, of: subject)
+                await backoff.wait()
+            }
+        }
+    }
+
+    /// Throws only if the clients need new credentials; they reconnect by themselves.
+    private func run(_ source: KafkaClient, _ target: KafkaClient) async throws {
+        let reconciler = TopicReconciler(target: target, settings: settings, monitor: monitor)
+        var session = Session(source: source, target: target, reconciler: reconciler)
+        let trackers = session.trackers
+        let groups = GroupOffsetCopier(source: source, target: target, filter: settings.groups)
+        try await withThrowingDiscardingTaskGroup { tasks in
+            defer { tasks.cancelAll() }
+            tasks.addTask {
+                await SourcePoller(source: source, trackers: trackers, monitor: monitor).run()
+            }
+            tasks.addTask {
+                await periodically("copying group offsets") {
+                    try await groups.copy(trackers, monitor)
+                }
+            }
+            tasks.addTask {
+                await periodically("storing the status") { try await storeStatus(trackers, target) }
+            }
+            while !Task.isCancelled {
+                var progress = Progress.steady
+                var copiers: [PartitionCopier] = []
+                do {
+                    progress = try await refresh(&session, starting: &copiers)
+                    monitor.resolve(subject)
+                } catch {
+                    guard error.kafkaCode != .saslAuthenticationFailed else { throw error }
+                    monitor.report(error, of: subject)
+                }
+                for copier in copiers { tasks.addTask { await copier.run() } }
+                guard progress != .finished else { return }
+                await pause(progress == .changed ? .milliseconds(100) : settings.refreshInterval)
+            }
+        }
+    }
+
+    private func periodically(_ name: String, _ body: () async throws -> Void) async {
+        let subject = MirrorMonitor.Subject(.task, name)
+        while !Task.isCancelled {
+            await pause(settings.refreshInterval)
+            do {
+                try await body()
+                monitor.resolve(subject)
+            } catch {
+                monitor.report(error, of: subject)
+            }
+        }
+    }
+
+    private func refresh(
+        _ session: inout Session,
+        starting copiers: inout [PartitionCopier]
+    ) async throws -> Progress {
+        let sources = try await TopicDescription.all(matching: filter, on: session.source)
+        let copies = try await TopicDescription.all(matching: filter, on: session.target)
+        let ledger = try await TopicLedger(on: session.target)
+        let tenant =
+            sources.values.contains(where: \.isOnMartlet)
+            ? try await tenantResidency() : Residency()
+        let orphans = copies.values.filter {
+            $0.importSource?.hasPrefix(TopicDescription.identityPrefix) == true
+        }
+        let names = Set(sources.keys).union(filter.literals).union(session.running.keys).union(
+            orphans.map(\.name)
+        )
+        var progress = Progress.steady
+        for name in names.sorted() {
+            let subject = MirrorMonitor.Subject(.topic, name)
+            do {
+                guard let source = sources[name] else { throw MirrorError.topicMissing }
+                guard
+                    try await session.reconciler.reconcile(
+                        source,
+                        with: copies[name],
+                        ledger,
+                        tenant: tenant
+                    ),
+                    let copy = copies[name]
+                else {
+                    progress = .changed
+                    continue
+                }
+                copiers += start(source, copy, &session)
+                monitor.resolve(subject)
+            } catch {
+                if error is MirrorError { stop(name, &session) }
+                if error as? MirrorError != .promoted {
+                    monitor.report(error, of: subject)
+                } else if session.promoted.insert(name).inserted {
+                    monitor.note(subject, "promoted, and no longer copied")
+                }
+            }
+        }
+        session.promoted.formIntersection(names)
+        session.reconciler.retain(names)
+        monitor.retain(names.subtracting(session.promoted), of: .topic)
+        return !names.isEmpty && names == session.promoted ? .finished : progress
+    }
+
+    private func tenantResidency() async throws -> Residency {
+        guard let port = settings.source.etcd else {
+            throw MirrorError.blocked(
+                "cannot read the tenant's regions: give the source's etcd endpoints too"
+            )
+        }
+        return try await port.withEtcd { try await Residency.ofTenant($0) }
+    }
+
+    /// Returns copiers for the partitions that have none.
+    private func start(
+        _ source: TopicDescription,
+        _ copy: TopicDescription,
+        _ session: inout Session
+    ) -> [PartitionCopier] {
+        if session.running[source.name] != [source.identity, copy.identity] {
+            stop(source.name, &session)
+        }
+        session.running[source.name] = [source.identity, copy.identity]
+        session.promoted.remove(source.name)
+        var copiers: [PartitionCopier] = []
+        for partition in source.partitions {
+            if let tracker = session.trackers[partition] {
+                tracker.refresh(isCompacted: source.isCompacted)
+                continue
+            }
+            let tracker = PartitionTracker(partition, of: source)
+            session.trackers.add(tracker)
+            copiers.append(
+                PartitionCopier(
+                    tracker: tracker,
+                    sourceIdentity: source.identity,
+                    targetTopic: copy,
+                    clients: (session.source, session.target),
+                    settings: settings,
+                    budget: session.budget,
+                    monitor: monitor
+                )
+            )
+        }
+        return copiers
+    }
+
+    private func stop(_ topic: String, _ session: inout Session) {
+        guard session.running.removeValue(forKey: topic) != nil else { return }
+        session.trackers.stop(topic: topic)
+        monitor.forget(MirrorMonitor.Subject(.topic, topic))
+    }
+
+    /// Stores the source's ends on the target, where `mirror promote` finds them after the source is lost.
+    private func storeStatus(_ trackers: PartitionTrackers, _ target: KafkaClient) async throws {
+        var offsets: [TopicPartition: GroupOffset] = [:]
+        for tracker in trackers.all {
+            let state = tracker.state
+            guard let source = state.source else { continue }
+            let problem = monitor.problem(of: tracker.subject, partition: tracker.partition.index)
+            let status = PartitionStatus(
+                sourceEnd: source.end,
+                time: state.observedAt,
+                isTranslated: settings.translatesOffsets,
+                problem: problem.map {
+                    String($0.unicodeScalars.prefix(Limits.storedProblemLengthMax))
+                },
+                hasDiverged: state.hasDiverged
+            )
+            let offset = state.position?.translate(source.end) ?? 0
+            offsets[tracker.partition] = GroupOffset(offset: offset, metadata: try status.encoded)
+        }
+        try await target.commitOffsets(offsets, PartitionStatus.group)
+    }
+}
