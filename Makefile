@@ -70,7 +70,7 @@ RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability robustness failover \
-	slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
+	bench-data tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale
 
@@ -210,6 +210,9 @@ upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade from the last rele
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
 
+tiering-faults: setup build ## tiered storage with damaged objects, unshared stores and pinned topics
+	$(PYTHON) -m pytest $(SUITE)/tiering_faults.py
+
 fresh-clone: setup ## build a new clone of HEAD from scratch, then test its packages and quick start
 	Tools/fresh-clone $(VENV)
 
@@ -269,6 +272,9 @@ bench-placement: setup build ## benchmark the placement planner, and client late
 bench-tenants: setup build ## benchmark tenant isolation, overload, authorization and encryption
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tenants.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/encryption.py
+
+bench-data: setup build ## benchmark tiered storage, backups and migrations
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tiering.py
 
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py

@@ -3,17 +3,29 @@ internal import Tiering
 
 extension SimulationOptions {
     /// A streams run whose topics are tiered to a faulty object store.
+    ///
+    /// It has fewer other faults and clients, so that leaders last long enough to upload and compact.
     public init(tieringSeed seed: UInt64) {
         self.init(streamsSeed: seed)
+        var random = SeededGenerator(seed: seed, subsystem: "tiering's faults")
         streams.isTiered = true
         level = .newest
+        let lengthy: [FaultClass] = [.slowDisk, .diskStalls, .diskFull, .sieges, .clogging]
+        faults.removeAll { lengthy.contains($0) && random.happens(permille: 700) }
+        if random.happens(permille: 700) { network = .calm }
+        faultSeconds = random.between(UInt64(6)...15)
+        faultPause = random.pick([600_000_000, 2_000_000_000])
+        clients = 1
+        clientPause = 100_000_000
+        streams.members = 0
+        streams.consumers = 0
     }
 
     /// The topic settings of a tiered run.
     var tieredTopicSettings: [(String, String)] {
         guard streams.isTiered else { return [] }
         var random = SeededGenerator(seed: seed, subsystem: "local retention")
-        let limits = [("ms", "0"), ("bytes", "0"), ("bytes", "2000")]
+        let limits = [("ms", "0"), ("bytes", "0"), ("bytes", "500")]
         let (unit, value) = random.pick(limits)
         return [("remote.storage.enable", "true"), ("local.retention.\(unit)", value)]
     }

@@ -44,7 +44,7 @@ final class SimulatedObjectStore: SimulationComponent {
     init(_ context: SimulationContext) {
         self.context = context
         random = SeededGenerator(seed: context.options.seed, subsystem: "object store")
-        faultPermille = random.pick([0, 20, 100])
+        faultPermille = random.pick([10, 40, 150])
         pageSize = random.pick([3, 20, 1_000])
     }
 

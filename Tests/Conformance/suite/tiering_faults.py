@@ -1,0 +1,70 @@
+"""Tiered storage with damaged objects, unshared stores and pinned topics; `make tiering-faults` runs it."""
+
+import pytest
+from confluent_kafka import KafkaException
+
+from harness import create_topic, produce, wait_until
+from test_tiered_storage import KAFKA_STORAGE_ERROR, TIERED, fetch, local_start, values
+
+
+def create_tiered(cluster, name, **config):
+    # A new cluster rejects this until its nodes have agreed on a feature level.
+    wait_until(lambda: create_topic(cluster, name, config=TIERED | config), name, ignore=KafkaException)
+
+
+def test_a_damaged_object_is_an_error_and_orphans_go_after_a_restart(make_cluster):
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    create_tiered(cluster, "events")
+    produce(cluster, "events", [b"precious"])
+    wait_until(lambda: local_start(cluster, "events") == 1, "the upload")
+    assert node.stop() == 0
+    (part,) = (node.data / "objects").rglob("*.0")
+    sound = part.read_bytes()
+    part.write_bytes(sound.replace(b"precious", b"precioux"))
+    generation = part.name[:16]
+    orphans = [part.with_name(f"{number}-{1:016x}.0") for number in (generation, f"{9:016x}")]
+    unknown = part.with_name("notes.txt")
+    for file in [*orphans, unknown]:
+        file.write_bytes(b"left behind")
+    node.start()
+
+    def error():
+        return fetch(cluster, node, "events", 0).error_code
+
+    wait_until(lambda: error() == KAFKA_STORAGE_ERROR, "the damage to be reported")
+    assert node.metric("martlet_tiered_damaged_reads_total") > 0
+    wait_until(lambda: not any(file.exists() for file in orphans), "the orphans to go")
+    assert unknown.exists()
+    part.write_bytes(sound)
+    assert values(cluster, "events") == [b"precious"]
+
+
+def test_nodes_with_different_stores_upload_nothing(make_cluster):
+    cluster = make_cluster(3, start=False)
+    stores = [cluster.folder / name for name in ("shared", "shared", "other")]
+    for node, store in zip(cluster.nodes, stores, strict=True):
+        store.mkdir(exist_ok=True)
+        node.flags += ["--object-store", store]
+    create_tiered(cluster.start(), "events")
+    produce(cluster, "events", [b"precious"])
+    wait_until(lambda: all("tiering is paused" in node.log for node in cluster.nodes), "the warnings")
+    assert all(node.metric("martlet_tiered_paused") == 1 for node in cluster.nodes)
+    assert local_start(cluster, "events") == 0
+    assert not [folder for store in stores for folder in store.rglob("partitions")]
+    odd = cluster.nodes[2]
+    odd.flags[-1] = stores[0]
+    odd.restart()
+    wait_until(lambda: local_start(cluster, "events") == 1, "the upload")
+
+
+def test_a_pinned_topic_needs_a_store_in_its_region(make_cluster):
+    cluster = make_cluster(1, flags=["--region", "eu"])
+    create_tiered(cluster, "anywhere")
+    pinned = TIERED | {"placement.regions": "eu"}
+    with pytest.raises(KafkaException, match=r"remote\.storage\.region"):
+        create_topic(cluster, "pinned", config=pinned)
+    cluster.cli("cluster", "config", "set", "remote.storage.region=eu")
+    create_tiered(cluster, "pinned", **pinned)
+    produce(cluster, "pinned", [b"precious"])
+    wait_until(lambda: local_start(cluster, "pinned") == 1, "the upload")
