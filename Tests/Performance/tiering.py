@@ -83,10 +83,12 @@ def measure(cluster: Cluster, s3: S3, megabytes: int) -> None:
     keys = [key for key in s3.objects("bench/") if "/partitions/" in key]
     rounds = [(download(s3, keys), bench(cluster, "tiered", "--op", "consume")) for _ in range(3)]
     plain, cold = (megabytes / statistics.median(seconds) for seconds in zip(*rounds, strict=True))
+    warm = rest / bench(cluster, "local", "--op", "consume")
 
     print("| measure | baseline | tiered | ratio | target |\n|---|---|---|---|---|")
     for name, baseline, value, target in [
         ("cold read against curl, MB/s", plain, cold, "at least 0.70"),
+        ("cold read against a read from disk, MB/s", warm, cold, ""),
         ("produce, MB/s", rates["local"], rates["tiered"], "at least 0.85"),
         ("node CPU-seconds per GB produced, with its upload", costs["local"], costs["tiered"], ""),
         (f"resident MiB at {megabytes // 10} MB and {megabytes} MB", small, large, "flat"),
