@@ -80,7 +80,7 @@ struct RemoteLogTests {
         var (uploads, deleted) = (Set<RemoteSegment.ID>(), Set<RemoteSegment.ID>())
         for nonce in UInt64(0)..<300 {
             let (remote, start) = (partition.remote, partition.uploadStartOffset)
-            let some = remote.segments.randomElement(using: &random)
+            let chosen = remote.segments.randomElement(using: &random)
             uploads.insert(RemoteSegment.ID(generation: remote.generation, nonce: nonce))
             switch Int.random(in: 0..<12, using: &random) {
             case 0...3:
@@ -88,11 +88,11 @@ struct RemoteLogTests {
                 let new = segment(offsets, generation: remote.generation, nonce: nonce)
                 delayed.append(.append(new, from: start, tombstonesEnd: .zero))
             case 4:
-                guard let some, let first = remote.segments.first else { break }
-                let offsets = first.baseOffset.number..<some.endOffset.number
+                guard let chosen, let first = remote.segments.first else { break }
+                let offsets = first.baseOffset.number..<chosen.endOffset.number
                 let new = segment(offsets, generation: remote.generation, nonce: nonce)
                 delayed.append(.replace([new], from: .zero, compaction: nil))
-            case 5: delayed.append(.trimLocal(before: some?.endOffset ?? start + 1))
+            case 5: delayed.append(.trimLocal(before: chosen?.endOffset ?? start + 1))
             case 6: delayed.append(.fence(generation: remote.generation))
             case 7: _ = partition.deleteRecords(before: partition.logStartOffset + 1, at: .zero)
             case 8: partition = try partition.reloaded()

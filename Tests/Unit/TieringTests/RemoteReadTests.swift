@@ -1,3 +1,4 @@
+import Bytes
 import Groups
 import Model
 import Streams
