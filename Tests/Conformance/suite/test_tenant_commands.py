@@ -227,3 +227,28 @@ def test_invalid_input_is_explained(tenants, acme):
     assert tenants.admin.cli("acl", "list", "--tenant", "", check=False).returncode == 64
     added = acme.cli("acl", "add", "--deny", "eve", "--operation", "read", "--group", "a\x1b[2J")
     assert "a\\x1b[2J" in added.stdout
+
+
+def test_a_used_up_connections_quota_is_reported(tenants, name):
+    tenants.admin.cli("tenant", "create", "initech", "--admin", "admin")
+    tenants.sync()
+    admin = tenants.certificate("initech/admin")
+    admin.cli("topic", "create", name, "-p", "1")
+    tenants.allow("initech/erin", "--topic", name, "--operation", "all")
+    admin.cli("produce", name, "one")
+    admin.cli("quota", "set", "--for-user", "erin", "connections=1")
+    tenants.sync()
+    metadata = AdminClient(admin.kafka_config()).list_topics(name, 60)
+    port = metadata.brokers[metadata.topics[name].partitions[0].leader].port
+    erin = tenants.certificate("initech/erin")
+    [leader] = [node for node in tenants.cluster.running if erin.port("kafka", node) == port]
+    flags = [*erin.connection_flags("kafka", leader), "--timeout", "2"]
+    # Each command asks for metadata on one connection, and needs another one to the same node.
+    for words in (("produce", name, "two"), ("consume", name)):
+
+        def is_reported(words=words):
+            done = run(MARTLET, *words, *flags, check=False, timeout=25)
+            return done.returncode == 1 and "'connections' quota is probably used up" in done.stderr
+
+        # The node may not have released the previous command's connection yet.
+        wait_until(is_reported, f"the error of {words[0]}")

@@ -52,7 +52,8 @@ final class GroupMembership {
             memberID = .empty
             return true
         default:
-            connection = nil
+            // A lost connection is kept, so that its replacement is tested.
+            if error != .connectionLost { connection = nil }
             return error.isRetriable
         }
     }
@@ -134,7 +135,7 @@ final class GroupMembership {
 
     private func coordinator() async throws(KafkaClientError) -> BrokerConnection {
         if let connection, connection.isOpen { return connection }
-        let opened = try await client.open(toNode: client.coordinator(of: group.text))
+        let opened = try await client.reopen(connection, toNode: client.coordinator(of: group.text))
         connection = opened
         return opened
     }

@@ -139,6 +139,36 @@ public actor KafkaClient {
         try await open(endpoint(of: node))
     }
 
+    /// Returns `previous`, a connection from `open(toNode:)`, or a new one if it is nil or closed.
+    ///
+    /// A broker closes a connection that exceeds a quota at its first request, without a response.
+    /// So a replacement is tested, and one that is closed again and again is an error, not a retry.
+    func reopen(
+        _ previous: BrokerConnection?,
+        toNode node: Int32
+    ) async throws(KafkaClientError)
+        -> BrokerConnection
+    {
+        guard let previous else { return try await open(toNode: node) }
+        if previous.isOpen { return previous }
+        let end = NIODeadline.now() + .seconds(access.timeoutSeconds)
+        repeat {
+            let opened = try await open(toNode: node)
+            do throws(KafkaClientError) {
+                let probe = MetadataRequest(topics: [], allowAutoTopicCreation: false)
+                let _: MetadataResponse = try await opened.call(probe)
+                return opened
+            } catch {
+                await opened.close()
+                guard error == .connectionLost, await Pause.beforeNextTry() else { throw error }
+            }
+        } while NIODeadline.now() < end
+        throw .refused(
+            .policyViolation,
+            "broker \(node) closes every further connection; a 'connections' quota is probably used up"
+        )
+    }
+
     /// The connection that all calls to the node share.
     func connection(toNode node: Int32) async throws(KafkaClientError) -> BrokerConnection {
         try await connection(to: endpoint(of: node))

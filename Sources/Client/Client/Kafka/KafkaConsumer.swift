@@ -170,8 +170,7 @@ extension KafkaConsumer {
     private func connection(
         to leader: Int32
     ) async throws(KafkaClientError) -> BrokerConnection {
-        if let open = connections[leader], open.isOpen { return open }
-        let opened = try await client.open(toNode: leader)
+        let opened = try await client.reopen(connections[leader], toNode: leader)
         connections[leader] = opened
         return opened
     }

@@ -100,7 +100,14 @@ struct KafkaOptions: ParsableArguments {
                 fix: fix(code, message, connection)
             )
         case .timedOut: connection.timedOut
-        case .connectionLost: connection.connectionLost
+        case .connectionLost:
+            CommandFailure(
+                .timedOut,
+                failure: connection.connectionLost.error.failure,
+                cause: "the node stopped, the network failed, or a 'connections' quota is used up; "
+                    + "a write may still be applied",
+                fix: connection.connectionLost.error.fix
+            )
         case .invalidResponse(let reason): connection.invalidResponse(reason)
         }
     }
