@@ -252,3 +252,11 @@ def test_a_used_up_connections_quota_is_reported(tenants, name):
 
         # The node may not have released the previous command's connection yet.
         wait_until(is_reported, f"the error of {words[0]}")
+
+
+def test_removing_an_unset_quota_says_so(acme):
+    acme.cli("quota", "set", "--for-user", "frank", "watches=5")
+    done = acme.cli("quota", "remove", "--for-user", "frank", "watches", "connections")
+    assert done.stdout == "removed watches for user frank of tenant acme\n"
+    assert "no connections quota was set for user frank" in done.stderr
+    assert "removed nothing" in acme.cli("quota", "remove", "--for-user", "frank", "watches").stdout

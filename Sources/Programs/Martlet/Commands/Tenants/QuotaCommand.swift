@@ -113,16 +113,22 @@ struct QuotaCommand: AsyncParsableCommand {
         func run() async throws {
             let names = try quotas.map { try QuotaArgument.kind(named: $0).name }
             try await etcd.withClient { client, _ in
+                let before = QuotaRow.all(of: try await client.describeTenant(subject.tenant.name))
+                let existing = before.filter { $0.user == subject.forUser }.map(\.limit.name)
                 let tenant = try await client.setQuotas(
                     [],
                     removing: names,
                     tenant: subject.tenant.name,
                     user: subject.forUser
                 )
+                let owner = subject.text(in: tenant)
+                let removed = names.filter { existing.contains($0) }.joined(separator: ", ")
+                for name in names where !existing.contains(name) {
+                    Output.note("no \(name) quota was set for \(owner)")
+                }
                 output.show(
                     .list(QuotaRow.all(of: tenant).map(\.value)),
-                    message:
-                        "removed \(names.joined(separator: ", ")) for \(subject.text(in: tenant))"
+                    message: "removed \(removed.isEmpty ? "nothing" : removed) for \(owner)"
                 )
             }
         }
