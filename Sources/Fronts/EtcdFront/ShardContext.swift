@@ -187,6 +187,7 @@ final class ShardContext {
 
     func audit(
         _ method: EtcdMethod,
+        as action: String? = nil,
         by caller: Caller,
         resource: String,
         _ outcome: AuditEvent.Outcome
@@ -196,7 +197,7 @@ final class ShardContext {
             identity: caller.identity,
             host: caller.host,
             api: .etcd,
-            action: String(method.path.split(separator: "/").last ?? ""),
+            action: action ?? String(method.path.split(separator: "/").last ?? ""),
             resource: resource,
             outcome: outcome
         )

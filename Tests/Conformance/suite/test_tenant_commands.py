@@ -260,3 +260,14 @@ def test_removing_an_unset_quota_says_so(acme):
     assert done.stdout == "removed watches for user frank of tenant acme\n"
     assert "no connections quota was set for user frank" in done.stderr
     assert "removed nothing" in acme.cli("quota", "remove", "--for-user", "frank", "watches").stdout
+
+
+def test_a_resume_is_audited_as_one(tenants, acme):
+    for verb in ("suspend", "resume"):
+        tenants.admin.cli("tenant", verb, "globex")
+
+    def is_audited():
+        lines = tenants.admin.cli("audit", "list", "-o", "json", role="kafka").stdout.splitlines()
+        return {"SuspendTenant", "ResumeTenant"} <= {json.loads(line)["action"] for line in lines}
+
+    wait_until(is_audited, "the audit records", ignore=AssertionError)

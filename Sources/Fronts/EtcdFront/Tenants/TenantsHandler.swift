@@ -51,6 +51,11 @@ final class TenantsHandler: CallHandler {
     }
 
     private func plan(_ call: Call, _ request: ByteSlice, verifiedUser: String?) {
+        if call.method == .suspendTenant,
+            (try? SuspendTenantRequest(decoding: request))?.isSuspended == false
+        {
+            calls.audit(call, as: "ResumeTenant")
+        }
         guard let image = context.shard.metadata else {
             return calls.fail(call, ErrorMapping.noLeader)
         }
