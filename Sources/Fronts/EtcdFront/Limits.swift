@@ -3,6 +3,9 @@ public enum Limits {
     /// Connections of one node; each costs a socket and some kilobytes.
     public static let connectionsMax = 20_000
 
+    /// How much of a user name the login throttle keeps.
+    static let throttledNameBytesMax = 256
+
     /// How long a connection may take to say whether it speaks HTTP/2 or HTTP/1: longer than any
     /// client and network need, and short beside what it takes to fill all places.
     public static let silenceNanosecondsMax: UInt64 = 30_000_000_000

@@ -1,5 +1,7 @@
 """Every method of etcd by its name, asked as one user or another, with answers that can be compared."""
 
+import time
+
 import etcd3.etcdrpc.rpc_pb2 as rpc_pb2
 import grpc
 from google.protobuf import descriptor_pb2
@@ -7,6 +9,8 @@ from google.protobuf import descriptor_pb2
 import recipes_wire
 from messages import HEADER, classes
 from raw import without_ids
+
+THROTTLED = ("RESOURCE_EXHAUSTED", "etcdserver: too many requests")
 
 # Newer than etcd3's copies of the protocol.
 NEWER = classes("newer.proto", "newer", {
@@ -98,6 +102,10 @@ class Node:
     def log_in(self, name, password):
         """What the server said; the token is kept, and is not part of it."""
         answer = self.ask(None, "Authenticate", name=name, password=password)
+        if answer == THROTTLED:
+            # Martlet counts failed logins per second.
+            time.sleep(1.1)
+            answer = self.ask(None, "Authenticate", name=name, password=password)
         if not isinstance(answer, tuple):
             self.tokens[name] = answer.token
             answer.token = "TOKEN" if answer.token else ""

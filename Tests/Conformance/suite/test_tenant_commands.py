@@ -1,7 +1,9 @@
 """`martlet cluster secure`, `tenant`, `acl` and `quota`, and their pages of the manual, with a node down."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 
+import grpc
 import pytest
 from confluent_kafka.admin import (
     AclBinding,
@@ -13,7 +15,7 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 
-from harness import MARTLET, consume, run, wait_until
+from harness import MARTLET, consume, rpc, run, wait_until
 from harness.runbook import Runbook, Step
 
 TENANTS = "docs/operations/tenants.md"
@@ -271,3 +273,17 @@ def test_a_resume_is_audited_as_one(tenants, acme):
         return {"SuspendTenant", "ResumeTenant"} <= {json.loads(line)["action"] for line in lines}
 
     wait_until(is_audited, "the audit records", ignore=AssertionError)
+
+
+def test_guesses_for_a_keyspace_user_are_throttled(make_cluster):
+    cluster = make_cluster(1, secured=True)
+    authenticate = cluster.etcd(login=False).auth.Authenticate
+
+    def guess(number):
+        with pytest.raises(grpc.RpcError) as error:
+            authenticate(rpc.AuthenticateRequest(name="root", password=f"guess {number}"))
+        return error.value.details()
+
+    with ThreadPoolExecutor(12) as pool:
+        wait_until(lambda: "etcdserver: too many requests" in list(pool.map(guess, range(12))), "throttling")
+    wait_until(lambda: cluster.etcdctl("get", "a"), "the right password to work", ignore=AssertionError)

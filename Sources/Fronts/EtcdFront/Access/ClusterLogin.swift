@@ -24,14 +24,14 @@ struct ClusterLogin {
             return calls.fail(call, ErrorMapping.securityChanged)
         }
         let (name, password) = (request.name, ByteSlice(request.password))
-        guard !isThrottled(name, call) else { return calls.fail(call, ErrorMapping.throttled) }
+        guard calls.admitsLogin(call, as: name) else { return }
         let users = context.access.users
         let credential = users.credential(of: name)
         calls.offload(call) {
             .success(credential.accepts(password: password))
         } then: { (isAccepted: Bool) in
             // Other attempts may have failed in the meantime.
-            guard !isThrottled(name, call) else { return calls.fail(call, ErrorMapping.throttled) }
+            guard calls.admitsLogin(call, as: name) else { return }
             guard isAccepted, let identity = context.shard.metadata?.identity(ofLogin: name) else {
                 return reject(call, name)
             }
@@ -46,16 +46,9 @@ struct ClusterLogin {
         }
     }
 
-    private func isThrottled(_ name: String, _ call: Call) -> Bool {
-        context.budgets.loginThrottle.advance(to: context.now)
-        return context.budgets.loginThrottle.isThrottled(name, from: ByteSlice(call.caller.host))
-    }
-
     /// An unknown name is not recorded, because it may be a password in the wrong field.
     private func reject(_ call: Call, _ name: String) {
-        if UserRecord.isSound(name) {
-            context.budgets.loginThrottle.recordFailure(name, from: ByteSlice(call.caller.host))
-        }
+        calls.countFailedLogin(call, as: name)
         let isKnown = context.access.users[name] != nil
         calls.audit(call, changing: isKnown ? "user \(name)" : "unknown user")
         calls.fail(call, ErrorMapping.authenticationFailed)

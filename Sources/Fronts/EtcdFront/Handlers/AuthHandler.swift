@@ -251,6 +251,7 @@ final class AuthHandler: CallHandler {
         _ access: AccessTable,
         onMismatch: @escaping () -> Void
     ) {
+        guard calls.admitsLogin(call, as: request.name) else { return }
         let user = user(request, call, access)
         let stored = user?.credential.flatMap(SCRAMCredential.init)
         let credential =
@@ -273,7 +274,10 @@ final class AuthHandler: CallHandler {
             }
             return .success(isMatch && own != nil)
         } then: { [unowned self] (isAccepted: Bool) in
-            if isAccepted { admit(call, as: login) } else { onMismatch() }
+            guard calls.admitsLogin(call, as: request.name) else { return }
+            if isAccepted { return admit(call, as: login) }
+            calls.countFailedLogin(call, as: request.name)
+            onMismatch()
         }
     }
 
