@@ -275,6 +275,7 @@ bench-tenants: setup build ## benchmark tenant isolation, overload, authorizatio
 
 bench-data: setup build ## benchmark tiered storage, backups and migrations
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tiering.py
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/backup.py
 
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py

@@ -357,11 +357,22 @@ let modules: [Module] = [
         packages: [nioCore, nioPosix],
         hasTests: false
     ),
+    Module(
+        name: "BackupService",
+        layer: .fronts,
+        uses: [
+            "Backup", "Bytes", "Client", "Controller", "CoordinatorService", "Credentials",
+            "EtcdWire", "Groups", "KafkaFront", "KafkaWire", "KeyspaceModel", "Model", "NodeClient",
+            "NodeRuntime", "ObjectStorage", "Sessions", "Streams", "Telemetry",
+        ],
+        hasTests: false
+    ),
     Module(name: "WebAssets", layer: .fronts, isC: true, hasTests: false, excluded: ["console"]),
     Module(
         name: "AdminAPI",
         layer: .fronts,
         uses: [
+            "Backup", "BackupService",
             "Bytes", "Client", "Controller", "Credentials", "Digests", "EtcdWire", "HTTPFront",
             "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient", "Resources",
             "Sessions",
@@ -379,6 +390,16 @@ let modules: [Module] = [
             "Bytes", "Client", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
             "Streams",
         ]
+    ),
+    Module(
+        name: "Backup",
+        layer: .client,
+        uses: [
+            "Bytes", "Client", "Controller", "Digests", "KafkaWire", "KeyspaceModel", "Model",
+            "ObjectStorage", "Streams",
+        ],
+        packages: [crypto],
+        hasTests: false
     ),
     Module(name: "Resources", layer: .client, uses: ["Client", "Controller", "KeyspaceModel"]),
     Module(
@@ -424,6 +445,7 @@ let modules: [Module] = [
         name: "Martlet",
         layer: .programs,
         uses: [
+            "Backup", "BackupService",
             "Bytes", "Client", "ClusterMetrics", "Digests", "HTTPFront", "NodeSettings",
             "Controller", "Credentials",
             "Encryption", "Environment",

@@ -1,3 +1,4 @@
+public import BackupService
 public import HTTPFront
 public import Hummingbird
 public import NodeClient
@@ -31,13 +32,16 @@ public struct AdminService: HTTPService {
 
     private let options: Options
     private let authenticator: Authenticator
+    private let backups: BackupJobs?
 
     public init(
         _ node: LocalNode,
         _ options: Options,
         audit: AuditQueue,
-        tokens: (any TokenVerifier)?
+        tokens: (any TokenVerifier)?,
+        backups: BackupJobs? = nil
     ) {
+        self.backups = backups
         self.options = options
         authenticator = Authenticator(
             node: node,
@@ -65,6 +69,7 @@ public struct AdminService: HTTPService {
         AccessRoutes.add(to: &table)
         AuditRoutes.add(to: &table)
         ApplyRoutes.add(to: &table)
+        BackupRoutes.add(to: &table, jobs: backups)
         return table
     }
 }

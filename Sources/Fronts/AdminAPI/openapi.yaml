@@ -613,6 +613,64 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/AuditRecord"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /backups:
+    post:
+      operationId: createBackup
+      summary: Starts a backup of the cluster to this node's backup store. For cluster admins.
+      tags: [backups]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                full: {type: boolean, description: "Share no chunks with the previous backup."}
+      responses:
+        "200": {$ref: "#/components/responses/BackupJob"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /restores:
+    post:
+      operationId: restoreBackup
+      summary: Starts to restore the cluster, or one tenant, topic or keyspace. For cluster admins.
+      tags: [backups]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [backup]
+              properties:
+                backup: {type: string}
+                tenant: {type: string}
+                topic: {type: string, description: "NAME or TENANT/NAME."}
+                keyspace: {type: string, description: "NAME or TENANT/NAME."}
+                new_name: {type: string}
+                bump_revision: {type: integer, format: int64}
+                mark_compacted: {type: boolean}
+                skip_existing: {type: boolean}
+                ignore_placement: {type: boolean}
+                skip_verify: {type: boolean}
+                dry_run: {type: boolean}
+      responses:
+        "200": {$ref: "#/components/responses/BackupJob"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /backup-jobs/{name}:
+    get:
+      operationId: getBackupJob
+      summary: Shows a backup or restore that was started on this node. For cluster admins.
+      tags: [backups]
+      parameters:
+        - {name: name, in: path, required: true, description: "The job's ID.", schema: {type: string}}
+      responses:
+        "200": {$ref: "#/components/responses/BackupJob"}
+        default: {$ref: "#/components/responses/Error"}
+
   /apply:
     post:
       operationId: apply
@@ -766,6 +824,27 @@ components:
     ifRevision: {name: if_revision, in: query, description: "Fail with 409 unless this is the key's `mod_revision`; 0 means that the key must not exist.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
 
   responses:
+    BackupJob:
+      description: The job, which continues after the response.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [id, state, phase, bytes, backup, resources, notes]
+            properties:
+              id: {type: string}
+              state: {enum: [running, succeeded, failed]}
+              phase: {enum: [copying, checking, verifying, restoring]}
+              bytes: {type: integer, description: "Transferred in this phase."}
+              backup: {type: string}
+              resources: {type: array, items: {type: string}}
+              notes: {type: array, items: {type: string}}
+              total_bytes: {type: integer}
+              uploaded_bytes: {type: integer}
+              error:
+                type: object
+                required: [failure, cause, fix]
+                properties: {failure: {type: string}, cause: {type: string}, fix: {type: string}}
     Error:
       description: The request failed. After status 503 or 504, a change may or may not have been made.
       content:

@@ -46,6 +46,7 @@ public struct Setting: Sendable, Hashable {
         encryptionKeyFile, vaultAddress, vaultKey, vaultTokenFile, vaultCA,
         objectStore, objectStoreEndpoint, objectStoreRegion, objectStoreAddressing, objectStoreCA,
         objectStoreCredentials,
+        backupStore, backupInterval, backupKeep,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
         heartbeat, electionTimeout, shards, memory, recordMemory, diskReserve, usageInterval,
         metricsMaxNames, metricsPublicNames, logLevel, logFormat, slowRequestThreshold,

@@ -68,7 +68,7 @@ struct Martlet: AsyncParsableCommand {
             Start.self, Config.self, Demo.self, Contexts.self, KV.self, Keyspaces.self, Topics.self,
             Produce.self, Consume.self, ConsumerGroups.self, Users.self, Tenants.self, ACLs.self,
             QuotaCommand.self, Apply.self, Diff.self, Cluster.self, Certs.self, Audit.self,
-            Snapshot.self, MirrorCommand.self,
+            BackupCommand.self, Snapshot.self, MirrorCommand.self,
             EncryptionCommand.self, ObjectStoreCommand.self,
             Bench.self, VersionCommand.self,
         ]

@@ -72,6 +72,14 @@ public struct NodeConfiguration: Sendable {
             ?? .embedded(path: "\(dataDirectory)/\(ObjectStoreSettings.embeddedFolder)")
     }
 
+    /// The store that `--backup-store` names.
+    var ownBackupStore: ObjectStoreSettings?
+
+    public var backupStore: ObjectStoreSettings { ownBackupStore ?? objectStore }
+
+    /// Nil unless the cluster backs itself up.
+    public var backupSchedule: BackupSchedule?
+
     /// The nodes that joined a cluster that this node founded alone, from `node.json`.
     public var joiners: [PeerEntry] = []
 

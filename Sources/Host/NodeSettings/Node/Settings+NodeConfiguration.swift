@@ -36,7 +36,10 @@ extension Settings {
         node.adminAPI = try AdminAPISettings(self)
         node.oidc = try OIDCSettings(self)
         node.sharedObjectStore = try ObjectStoreSettings(.objectStore, in: self)
-        try ObjectStoreSettings.checkS3Settings(self, areUsedBy: [node.sharedObjectStore])
+        node.ownBackupStore = try ObjectStoreSettings(.backupStore, in: self)
+        node.backupSchedule = try BackupSchedule(self)
+        let stores = [node.sharedObjectStore, node.ownBackupStore]
+        try ObjectStoreSettings.checkS3Settings(self, areUsedBy: stores)
         node.wrappingKey = try wrappingKeySource()
         node.historyRetention = try historyRetention()
         node.progressNanoseconds = try progressNanoseconds()

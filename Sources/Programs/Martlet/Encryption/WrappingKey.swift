@@ -9,11 +9,11 @@ enum WrappingKey {
     case vault(VaultTransit)
 
     /// Reads the key file, or Vault's token and CA files; it does not contact Vault.
-    init(_ source: WrappingKeySource, dataDirectory: String) throws(CLIError) {
+    init(_ source: WrappingKeySource, dataDirectory: String?) throws(CLIError) {
         switch source {
         case .file(let path):
             self = .file(path: path, try Self.key(in: path))
-            try Self.check(path, isOutside: dataDirectory)
+            if let dataDirectory { try Self.check(path, isOutside: dataDirectory) }
         case .vault(let settings):
             self = .vault(try VaultTransit(settings))
         }

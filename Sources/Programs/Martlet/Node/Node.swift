@@ -1,3 +1,4 @@
+import BackupService
 import Environment
 import Groups
 import NIOCore
@@ -108,7 +109,8 @@ final class Node: Sendable {
             recovered: recovered,
             certificates: certificates,
             tokens: tokens,
-            tiering: try configuration.tieringSettings(log: log)
+            tiering: try configuration.tieringSettings(log: log),
+            backupOptions: try configuration.backupOptions()
         )
         for shard in recovered.map.shards {
             let onEnd = directory.noting(onEnd)
@@ -119,6 +121,10 @@ final class Node: Sendable {
                 certificates.listeners
             )
         if let peer = configuration.peer { try await host.transport?.listen(on: peer) }
+        if let schedule = configuration.backupSchedule {
+            let interval = Duration.nanoseconds(schedule.intervalNanoseconds)
+            await host.backups.schedule(every: interval, keeping: schedule.keptCount)
+        }
         self.configuration = configuration
         self.certificates = certificates
         self.log = log

@@ -1,3 +1,4 @@
+import BackupService
 import Environment
 import Groups
 import HTTPFront
@@ -28,6 +29,7 @@ final class ShardHost: Sendable {
     let transport: PeerTransport?
     let http: HTTPFront
     let gates: ConnectionGates
+    let backups: BackupJobs
     private let configuration: NodeConfiguration
     private let certificates: CertificateStore
     private let storage: [StorageThreads]
@@ -43,7 +45,8 @@ final class ShardHost: Sendable {
         recovered: NodeStorage,
         certificates: CertificateStore,
         tokens: OIDCVerifier?,
-        tiering: TieringSettings
+        tiering: TieringSettings,
+        backupOptions: BackupJobs.Options
     ) {
         self.configuration = configuration
         self.certificates = certificates
@@ -61,16 +64,19 @@ final class ShardHost: Sendable {
             thresholdNanoseconds: configuration.slowRequestNanoseconds,
             log: log
         )
+        let backupMetrics = BackupMetrics()
         runtime = NodeRuntime(
             settings,
             shardCount: shards.count,
-            fronts: configuration.fronts(tiering: tiering)
+            fronts: configuration.fronts(tiering: tiering) + [backupMetrics.front]
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
+        let node = configuration.localNode(home: home, gates: gates)
+        backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),
-            services: configuration.httpServices(of: runtime, home: home, gates: gates),
+            services: configuration.httpServices(of: runtime, node: node, backups: backups),
             logger: log.logger
         )
         // Every received frame goes to the home shard, so a connection on another loop costs wake-ups.
@@ -138,6 +144,7 @@ final class ShardHost: Sendable {
 
     /// Transfers leadership if asked to, answers pending requests, syncs, and stops every thread.
     func stop(transfersLeadership: Bool) async {
+        await backups.stop()
         await withCheckedContinuation { continuation in
             runtime.beginShutdown(transfersLeadership: transfersLeadership) {
                 continuation.resume()

@@ -71,6 +71,14 @@ struct AdminClient {
         return try decode(response)
     }
 
+    func get<Response: Decodable>(_ path: String) async throws -> Response {
+        let seconds = max(connection.access.timeoutSeconds, Self.changeSecondsMin)
+        guard let response = try? await send(request(path), seconds: seconds) else {
+            throw connection.connectionLost
+        }
+        return try decode(response)
+    }
+
     private mutating func authorize(for session: Session) throws(CommandFailure) {
         let access = connection.access
         guard ["login_required", "authenticated"].contains(session.state) else { return }

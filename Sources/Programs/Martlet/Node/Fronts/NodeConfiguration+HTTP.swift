@@ -1,4 +1,5 @@
 import AdminAPI
+import BackupService
 import HTTPFront
 import KafkaFront
 import NodeClient
@@ -6,15 +7,10 @@ import NodeRuntime
 import NodeSettings
 
 extension NodeConfiguration {
-    /// What the HTTP ports serve besides health checks and metrics.
-    func httpServices(
-        of runtime: NodeRuntime,
-        home: ShardLoop,
-        gates: ConnectionGates
-    ) -> [any HTTPService] {
-        guard adminAPI.mode != .off, !listeners(of: .http).isEmpty else { return [] }
+    /// The node as its in-process clients see it.
+    func localNode(home: ShardLoop, gates: ConnectionGates) -> LocalNode {
         let kafka = listeners(of: .kafka)
-        let node = LocalNode(
+        return LocalNode(
             loop: home.loop,
             kafka: kafka.first.map {
                 KafkaListener(
@@ -26,6 +22,15 @@ extension NodeConfiguration {
             home: { home.runtime },
             admit: gates.admitInternal
         )
+    }
+
+    /// What the HTTP ports serve besides health checks and metrics.
+    func httpServices(
+        of runtime: NodeRuntime,
+        node: LocalNode,
+        backups: BackupJobs
+    ) -> [any HTTPService] {
+        guard adminAPI.mode != .off, !listeners(of: .http).isEmpty else { return [] }
         let ownHosts = listeners.flatMap { [$0.address.host, $0.advertisedAddress.host] }
         let options = AdminService.Options(
             nodeName: name,
@@ -34,6 +39,9 @@ extension NodeConfiguration {
             hosts: adminAPI.hosts + ownHosts.map { $0.lowercased() }
         )
         let tokens = runtime.settings.tokens
-        return [AdminService(node, options, audit: runtime.audit, tokens: tokens), WebConsole()]
+        return [
+            AdminService(node, options, audit: runtime.audit, tokens: tokens, backups: backups),
+            WebConsole(),
+        ]
     }
 }

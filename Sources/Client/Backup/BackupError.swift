@@ -1,0 +1,22 @@
+/// Why a backup, a verification or a restore failed; its text contains no secret.
+public struct BackupError: Error, Codable, Sendable, Equatable, CustomStringConvertible {
+    public var failure: String
+    public var cause: String
+    public var fix: String
+
+    public init(failure: String, cause: String, fix: String) {
+        self.failure = failure
+        self.cause = cause
+        self.fix = fix
+    }
+
+    public var description: String { "\(failure): \(cause)" }
+
+    static func damaged(_ id: String, _ cause: String) -> BackupError {
+        BackupError(
+            failure: "backup \(id) is damaged",
+            cause: cause,
+            fix: "use another backup, and take the next one with 'martlet backup create --full'"
+        )
+    }
+}

@@ -1,0 +1,30 @@
+/// The sizes and counts that bound a backup's memory and duration.
+public enum BackupLimits {
+    /// A chunk ends with the first batch that reaches this size.
+    public static let chunkBytes = 8 << 20
+
+    /// The objects of one backup, whose list is kept in memory; full chunks make that 8 TB.
+    static let objectsMax = 1_000_000
+
+    /// The size of a stored object, which must be readable in one request.
+    static let objectBytesMax = 256 << 20
+
+    /// Partitions that are copied at once, and uploads in progress.
+    public static let parallelTransfers = 4
+
+    /// Chunks of one partition or keyspace that are downloaded before they are needed.
+    static let readAhead = 2
+
+    /// The bytes that one fetch asks for.
+    public static let fetchBytes: Int32 = 4 << 20
+
+    /// Small chunks at the end of a partition; beyond this the next backup merges them.
+    static let smallChunksMax = 16
+
+    /// Damaged objects that an error names.
+    static let reportedObjectsMax = 5
+
+    /// How often a lease is renewed, and the age at which its holder counts as failed.
+    static let leaseRenewal = Duration.seconds(60)
+    static let leaseMilliseconds: Int64 = 15 * 60 * 1_000
+}

@@ -1,0 +1,22 @@
+extension Collection where Element: Sendable {
+    /// Transforms up to `limit` elements at once, and returns the results in order.
+    ///
+    /// The first error cancels the other transformations.
+    public func concurrentMap<Value: Sendable>(
+        limit: Int,
+        _ transform: @escaping @Sendable (Element) async throws -> Value
+    ) async throws -> [Value] {
+        try await withThrowingTaskGroup(of: (Int, Value).self) { group in
+            var results = [Value?](repeating: nil, count: count)
+            for (index, element) in enumerated() {
+                if index >= limit, let (done, value) = try await group.next() {
+                    results[done] = value
+                }
+                try Task.checkCancellation()
+                group.addTask { (index, try await transform(element)) }
+            }
+            while let (done, value) = try await group.next() { results[done] = value }
+            return results.compactMap(\.self)
+        }
+    }
+}

@@ -1,0 +1,131 @@
+public import FoundationEssentials
+
+/// A backup's resources, and the chunks that hold their data; it is encrypted like the chunks.
+///
+/// The property names are the stored format. Names are relative to their tenant.
+public struct BackupCatalog: Codable, Sendable, Equatable {
+    public var requiresAuthentication = false
+
+    /// The cluster settings that differ from their defaults.
+    public var settings: [String: String] = [:]
+    public var tenants: [Tenant] = []
+
+    public init() {}
+
+    public struct Tenant: Codable, Sendable, Equatable {
+        public var name: String
+        public var isSuspended = false
+        public var admins: [String] = []
+        public var regions: [String] = []
+
+        /// Limits by user and quota name; the user is empty for the whole tenant, or `*` for each user.
+        public var quotas: [String: [String: UInt64]] = [:]
+        public var acls: [ACL] = []
+        public var users: [String: [Credential]] = [:]
+        public var groupSettings: [String: [String: String]] = [:]
+        public var groups: [Group] = []
+        public var keyspaces: [Keyspace] = []
+        public var topics: [Topic] = []
+
+        public init(name: String) { self.name = name }
+    }
+
+    public struct ACL: Codable, Sendable, Equatable {
+        var type: String
+        var name: String
+        var isPrefix: Bool
+        var user: String
+        var host: String
+        var operation: String
+        var isDeny: Bool
+    }
+
+    /// What a cluster keeps of a SCRAM password.
+    public struct Credential: Codable, Sendable, Equatable {
+        var mechanism: UInt32
+        var iterations: UInt32
+        var salt: Data
+        var storedKey: Data
+        var serverKey: Data
+    }
+
+    public struct Group: Codable, Sendable, Equatable {
+        public var id: Data
+        public var offsets: [GroupOffset]
+
+        public init(id: Data, offsets: [GroupOffset]) {
+            self.id = id
+            self.offsets = offsets
+        }
+    }
+
+    public struct GroupOffset: Codable, Sendable, Equatable {
+        public var topic: String
+        public var partition: Int32
+        public var offset: Int64
+        public var metadata: Data
+
+        public init(topic: String, partition: Int32, offset: Int64, metadata: Data) {
+            self.topic = topic
+            self.partition = partition
+            self.offset = offset
+            self.metadata = metadata
+        }
+    }
+
+    public struct Keyspace: Codable, Sendable, Equatable {
+        public var name: String
+        public var replicas: Int?
+        public var regions: [String] = []
+        public var leaderRegion: String?
+
+        /// Joined, they are a file of `martlet snapshot save`.
+        public var chunks: [Chunk] = []
+
+        public init(name: String) { self.name = name }
+    }
+
+    public struct Topic: Codable, Sendable, Equatable {
+        public var name: String
+
+        /// Kafka's topic ID, which differs for a topic that was deleted and created again.
+        public var id: String
+        public var replicas: Int?
+        public var settings: [String: String] = [:]
+        public var partitions: [Partition] = []
+
+        public init(name: String, id: String) {
+            self.name = name
+            self.id = id
+        }
+    }
+
+    /// The committed records in `start..<end`; offsets that are in no chunk are gaps.
+    public struct Partition: Codable, Sendable, Equatable {
+        public var start: Int64
+        public var end: Int64
+
+        /// The records before this offset will never change, so the next backup need not read them.
+        var stableEnd: Int64
+
+        /// Each is a sequence of Kafka record batches without producer IDs.
+        public var chunks: [Chunk]
+    }
+
+    public struct Chunk: Codable, Sendable, Equatable {
+        var object: String
+
+        /// The offset, or a snapshot's byte position, at which the next chunk begins.
+        public var end: Int64
+
+        /// The SHA-256 of the plaintext, if later backups must compare it to share the chunk.
+        var digest: String?
+    }
+
+    var chunks: [Chunk] {
+        tenants.flatMap { tenant in
+            tenant.keyspaces.flatMap(\.chunks)
+                + tenant.topics.flatMap(\.partitions).flatMap(\.chunks)
+        }
+    }
+}

@@ -1,0 +1,190 @@
+public import Bytes
+internal import Client
+public import KafkaWire
+internal import Model
+public import Streams
+
+/// The log of one partition.
+public protocol PartitionSource: Sendable {
+    /// Returns at least one batch from `position` on, or nil if the log no longer has that offset.
+    func fetch(from position: Int64, committedOnly: Bool) async throws -> FetchResponse.Partition?
+}
+
+/// Copies a partition's committed records in two phases: the bulk before the cut, and the rest after.
+///
+/// In this order, compaction and retention can only remove records that the cut would lack too, or
+/// records of the short second phase, where that is detected.
+public struct PartitionCopier: Sendable {
+    /// What can happen to the records of a topic after a backup has read them.
+    public enum Mutability: Sendable {
+        /// Only retention removes records, so the parent's chunks are shared without reading the log.
+        case appendOnly
+
+        /// A crash can replace the newest records; everything is read and compared.
+        case unsynced
+
+        /// Compaction removes records anywhere; everything is read and compared.
+        case compacted
+    }
+
+    private let writer: BackupWriter
+    public let mutability: Mutability
+    private let chunkBytes: Int
+    private var start: Int64 = 0
+
+    /// `chunks` hold the committed records of `start..<position`, whose transactions are all decided.
+    private var position: Int64 = 0
+    private var chunks: [BackupCatalog.Chunk] = []
+
+    /// The ends of the parent's chunks, ascending.
+    private var boundaries: ArraySlice<Int64> = []
+
+    /// `previous` is the parent backup's partition with the same topic ID and index.
+    public init(
+        _ writer: BackupWriter,
+        previous: BackupCatalog.Partition?,
+        mutability: Mutability,
+        chunkBytes: Int = BackupLimits.chunkBytes
+    ) {
+        self.writer = writer
+        self.mutability = mutability
+        self.chunkBytes = chunkBytes
+        guard let previous else { return }
+        var usable = previous.chunks
+        let small = usable.reversed().prefix { writer.inheritedSize(of: $0) ?? 0 < chunkBytes / 4 }
+        if small.count > BackupLimits.smallChunksMax { usable.removeLast(small.count) }
+        guard mutability == .appendOnly else {
+            boundaries = usable.map(\.end)[...]
+            return
+        }
+        chunks = Array(
+            usable.prefix { $0.end <= previous.stableEnd && writer.inheritedSize(of: $0) != nil }
+        )
+        let hasAll = chunks.count == previous.chunks.count { $0.end <= previous.stableEnd }
+        start = previous.start
+        position = max(start, hasAll ? previous.stableEnd : chunks.last?.end ?? start)
+    }
+
+    /// Copies the records before `stableEnd`, a last stable offset that was read before the cut.
+    ///
+    /// - Returns: False if retention has overtaken the copy; call it again with new offsets.
+    public mutating func catchUp(
+        from source: some PartitionSource,
+        logStart: Int64,
+        stableEnd: Int64
+    ) async throws -> Bool {
+        start = max(start, logStart)
+        position = max(position, start)
+        chunks.removeAll { [start] in $0.end <= start }
+        var builder = newBuilder
+        var isComplete = true
+        while position < stableEnd {
+            guard let answer = try await source.fetch(from: position, committedOnly: true) else {
+                isComplete = false
+                break
+            }
+            let read = try CommittedBatches(answer, from: position, before: stableEnd)
+            try await append(read.batches, to: &builder)
+            position = read.nextOffset
+        }
+        try await builder.flush(at: position)
+        chunks += builder.chunks
+        return isComplete
+    }
+
+    /// Returns the partition as it was at a cut with the high watermark `end`.
+    ///
+    /// It is nil if records have been removed since, so that another cut is needed.
+    public func finish(
+        from source: some PartitionSource,
+        end: Int64
+    ) async throws -> BackupCatalog.Partition? {
+        guard position <= end else {
+            throw BackupError(
+                failure: "a partition ends at offset \(end), before the \(position) already copied",
+                cause: "its log was truncated, or replaced by an older copy",
+                fix: "martlet backup create --full"
+            )
+        }
+        var scan = TransactionScan()
+        guard
+            try await read(
+                source,
+                before: end,
+                { _, _, batches in for batch in batches { scan.add(batch) } }
+            )
+        else { return nil }
+        var (copier, builder) = (self, newBuilder)
+        let isIntact = try await read(source, before: end) { answer, offset, _ in
+            var answer = answer
+            answer.abortedTransactions = scan.excluded(from: offset)
+            let committed = try CommittedBatches(answer, from: offset, before: end)
+            try await copier.append(committed.batches, to: &builder)
+        }
+        guard isIntact else { return nil }
+        try await builder.flush(at: end)
+        return BackupCatalog.Partition(
+            start: start,
+            end: end,
+            stableEnd: mutability != .appendOnly ? start : scan.hasOpen ? position : end,
+            chunks: chunks + builder.chunks
+        )
+    }
+
+    private var newBuilder: ChunkBuilder {
+        ChunkBuilder(writer, comparesContent: mutability != .appendOnly, chunkBytes: chunkBytes)
+    }
+
+    private mutating func append(
+        _ batches: [RecordBatch],
+        to builder: inout ChunkBuilder
+    ) async throws {
+        for batch in batches {
+            let passed = boundaries.prefix { $0 <= batch.header.baseOffset.number }
+            boundaries = boundaries.dropFirst(passed.count)
+            if !passed.isEmpty { try await builder.align(at: batch.header.baseOffset.number) }
+            try await builder.append(batch.bytes, upTo: batch.endOffset.number)
+        }
+    }
+
+    /// Reads all batches of `position..<end`, and returns false if any of their records is gone.
+    private func read(
+        _ source: some PartitionSource,
+        before end: Int64,
+        _ body: (FetchResponse.Partition, _ offset: Int64, [RecordBatch]) async throws -> Void
+    ) async throws -> Bool {
+        var next = position
+        while next < end {
+            let offset = next
+            guard let answer = try await source.fetch(from: offset, committedOnly: false) else {
+                return false
+            }
+            let batches = try RecordBatch.all(in: answer.records?.joined ?? .empty)
+                .filter { $0.header.baseOffset.number < end }
+            for batch in batches {
+                let header = batch.header
+                let isWhole =
+                    header.attributes.isControl || header.recordCount > header.lastOffsetDelta
+                // What replaced a compacted record may lie after the cut.
+                guard mutability != .compacted || isWhole && header.baseOffset.number <= next
+                else { return false }
+                next = max(next, batch.endOffset.number)
+            }
+            if batches.isEmpty { return mutability != .compacted }
+            try await body(answer, offset, batches)
+        }
+        return true
+    }
+}
+
+extension RecordBatch {
+    /// The batches of a chunk or a fetch response; an incomplete last one is left out.
+    public static func all(in bytes: ByteSlice) throws(BatchError) -> [RecordBatch] {
+        var (batches, rest) = ([RecordBatch](), bytes)
+        while let count = byteCount(atStartOf: rest), count <= rest.count {
+            batches.append(try RecordBatch(rest[0..<count]))
+            rest = rest[count..<rest.count]
+        }
+        return batches
+    }
+}

@@ -1,0 +1,71 @@
+internal import Bytes
+internal import ObjectStorage
+internal import Synchronization
+
+/// An object that tells the garbage collector that a job is using chunks which no manifest may list.
+///
+/// It is not a lock: any number of jobs may run at once.
+public final class BackupLease: Sendable {
+    let key = BackupRepository.leases + String(UInt64.random(in: 0...UInt64.max), radix: 16)
+    private let store: any ObjectStore
+
+    /// When the last successful write began; nil once the lease may have expired.
+    private let renewed = Mutex<ContinuousClock.Instant?>(.now)
+
+    fileprivate init(_ store: any ObjectStore) { self.store = store }
+
+    /// Throws if the collector may have taken this job for failed.
+    func check() throws(BackupError) {
+        guard !isIntact else { return }
+        throw BackupError(
+            failure: "the backup's lease in \(store.location) has expired",
+            cause: "the store was unreachable or the node was paused for several minutes",
+            fix: "take the backup again"
+        )
+    }
+
+    private var isIntact: Bool {
+        let margin = Duration.milliseconds(BackupLimits.leaseMilliseconds / 2)
+        return renewed.withLock { $0.map { $0.duration(to: .now) < margin } ?? false }
+    }
+
+    fileprivate func renew() async throws {
+        let began = ContinuousClock.now
+        try await store.put(key, ByteSlice("in use\n"))
+        let isIntact = isIntact
+        renewed.withLock { $0 = isIntact ? began : nil }
+    }
+}
+
+extension BackupRepository {
+    /// Runs `body` while no chunk is collected.
+    ///
+    /// Unless the lease `isRequired`, a store that refuses writes is no error.
+    public func withLease<Value>(
+        isRequired: Bool = true,
+        _ body: (BackupLease) async throws -> Value
+    ) async throws -> Value {
+        let lease = BackupLease(store)
+        do {
+            try await lease.renew()
+        } catch {
+            guard !isRequired else { throw error }
+        }
+        let renewer = Task { [store] in
+            while (try? await Task.sleep(for: BackupLimits.leaseRenewal)) != nil {
+                try? await lease.renew()
+            }
+            // In a task of its own, which is not cancelled. A lease that stays behind expires.
+            await Task { try? await store.delete(lease.key) }.value
+        }
+        let result: Result<Value, any Error>
+        do {
+            result = .success(try await body(lease))
+        } catch {
+            result = .failure(error)
+        }
+        renewer.cancel()
+        await renewer.value
+        return try result.get()
+    }
+}

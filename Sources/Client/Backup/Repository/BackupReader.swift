@@ -1,0 +1,123 @@
+public import Bytes
+internal import ObjectStorage
+
+/// Reads one backup, and checks every object against the manifest.
+public struct BackupReader: Sendable {
+    public let manifest: BackupManifest
+    private let repository: BackupRepository
+    private(set) var key: BackupKey?
+
+    private var id: String { manifest.summary.id }
+
+    /// Reads the manifest, and unwraps the data key if the backup has one and `wrapper` is given.
+    public init(
+        _ id: String,
+        in repository: BackupRepository,
+        wrapper: (any KeyWrapper)?
+    ) async throws {
+        self.repository = repository
+        manifest = try await repository.manifest(id)
+        if let wrapped = manifest.summary.key, let wrapper {
+            key = BackupKey(secret: try await wrapper.unwrap(wrapped, of: id))
+        }
+    }
+
+    /// Whether the contents can be read; otherwise only the checksums can be verified.
+    public var isUnlocked: Bool { key != nil || manifest.summary.key == nil }
+
+    public func catalog() async throws -> BackupCatalog {
+        let bytes = try await read(manifest.summary.catalog)
+        guard let catalog = BackupJSON.decode(BackupCatalog.self, from: bytes),
+            catalog.chunks.allSatisfy({ manifest.objects[$0.object] != nil })
+        else { throw BackupError.damaged(id, "its catalog is invalid") }
+        return catalog
+    }
+
+    /// Downloads and checks the objects of `chunks`, or all objects, and reports each one's size.
+    ///
+    /// - Throws: `BackupError`, which names the first damaged objects and counts the rest.
+    public func verify(
+        _ chunks: [BackupCatalog.Chunk]? = nil,
+        progress: @escaping @Sendable (Int) -> Void = { _ in }
+    ) async throws {
+        let names = Set(chunks?.map(\.object) ?? Array(manifest.objects.keys)).sorted()
+        let problems = try await names.concurrentMap(limit: BackupLimits.parallelTransfers) {
+            (name) -> [String] in
+            do {
+                progress(try await (isUnlocked ? read(name) : stored(name)).count)
+                return []
+            } catch let error as BackupError {
+                return [error.cause]
+            }
+        }
+        try report(problems.flatMap(\.self))
+    }
+
+    /// Checks that the objects of `chunks` exist with their sizes, without downloading them.
+    public func checkPresence(of chunks: [BackupCatalog.Chunk]) async throws {
+        let names = Set(chunks.map(\.object))
+        let absent = try await repository.absent(
+            among: manifest.objects.filter { names.contains($0.key) }
+        )
+        try report(absent.sorted().map { "\(BackupRepository.data)\($0) is missing or truncated" })
+    }
+
+    /// Passes each chunk's plaintext to `body` in order, while the next ones are downloaded.
+    public func forEach(
+        _ chunks: some Sequence<BackupCatalog.Chunk>,
+        _ body: (BackupCatalog.Chunk, ByteSlice) async throws -> Void
+    ) async throws {
+        var upcoming = chunks.makeIterator()
+        var downloads: [(chunk: BackupCatalog.Chunk, task: Task<ByteSlice, any Error>)] = []
+        defer { for download in downloads { download.task.cancel() } }
+        while true {
+            try Task.checkCancellation()
+            while downloads.count < BackupLimits.readAhead, let chunk = upcoming.next() {
+                downloads.append((chunk, Task { try await read(chunk.object) }))
+            }
+            guard !downloads.isEmpty else { return }
+            let (chunk, task) = downloads.removeFirst()
+            try await body(chunk, try await task.value)
+        }
+    }
+
+    private func report(_ problems: [String]) throws(BackupError) {
+        guard !problems.isEmpty else { return }
+        let more = problems.count - BackupLimits.reportedObjectsMax
+        let named = problems.prefix(BackupLimits.reportedObjectsMax).joined(separator: "; ")
+        throw .damaged(id, named + (more > 0 ? "; and \(more) more objects" : ""))
+    }
+
+    private func read(_ name: String) async throws -> ByteSlice {
+        guard let wrapped = manifest.summary.key else { return try await stored(name) }
+        guard let key else {
+            throw BackupError(
+                failure: "backup \(id) is encrypted, but no key is configured",
+                cause: "its data key is wrapped by \(wrapped.wrapper) \(wrapped.wrappingKey)",
+                fix: "start the nodes with the --encryption-* settings of the node that took it"
+            )
+        }
+        guard let plaintext = key.open(try await stored(name), as: name) else {
+            throw BackupError.damaged(id, "\(BackupRepository.data)\(name) fails authentication")
+        }
+        return plaintext
+    }
+
+    private func stored(_ name: String) async throws -> ByteSlice {
+        let path = BackupRepository.data + name
+        guard let object = manifest.objects[name], let bytes = try await repository.read(path)
+        else {
+            throw BackupError.damaged(id, "\(path) is missing")
+        }
+        guard bytes.count == object.size else {
+            throw BackupError.damaged(
+                id,
+                "\(path) has \(bytes.count) bytes instead of \(object.size)"
+            )
+        }
+        guard bytes.sha256Text == object.sha256 else {
+            throw BackupError.damaged(id, "\(path) has the wrong checksum")
+        }
+        return bytes
+    }
+}

@@ -1,0 +1,89 @@
+internal import Bytes
+public import ObjectStorage
+
+/// The backups in an object store; none of its operations needs a cluster or a key.
+///
+///     backups/manifests/ID     written last
+///     backups/data/ID/NUMBER   chunks and catalogs, which later backups may share
+///     backups/leases/NAME      jobs in progress
+public struct BackupRepository: Sendable {
+    static let manifests = "backups/manifests/"
+    static let data = "backups/data/"
+    static let leases = "backups/leases/"
+
+    let store: any ObjectStore
+
+    public init(_ store: any ObjectStore) { self.store = store }
+
+    public var location: String { store.location }
+
+    /// The IDs of the finished backups, oldest first to the second.
+    public func ids() async throws -> [String] {
+        var ids: [String] = []
+        try await store.forEachObject(prefix: Self.manifests) { object in
+            let id = object.key.dropFirst(Self.manifests.count)
+            if BackupSummary.isValidID(id) { ids.append(String(id)) }
+        }
+        return ids
+    }
+
+    /// Reads and checks a manifest.
+    ///
+    /// - Throws: `BackupError` if it is missing or damaged, and `ObjectStoreError` if the store fails.
+    public func manifest(_ id: String) async throws -> BackupManifest {
+        guard let manifest = try await manifestIfPresent(id) else { throw missing(id) }
+        return manifest
+    }
+
+    func manifestIfPresent(_ id: String) async throws -> BackupManifest? {
+        guard BackupSummary.isValidID(id), let bytes = try await read(Self.manifests + id) else {
+            return nil
+        }
+        return try BackupManifest(decoding: bytes, id: id)
+    }
+
+    /// The summaries of the backups with these IDs, oldest first, and those that cannot be read.
+    public func summaries(
+        of ids: [String]
+    ) async throws -> (readable: [BackupSummary], unreadable: [(id: String, error: BackupError)]) {
+        var (readable, unreadable) = ([BackupSummary](), [(id: String, error: BackupError)]())
+        for id in ids {
+            do {
+                if let manifest = try await manifestIfPresent(id) {
+                    readable.append(manifest.summary)
+                }
+            } catch let error as BackupError {
+                unreadable.append((id, error))
+            }
+        }
+        return (readable.sorted { ($0.created, $0.id) < ($1.created, $1.id) }, unreadable)
+    }
+
+    /// Returns nil if the object does not exist.
+    func read(_ key: String) async throws(ObjectStoreError) -> ByteSlice? {
+        do throws(ObjectStoreError) {
+            return try await store.get(key)
+        } catch {
+            guard error.kind == .notFound else { throw error }
+            return nil
+        }
+    }
+
+    /// The names among `objects` that the store lacks, or has with another size.
+    func absent(among objects: [String: BackupManifest.Object]) async throws -> Set<String> {
+        var absent = Set(objects.keys)
+        try await store.forEachObject(prefix: Self.data) { found in
+            let name = String(found.key.dropFirst(Self.data.count))
+            if objects[name]?.size == found.size { absent.remove(name) }
+        }
+        return absent
+    }
+
+    func missing(_ id: String) -> BackupError {
+        BackupError(
+            failure: "there is no backup '\(id)' in \(location)",
+            cause: "it was interrupted before it finished, was deleted, or is in another store",
+            fix: "list the finished backups: martlet backup list"
+        )
+    }
+}

@@ -1,0 +1,164 @@
+internal import Bytes
+internal import ObjectStorage
+
+/// Uploads the objects of one backup, and then its manifest.
+public actor BackupWriter {
+    private typealias Upload = Task<(name: String, object: BackupManifest.Object), any Error>
+
+    /// The catalog of the backup with which this one shares chunks; empty for a full backup.
+    public nonisolated let parent: BackupCatalog
+
+    /// The parent's objects that are still in the store.
+    private nonisolated let inherited: [String: BackupManifest.Object]
+
+    /// The parent's objects by the digests of their plaintext.
+    private nonisolated let digests: [String: String]
+    private let repository: BackupRepository
+    private let lease: BackupLease
+    private let key: BackupKey?
+    private let progress: @Sendable (Int) -> Void
+    private var summary: BackupSummary
+    private var uploaded: [String: BackupManifest.Object] = [:]
+    private var uploads: [Upload] = []
+    private var objectCount = 0
+
+    /// Begins a backup, which builds on the cluster's latest one unless it `isFull`.
+    ///
+    /// It is also full if that backup cannot be read, or is encrypted with another wrapping key.
+    public init(
+        _ summary: BackupSummary,
+        in repository: BackupRepository,
+        lease: BackupLease,
+        wrapper: (any KeyWrapper)?,
+        isFull: Bool = false,
+        progress: @escaping @Sendable (Int) -> Void = { _ in }
+    ) async throws {
+        var summary = summary
+        let latest = try await repository.latest(of: summary.cluster)
+        if let latest, latest.key != nil, wrapper == nil, !isFull {
+            throw BackupError(
+                failure: "the backup would not be encrypted, unlike \(latest.id)",
+                cause: "this node has no encryption key",
+                fix: "use a node that has one, or pass --full to take an unencrypted backup"
+            )
+        }
+        var reader: BackupReader?
+        if let latest, !isFull, (latest.key == nil) == (wrapper == nil) {
+            reader = try? await BackupReader(latest.id, in: repository, wrapper: wrapper)
+        }
+        let catalog = try? await reader?.catalog()
+        let objects = catalog == nil ? [:] : reader?.manifest.objects ?? [:]
+        let absent = objects.isEmpty ? [] : try await repository.absent(among: objects)
+        let key = wrapper.map { reader?.key ?? BackupKey(secret: $0.makeSecret()) }
+        if let key { summary.key = try await wrapper?.wrap(key.secret) }
+        let known = (catalog?.chunks ?? []).filter { !absent.contains($0.object) }
+        parent = catalog ?? BackupCatalog()
+        inherited = objects.filter { !absent.contains($0.key) }
+        digests = Dictionary(known.compactMap { chunk in chunk.digest.map { ($0, chunk.object) } })
+        {
+            first,
+            _ in first
+        }
+        self.repository = repository
+        self.lease = lease
+        self.key = key
+        self.progress = progress
+        self.summary = summary
+    }
+
+    deinit { for upload in uploads { upload.cancel() } }
+
+    /// The stored size of one of the parent's chunks; nil if it is gone.
+    nonisolated func inheritedSize(of chunk: BackupCatalog.Chunk) -> Int? {
+        inherited[chunk.object]?.size
+    }
+
+    /// The parent's object with this content.
+    nonisolated func inheritedObject(withDigest digest: String) -> String? { digests[digest] }
+
+    /// Starts an upload once fewer than the limit are in progress, and returns the object's name.
+    func upload(_ plaintext: ByteSlice) async throws -> String {
+        while uploads.count >= BackupLimits.parallelTransfers { try await awaitUpload() }
+        try Task.checkCancellation()
+        objectCount += 1
+        guard objectCount <= BackupLimits.objectsMax,
+            plaintext.count < BackupLimits.objectBytesMax - 64
+        else { throw Self.tooLarge }
+        let name = "\(summary.id)/\(objectCount)"
+        uploads.append(
+            Task { @concurrent [key, store = repository.store, progress] in
+                let stored = try key?.seal(plaintext, as: name) ?? plaintext
+                try await store.put(BackupRepository.data + name, stored)
+                progress(stored.count)
+                return (name, BackupManifest.Object(size: stored.count, sha256: stored.sha256Text))
+            }
+        )
+        return name
+    }
+
+    /// Waits for the uploads, checks that every object exists, and writes the manifest.
+    public func finish(_ catalog: BackupCatalog) async throws -> BackupSummary {
+        summary.catalog = try await upload(try BackupJSON.encode(catalog))
+        while !uploads.isEmpty { try await awaitUpload() }
+        var objects: [String: BackupManifest.Object] = [:]
+        for name in catalog.chunks.map(\.object) + [summary.catalog] {
+            guard let object = uploaded[name] ?? inherited[name] else {
+                preconditionFailure("a chunk is either uploaded or inherited")
+            }
+            objects[name] = object
+        }
+        guard objects.count <= BackupLimits.objectsMax else { throw Self.tooLarge }
+        if let name = try await repository.absent(among: objects).min() {
+            throw BackupError(
+                failure: "\(BackupRepository.data)\(name) disappeared during the backup",
+                cause: "something else deletes objects from \(repository.location)",
+                fix: "exclude backups/ from the store's lifecycle rules, and take the backup again"
+            )
+        }
+        summary.tenants = catalog.tenants.count
+        summary.keyspaces = catalog.tenants.reduce(0) { $0 + $1.keyspaces.count }
+        summary.topics = catalog.tenants.reduce(0) { $0 + $1.topics.count }
+        summary.bytes = objects.values.reduce(0) { $0 + $1.size }
+        summary.uploadedBytes = objects.keys.reduce(0) { $0 + (uploaded[$1]?.size ?? 0) }
+        try lease.check()
+        let manifest = BackupManifest(summary: summary, objects: objects)
+        try await repository.store.put(BackupRepository.manifests + summary.id, manifest.encoded())
+        return summary
+    }
+
+    /// Several callers may wait for the same upload; the first one to resume records it.
+    private func awaitUpload() async throws {
+        guard let oldest = uploads.first else { return }
+        let (name, object) = try await withTaskCancellationHandler {
+            try await oldest.value
+        } onCancel: {
+            oldest.cancel()
+        }
+        guard uploads.first == oldest else { return }
+        uploads.removeFirst()
+        uploaded[name] = object
+    }
+
+    private static let tooLarge = BackupError(
+        failure: "the backup is too large",
+        cause: "a backup holds \(BackupLimits.objectsMax) objects, and a catalog of 256 MiB",
+        fix: "reduce the topics' retention, or mirror the cluster instead"
+    )
+}
+
+extension BackupRepository {
+    /// The cluster's newest readable backup.
+    fileprivate func latest(of cluster: String) async throws -> BackupSummary? {
+        var latest: BackupSummary?
+        for id in try await ids().reversed() {
+            // IDs sort by the second, in which there may be several backups.
+            if let latest, id.prefix(15) != latest.id.prefix(15) { break }
+            if let found = try await summaries(of: [id]).readable.first, found.cluster == cluster,
+                found.created >= latest?.created ?? .min
+            {
+                latest = found
+            }
+        }
+        return latest
+    }
+}

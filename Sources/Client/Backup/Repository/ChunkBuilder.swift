@@ -1,0 +1,57 @@
+public import Bytes
+
+/// Cuts a sequence of bytes into chunks, and uploads those that the parent backup lacks.
+public struct ChunkBuilder: Sendable {
+    private let writer: BackupWriter
+    private let chunkBytes: Int
+
+    /// Whether chunks are shared by their content, which costs a digest.
+    private let comparesContent: Bool
+    private var buffer: [ByteSlice] = []
+    private var byteCount = 0
+    public private(set) var chunks: [BackupCatalog.Chunk] = []
+
+    public init(
+        _ writer: BackupWriter,
+        comparesContent: Bool,
+        chunkBytes: Int = BackupLimits.chunkBytes
+    ) {
+        self.writer = writer
+        self.comparesContent = comparesContent
+        self.chunkBytes = chunkBytes
+    }
+
+    /// Appends bytes that are not to be split, and that reach up to position `end`.
+    public mutating func append(_ bytes: ByteSlice, upTo end: Int64) async throws {
+        // A slice would otherwise keep a whole response alive, most of which may be aborted records.
+        buffer.append(bytes.compacted)
+        byteCount += bytes.count
+        if byteCount >= chunkBytes { try await flush(at: end) }
+    }
+
+    /// Ends the chunk where one of the parent's ended, unless that leaves a small new chunk.
+    ///
+    /// This brings the chunks after a change back into line with the parent's.
+    mutating func align(at end: Int64) async throws {
+        guard
+            byteCount >= chunkBytes / 4
+                || writer.inheritedObject(withDigest: joined.sha256Text) != nil
+        else { return }
+        try await flush(at: end)
+    }
+
+    /// Ends the current chunk, if it has any bytes.
+    public mutating func flush(at end: Int64) async throws {
+        guard byteCount > 0 else { return }
+        let bytes = joined
+        (buffer, byteCount) = ([], 0)
+        let digest = comparesContent ? bytes.sha256Text : nil
+        let object =
+            if let known = digest.flatMap(writer.inheritedObject) { known } else {
+                try await writer.upload(bytes)
+            }
+        chunks.append(BackupCatalog.Chunk(object: object, end: end, digest: digest))
+    }
+
+    private var joined: ByteSlice { ByteSlices(buffer).joined }
+}

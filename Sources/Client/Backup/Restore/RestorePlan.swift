@@ -1,0 +1,149 @@
+internal import Controller
+internal import Model
+
+/// The part of a catalog that a request selects, with its new names and adapted to the target cluster.
+public struct RestorePlan: Sendable {
+    public var catalog: BackupCatalog
+
+    /// Whether tenants are restored with their users, ACLs and quotas, rather than only data.
+    public let includesAccess: Bool
+
+    /// What is restored differently from how it was backed up, or not at all.
+    public var notes: [String] = []
+
+    public init(
+        _ request: RestoreRequest,
+        from all: BackupCatalog,
+        nodeCount: Int
+    ) throws(BackupError) {
+        catalog = all
+        includesAccess = request.topic == nil && request.keyspace == nil
+        if let name = request.tenant ?? request.topic ?? request.keyspace {
+            catalog.settings = [:]
+            catalog.tenants = [try Self.select(name, request, from: all)]
+        }
+        catalog.settings = fit(catalog.settings, of: "the cluster", replicas: nodeCount)
+        for index in catalog.tenants.indices {
+            catalog.tenants[index] = adapt(
+                catalog.tenants[index],
+                nodeCount: nodeCount,
+                ignoresPlacement: request.ignorePlacement == true
+            )
+        }
+    }
+
+    /// The chunks that the restore reads.
+    public var chunks: [BackupCatalog.Chunk] { catalog.chunks }
+
+    private static func select(
+        _ name: String,
+        _ request: RestoreRequest,
+        from all: BackupCatalog
+    ) throws(BackupError) -> BackupCatalog.Tenant {
+        let kind = request.tenant != nil ? "tenant" : request.topic != nil ? "topic" : "keyspace"
+        let missing = BackupError(
+            failure: "backup \(request.backup) has no \(kind) '\(name)'",
+            cause: "it did not exist when the backup was taken",
+            fix: "see what it has: martlet backup verify \(request.backup) -o yaml"
+        )
+        let (owner, local) =
+            request.tenant != nil
+            ? (name, "") : TenantName.split(name) ?? (TenantName.ofDefault, name)
+        guard var whole = all.tenants.first(where: { $0.name == owner }) else { throw missing }
+        guard request.tenant == nil else {
+            whole.name = request.newName ?? name
+            return whole
+        }
+        var part = BackupCatalog.Tenant(name: owner)
+        let newName = request.newName ?? local
+        if request.keyspace != nil {
+            guard var keyspace = whole.keyspaces.first(where: { $0.name == local }) else {
+                throw missing
+            }
+            keyspace.name = newName
+            part.keyspaces = [keyspace]
+            return part
+        }
+        guard var topic = whole.topics.first(where: { $0.name == local }) else { throw missing }
+        topic.name = newName
+        part.topics = [topic]
+        part.groups = whole.groups.map { group in
+            var offsets = group.offsets.filter { $0.topic == local }
+            for index in offsets.indices { offsets[index].topic = newName }
+            return BackupCatalog.Group(id: group.id, offsets: offsets)
+        }
+        return part
+    }
+
+    private mutating func adapt(
+        _ original: BackupCatalog.Tenant,
+        nodeCount: Int,
+        ignoresPlacement: Bool
+    ) -> BackupCatalog.Tenant {
+        var tenant = original
+        if ignoresPlacement { tenant.regions = [] }
+        for topic in tenant.topics where SystemTopic.isReserved(topic.name) {
+            notes.append(
+                "topic \(topic.name) is the cluster's own; restore it with --topic and --as"
+            )
+        }
+        tenant.topics.removeAll { SystemTopic.isReserved($0.name) }
+        for (index, var topic) in tenant.topics.enumerated() {
+            let subject = "topic \(tenant.qualify(topic.name))"
+            topic.replicas = ignoresPlacement ? nil : fit(topic.replicas, of: subject, nodeCount)
+            topic.settings = fit(
+                topic.settings,
+                of: subject,
+                replicas: topic.replicas ?? min(3, nodeCount)
+            )
+            if ignoresPlacement {
+                topic.settings[PlacementPolicy.regionsSetting] = nil
+                topic.settings[PlacementPolicy.leaderRegionSetting] = nil
+            }
+            tenant.topics[index] = topic
+        }
+        for (index, var keyspace) in tenant.keyspaces.enumerated() {
+            let subject = "keyspace \(tenant.qualify(keyspace.name))"
+            keyspace.replicas =
+                ignoresPlacement ? nil : fit(keyspace.replicas, of: subject, nodeCount)
+            if ignoresPlacement { (keyspace.regions, keyspace.leaderRegion) = ([], nil) }
+            tenant.keyspaces[index] = keyspace
+        }
+        return tenant
+    }
+
+    /// Nil follows the size of the cluster, so the resource gains replicas when nodes are added.
+    private mutating func fit(_ replicas: Int?, of subject: String, _ nodeCount: Int) -> Int? {
+        guard let replicas else { return nil }
+        if replicas < min(3, nodeCount) {
+            notes.append("\(subject) keeps its replica count of \(replicas)")
+        }
+        guard replicas > nodeCount else { return replicas }
+        notes.append("\(subject) had \(replicas) replicas, and now follows the size of the cluster")
+        return nil
+    }
+
+    private mutating func fit(
+        _ settings: [String: String],
+        of subject: String,
+        replicas: Int
+    ) -> [String: String] {
+        var kept = settings
+        let limits = [
+            ("default.replication.factor", replicas), ("min.insync.replicas", replicas / 2 + 1),
+        ]
+        for (name, limit) in limits {
+            guard let value = settings[name].flatMap({ Int($0) }), value > limit else { continue }
+            kept[name] = nil
+            notes.append("\(subject) had \(name)=\(value), which needs more nodes")
+        }
+        return kept
+    }
+}
+
+extension BackupCatalog.Tenant {
+    /// The name by which a cluster admin knows one of this tenant's resources.
+    public func qualify(_ local: String) -> String {
+        name == TenantName.ofDefault ? local : "\(name)/\(local)"
+    }
+}

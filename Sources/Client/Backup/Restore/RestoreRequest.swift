@@ -1,0 +1,50 @@
+internal import Client
+
+/// What to restore from a backup; without a tenant, topic or keyspace it is the whole cluster.
+public struct RestoreRequest: Codable, Sendable, Equatable {
+    public var backup: String
+    public var tenant: String?
+
+    /// `NAME`, or `TENANT/NAME`.
+    public var topic: String?
+    public var keyspace: String?
+
+    /// The new name of the tenant, or of the topic or keyspace within its tenant.
+    public var newName: String?
+    public var bumpRevision: Int64?
+    public var markCompacted: Bool?
+
+    /// Whether resources that exist are left alone, instead of failing the restore.
+    public var skipExisting: Bool?
+
+    /// Whether to drop the regions and replica counts of tenants, topics and keyspaces.
+    public var ignorePlacement: Bool?
+
+    /// Whether to check the data only while it is written, instead of also downloading it first.
+    public var skipVerify: Bool?
+    public var dryRun: Bool?
+
+    public init(backup: String) { self.backup = backup }
+
+    /// Why the request is invalid; nil if it is valid.
+    public var problem: String? {
+        guard BackupSummary.isValidID(backup) else {
+            return "a backup's ID looks like 20270131-020000-9f3c01d2"
+        }
+        let selected = [tenant, topic, keyspace].compactMap(\.self)
+        guard selected.count <= 1 else {
+            return "give only one of a tenant, a topic and a keyspace"
+        }
+        guard newName == nil || selected.count == 1 else {
+            return "a new name needs a tenant, a topic or a keyspace"
+        }
+        guard !(selected + [newName].compactMap(\.self)).contains(""),
+            newName?.contains("/") != true
+        else { return "names must not be empty, and a new name cannot have a tenant" }
+        guard bumpRevision == nil || topic == nil else { return "a topic has no revision to bump" }
+        return KeyspaceImporter.Options(
+            revisionBump: bumpRevision ?? 0,
+            marksCompacted: markCompacted == true
+        ).problem
+    }
+}

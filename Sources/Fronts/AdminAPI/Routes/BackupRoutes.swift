@@ -1,0 +1,89 @@
+internal import Backup
+internal import BackupService
+internal import Client
+internal import Controller
+internal import HTTPTypes
+internal import Hummingbird
+internal import NodeClient
+internal import Sessions
+
+/// Starts backups and restores on this node, and shows their progress.
+///
+/// Their jobs may access every tenant, so unlike other routes these authorize the caller themselves.
+enum BackupRoutes {
+    private struct CreateRequest: Codable {
+        var full: Bool?
+    }
+
+    static func add(to table: inout RouteTable, jobs: BackupJobs?) {
+        table.add(.post, "backups") { request, caller in
+            let jobs = try await authorize(caller, to: "StartBackup", jobs)
+            let body = try await request.body(CreateRequest.self)
+            return try await start("StartBackup", "cluster", caller) {
+                try await jobs.create(isFull: body.full == true, from: caller.host)
+            }
+        }
+        table.add(.post, "restores") { request, caller in
+            let jobs = try await authorize(caller, to: "StartRestore", jobs)
+            let body = try await request.body(RestoreRequest.self)
+            if let problem = body.problem { throw APIError(.invalidRequest, problem) }
+            let subject =
+                body.tenant.map { "tenant \($0)" } ?? body.topic.map { "topic \($0)" }
+                ?? body.keyspace.map { "keyspace \($0)" } ?? "cluster"
+            let suffix =
+                (body.newName.map { " as \($0)" } ?? "") + (body.dryRun == true ? " (dry run)" : "")
+            return try await start("StartRestore", subject + suffix, caller) {
+                try await jobs.restore(body, from: caller.host)
+            }
+        }
+        table.add(.get, "backup-jobs/{name}") { request, caller in
+            // In an open cluster, the ACLs that a job restores may take the caller's rights away.
+            if caller.metadata.tenancy.requiresAuthentication {
+                try requireAdmin(caller, to: "DescribeBackupJob")
+            }
+            guard let job = try await jobs?.job(request.path()) else {
+                throw APIError(
+                    .notFound,
+                    "this node has no such job; a restart ends and forgets them"
+                )
+            }
+            return try .json(job)
+        }
+    }
+
+    private static func authorize(
+        _ caller: Caller,
+        to action: String,
+        _ jobs: BackupJobs?
+    ) async throws -> BackupJobs {
+        try requireAdmin(caller, to: action)
+        // In an open cluster, etcd's own authentication may still reserve administration for root.
+        if !caller.metadata.tenancy.requiresAuthentication {
+            _ = try await caller.client.withEtcd { try await $0.health() }
+        }
+        guard let jobs else { throw APIError(.conflict, "this node cannot run backups") }
+        return jobs
+    }
+
+    private static func requireAdmin(_ caller: Caller, to action: String) throws(APIError) {
+        guard !caller.permissions.isClusterAdmin else { return }
+        caller.audit(action, "cluster", .denied)
+        throw APIError(.forbidden, "only a cluster admin may back up and restore")
+    }
+
+    private static func start(
+        _ action: String,
+        _ subject: String,
+        _ caller: Caller,
+        _ body: () async throws -> BackupJob
+    ) async throws -> Response {
+        do {
+            let job = try await body()
+            caller.audit(action, "\(subject), backup \(job.backup)", .succeeded)
+            return try .json(job)
+        } catch let error as BackupError {
+            caller.audit(action, subject, .failed)
+            throw APIError(.conflict, "\(error); \(error.fix)")
+        }
+    }
+}

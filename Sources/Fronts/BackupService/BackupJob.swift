@@ -1,0 +1,96 @@
+public import Backup
+internal import Client
+internal import ObjectStorage
+internal import Synchronization
+
+/// The state of a backup or restore that runs in a node, as the admin API shows it.
+public struct BackupJob: Codable, Sendable {
+    public enum State: String, Codable, Sendable {
+        case running, succeeded, failed
+    }
+
+    /// The number of notes, and of resources, that a job lists.
+    static let listedMax = 10_000
+
+    public var id: String
+    public var state = State.running
+
+    /// `copying`, `checking`, `verifying` or `restoring`.
+    public var phase: String
+
+    /// The bytes transferred in this phase.
+    public var bytes = 0
+
+    /// The backup that is created or restored.
+    public var backup: String
+
+    /// The topics and keyspaces that a restore fills.
+    public var resources: [String] = []
+    public var notes: [String] = []
+
+    /// The size of a finished backup, and of the part that no earlier one had.
+    public var totalBytes: Int?
+    public var uploadedBytes: Int?
+    public var error: BackupError?
+}
+
+/// A job's state, which its tasks update and the admin API reads.
+final class JobProgress: Sendable {
+    private let state: Mutex<BackupJob>
+
+    init(phase: String, backup: String) {
+        let id = String(UInt64.random(in: 0...UInt64.max), radix: 16)
+        state = Mutex(BackupJob(id: id, phase: phase, backup: backup))
+    }
+
+    var job: BackupJob { state.withLock { $0 } }
+
+    func begin(_ phase: String) { state.withLock { ($0.phase, $0.bytes) = (phase, 0) } }
+
+    func add(bytes: Int) { state.withLock { $0.bytes += bytes } }
+
+    func note(_ text: String) {
+        state.withLock {
+            if $0.notes.count < BackupJob.listedMax, !$0.notes.contains(text) {
+                $0.notes.append(text)
+            }
+        }
+    }
+
+    func plan(_ resources: [String]) {
+        state.withLock {
+            $0.resources += resources.prefix(BackupJob.listedMax - $0.resources.count)
+        }
+    }
+
+    func unplan(_ resource: String) { state.withLock { $0.resources.removeAll { $0 == resource } } }
+
+    func record(_ summary: BackupSummary) {
+        state.withLock {
+            ($0.totalBytes, $0.uploadedBytes) = (summary.bytes, summary.uploadedBytes)
+        }
+    }
+
+    func end(_ error: BackupError?) {
+        state.withLock { ($0.state, $0.error) = (error == nil ? .succeeded : .failed, error) }
+    }
+}
+
+extension BackupError {
+    /// Explains any error of a job.
+    public init(_ error: any Error) {
+        let retry =
+            "check the cluster with 'martlet cluster health'; a restore resumes with --skip-existing"
+        switch error {
+        case let error as BackupError: self = error
+        case let error as ObjectStoreError:
+            let fix = error.fix ?? "check the store: martlet object-store check"
+            self.init(failure: "the object store failed", cause: error.message, fix: fix)
+        case KafkaClientError.refused(_, let message), ClientError.refused(_, let message):
+            self.init(failure: "the cluster rejected a request", cause: message, fix: retry)
+        case is CancellationError:
+            self.init(failure: "the job was interrupted", cause: "its node is stopping", fix: retry)
+        default: self.init(failure: "the job failed", cause: "\(error)", fix: retry)
+        }
+    }
+}

@@ -1,0 +1,97 @@
+internal import Client
+internal import Controller
+internal import CoordinatorService
+internal import KafkaFront
+internal import KafkaWire
+internal import KeyspaceModel
+internal import Model
+internal import NodeClient
+internal import NodeRuntime
+internal import Sessions
+
+/// The cluster as a node's backup and restore jobs reach it.
+struct ClusterAccess: Sendable {
+    /// Long enough for an election, or for a read from tiered storage.
+    static let timeoutSeconds: Int64 = 30
+
+    let node: LocalNode
+    let runtime: NodeRuntime
+
+    /// The address of whoever asked for the job, for the audit log.
+    var host = ""
+
+    /// A client that may do everything in a tenant; in `default` it administers the cluster.
+    func client(in tenant: TenantID = .default) -> NodeClient {
+        node.client(as: .backup(in: tenant), from: SessionPeer(host: host, isLoopback: false))
+    }
+
+    func withEtcd<Value>(
+        in tenant: TenantID = .default,
+        keyspace: String? = nil,
+        _ body: (EtcdClient) async throws -> Value
+    ) async throws -> Value {
+        try await client(in: tenant)
+            .withEtcd(keyspace: keyspace, timeoutSeconds: Self.timeoutSeconds, body)
+    }
+
+    func withKafka<Value>(
+        in tenant: TenantID = .default,
+        _ body: (KafkaClient) async throws -> Value
+    ) async throws -> Value {
+        try await client(in: tenant).withKafka(timeoutSeconds: Self.timeoutSeconds, body)
+    }
+
+    /// The metadata with every change that was acknowledged before the call.
+    func metadata(for tenant: TenantID = .default) async throws -> MetadataImage {
+        // Listing users is a linearizable read of the control group.
+        _ = try await retrying { try await withEtcd(in: tenant) { try await $0.users() } }
+        guard let image = await node.metadata() else { throw CancellationError() }
+        return image
+    }
+
+    /// Performs a step of the commit barrier at every coordinator.
+    func perform(
+        _ step: CommitBarrier.Step,
+        token: UInt64,
+        at coordinators: [GroupID]
+    ) async -> [GroupID: (leader: NodeID, stamp: CommitStamp)] {
+        typealias Answer = (leader: NodeID, stamp: CommitStamp)
+        // Unlike a continuation, a stream also ends on cancellation, when the shard may have stopped.
+        let (answers, continuation) = AsyncStream.makeStream(of: (GroupID, Answer?).self)
+        runtime.execute(on: .home, with: KafkaFront.self) { front in
+            for id in coordinators {
+                front.commitBarrier.perform(step, token: token, at: id) {
+                    continuation.yield((id, $0))
+                }
+            }
+        }
+        var found: [GroupID: Answer] = [:]
+        for await (id, answer) in answers.prefix(coordinators.count) { found[id] = answer }
+        return found
+    }
+
+    /// Repeats an idempotent operation while it fails for reasons that pass, such as an election.
+    func retrying<Value>(_ body: () async throws -> Value) async throws -> Value {
+        let deadline = ContinuousClock.now + .seconds(2 * Self.timeoutSeconds)
+        while true {
+            do {
+                return try await body()
+            } catch {
+                guard Self.isTransient(error), ContinuousClock.now < deadline else { throw error }
+                try await Task.sleep(for: .milliseconds(200))
+            }
+        }
+    }
+
+    private static func isTransient(_ error: any Error) -> Bool {
+        switch error {
+        // Under overload, a snapshot is among the first requests to be rejected.
+        case ClientError.refused(_, "etcdserver: too many requests"): true
+        case let error as ClientError: error.isTransient
+        // Unlike for a command's user, an unknown topic is one that a node has not heard of yet.
+        case KafkaClientError.refused(let code, _): code.isRetriable
+        case KafkaClientError.loginRequired, KafkaClientError.invalidResponse: false
+        default: error is KafkaClientError
+        }
+    }
+}

@@ -1,0 +1,149 @@
+internal import Backup
+internal import Bytes
+internal import Client
+internal import Controller
+internal import Credentials
+internal import EtcdWire
+internal import KeyspaceModel
+internal import Model
+
+/// Copies a running cluster into a `BackupWriter`, one tenant after another.
+///
+/// Transactions and consumer groups never span tenants, so each tenant has a cut of its own.
+struct BackupCreator: Sendable {
+    /// Tiered storage's prefix in the object store, which two clusters must never share.
+    private static let localSettings = ["remote.storage.namespace"]
+
+    let cluster: ClusterAccess
+    let writer: BackupWriter
+
+    func run() async throws -> BackupSummary {
+        let image = try await cluster.metadata()
+        var catalog = BackupCatalog()
+        catalog.requiresAuthentication = image.tenancy.requiresAuthentication
+        catalog.settings = image.clusterSettings.byName.filter {
+            !Self.localSettings.contains($0.key)
+        }
+        let parents = Dictionary(writer.parent.tenants.map { ($0.name, $0) }) { first, _ in first }
+        for record in image.tenancy.tenants {
+            do {
+                catalog.tenants.append(try await copy(record, in: image, parents[record.name]))
+            } catch {
+                // A tenant that is deleted meanwhile is left out.
+                guard try await cluster.metadata().tenancy[record.id] == nil else { throw error }
+            }
+        }
+        return try await writer.finish(catalog)
+    }
+
+    private func copy(
+        _ record: TenantRecord,
+        in image: MetadataImage,
+        _ parent: BackupCatalog.Tenant?
+    ) async throws -> BackupCatalog.Tenant {
+        var tenant = BackupCatalog.Tenant(record, in: image)
+        tenant.acls = try await cluster.retrying {
+            try await cluster.withEtcd { try await $0.acls(tenant: record.name).acls }
+        }.map(BackupCatalog.ACL.init)
+        // Keyspaces come first, so that offsets which an application keeps there are within the cut.
+        let importing = try await cluster.retrying {
+            try await cluster.withEtcd(in: record.id) {
+                try await $0.keyspaces().filter(\.isImporting)
+            }
+        }
+        tenant.keyspaces = try await image.keyspaces(of: record)
+            .filter { keyspace in !importing.contains { $0.group == keyspace.group.number } }
+            .concurrentMap(limit: BackupLimits.parallelTransfers) { try await copy($0, of: record) }
+            .flatMap(\.self)
+        if !image.topics(of: record).isEmpty {
+            var copier = TopicsCopier(cluster, writer, of: record, parent: parent?.topics ?? [])
+            (tenant.topics, tenant.groups) = try await copier.run()
+        }
+        return tenant
+    }
+
+    /// Returns nothing if the keyspace is dropped meanwhile.
+    private func copy(
+        _ record: KeyspaceRecord,
+        of tenant: TenantRecord
+    ) async throws -> [BackupCatalog.Keyspace] {
+        var keyspace = BackupCatalog.Keyspace(name: TenantName.localName(of: record.name))
+        keyspace.replicas = record.policy.replicas
+        keyspace.regions = record.policy.regions
+        keyspace.leaderRegion = record.policy.leaderRegion
+        do {
+            keyspace.chunks = try await cluster.retrying { [name = keyspace.name] in
+                try await cluster.withEtcd(in: tenant.id, keyspace: name, snapshot)
+            }
+            return [keyspace]
+        } catch {
+            guard record.group != .defaultKeyspace,
+                try await cluster.metadata().keyspace(of: record.group) == nil
+            else { throw error }
+            return []
+        }
+    }
+
+    private func snapshot(_ client: EtcdClient) async throws -> [BackupCatalog.Chunk] {
+        // A snapshot is served from the local replica, which this read brings up to date.
+        let _: RangeResponse = try await client.call(
+            .range,
+            RangeRequest(key: "\0", countOnly: true)
+        )
+        var builder = ChunkBuilder(writer, comparesContent: true)
+        var position: Int64 = 0
+        try await client.stream(.snapshot, SnapshotRequest()) { (response: SnapshotResponse) in
+            position += Int64(response.blob.count)
+            try await builder.append(response.blob, upTo: position)
+        }
+        // A stream that is cancelled just ends.
+        try Task.checkCancellation()
+        try await builder.flush(at: position)
+        return builder.chunks
+    }
+}
+
+extension BackupCatalog.Tenant {
+    /// Everything but the ACLs and the data.
+    fileprivate init(_ record: TenantRecord, in image: MetadataImage) {
+        self.init(name: record.name)
+        (isSuspended, admins, regions) = (record.isSuspended, record.admins, record.regions)
+        quotas = record.quotasByUser
+        for user in image.users(of: record) {
+            let name = record.isDefault ? user.name : TenantName.localName(of: user.name)
+            users[name] = user.credentials.map {
+                BackupCatalog.Credential(
+                    UserCredential(
+                        mechanism: UInt32($0.mechanism.rawValue),
+                        iterations: UInt32($0.iterations),
+                        salt: $0.salt,
+                        storedKey: $0.storedKey,
+                        serverKey: $0.serverKey
+                    )
+                )
+            }
+        }
+        for config in image.groupConfigs {
+            guard let id = record.id.localID(of: config.group) else { continue }
+            groupSettings[id.text] = config.settings.byName
+        }
+    }
+}
+
+extension TenantRecord {
+    /// The quotas as `BackupCatalog.Tenant` has them.
+    var quotasByUser: [String: [String: UInt64]] {
+        var all: [String: [String: UInt64]] = [:]
+        let ofUsers = userQuotas.map {
+            ($0.user == UserQuotas.everyUser ? "*" : $0.user, $0.quotas)
+        }
+        for (user, quotas) in ofUsers + [("", quotas)] {
+            for kind in quotas.kinds { all[user, default: [:]][kind.name] = quotas[kind] }
+        }
+        return all
+    }
+}
+
+extension [TopicSetting] {
+    var byName: [String: String] { Dictionary(map { ($0.name, $0.value) }) { $1 } }
+}

@@ -1,0 +1,143 @@
+internal import Backup
+internal import Bytes
+internal import Client
+internal import Controller
+internal import CoordinatorService
+internal import FoundationEssentials
+internal import KafkaWire
+internal import Model
+
+/// A tenant's topics, end offsets and group offsets, read while none of its commits took effect.
+///
+/// So each transaction has either all its markers before the ends and its offsets in `groups`, or none.
+struct TenantCut: Sendable {
+    let image: MetadataImage
+    let ends: [TopicPartition: Int64]
+    let groups: [BackupCatalog.Group]
+
+    /// Reads a cut, and pauses the tenant's commits for at most `pauseSeconds`.
+    struct Reader {
+        private typealias Stamps = [GroupID: (leader: NodeID, stamp: CommitStamp)]
+
+        private static let parallelGroups = 32
+
+        let cluster: ClusterAccess
+        let kafka: KafkaClient
+        let tenant: TenantRecord
+        let coordinators: [GroupID]
+        let pauseSeconds: UInt8
+        private let token = UInt64.random(in: 0...UInt64.max)
+
+        init(
+            _ cluster: ClusterAccess,
+            _ kafka: KafkaClient,
+            of tenant: TenantRecord,
+            coordinators: [GroupID],
+            pauseSeconds: UInt8
+        ) {
+            self.cluster = cluster
+            self.kafka = kafka
+            self.tenant = tenant
+            self.coordinators = coordinators
+            self.pauseSeconds = pauseSeconds
+        }
+
+        /// Throws `Interference` if a commit or an election got in the way.
+        func read() async throws -> TenantCut {
+            let found: (cut: TenantCut, stamps: Stamps)
+            do {
+                found = try await readWhileHeld()
+            } catch {
+                _ = await cluster.perform(.release, token: token, at: coordinators)
+                throw error
+            }
+            let released = await cluster.perform(.release, token: token, at: coordinators)
+            guard released.mapValues(\.stamp) == found.stamps.mapValues(\.stamp) else {
+                throw Interference("a transaction committed, or a coordinator changed its leader")
+            }
+            return found.cut
+        }
+
+        /// A commit that was under way when the hold began changes a stamp, and the read is repeated.
+        private func readWhileHeld() async throws -> (cut: TenantCut, stamps: Stamps) {
+            let deadline = ContinuousClock.now + .seconds(Int(pauseSeconds))
+            var stamps = await hold()
+            repeat {
+                guard stamps.count == coordinators.count else {
+                    try await Task.sleep(for: .milliseconds(5))
+                    stamps = await hold()
+                    continue
+                }
+                let cut = try await read(at: Set(stamps.values.map(\.leader)))
+                let after = await hold()
+                if after.mapValues(\.stamp) == stamps.mapValues(\.stamp) { return (cut, stamps) }
+                stamps = after
+            } while ContinuousClock.now < deadline
+            throw Interference(
+                "a coordinator is unavailable, or its commits did not complete in time"
+            )
+        }
+
+        private func hold() async -> Stamps {
+            await cluster.perform(
+                .hold(tenant.id, seconds: pauseSeconds),
+                token: token,
+                at: coordinators
+            )
+        }
+
+        /// Group offsets come first, so that those committed outside transactions are within the ends too.
+        private func read(at leaders: Set<NodeID>) async throws -> TenantCut {
+            let image = try await cluster.metadata(for: tenant.id)
+            _ = try await kafka.metadata(of: [])
+            var groups: [BackupCatalog.Group] = []
+            for leader in leaders {
+                groups += try await self.groups(at: image.node(leader)?.broker.number ?? -1)
+            }
+            let ends = try await kafka.offsets(of: .end, in: image.topics(of: tenant))
+            return TenantCut(image: image, ends: ends, groups: groups)
+        }
+
+        private func groups(at broker: Int32) async throws -> [BackupCatalog.Group] {
+            try await kafka.groupIDs(at: broker).concurrentMap(limit: Self.parallelGroups) {
+                [kafka] id in
+                let offsets = try await kafka.offsets(ofGroup: id, at: broker).flatMap { topic in
+                    topic.partitions.filter { $0.committedOffset >= 0 }.map {
+                        BackupCatalog.GroupOffset(
+                            topic: topic.name.text,
+                            partition: $0.index,
+                            offset: $0.committedOffset,
+                            metadata: Data($0.metadata?.array ?? [])
+                        )
+                    }
+                }
+                return BackupCatalog.Group(id: Data(id.array), offsets: offsets)
+            }
+        }
+    }
+}
+
+/// A change in the cluster that spoils one attempt at a cut.
+struct Interference: Error {
+    let cause: String
+
+    init(_ cause: String) { self.cause = cause }
+}
+
+extension KafkaClient {
+    /// The offsets of all partitions of these topics; it throws `Interference` if one is unavailable.
+    func offsets(
+        of query: OffsetQuery,
+        in topics: [TopicRecord]
+    ) async throws -> [TopicPartition: Int64] {
+        let found = await availableOffsets(of: query, in: try await metadata(of: nil).topics)
+        for topic in topics {
+            let name = TenantName.localName(of: topic.name)
+            let indexes = 0..<Int32(topic.partitions.count)
+            if let index = indexes.first(where: { found[TopicPartition(name, $0)] == nil }) {
+                throw Interference("partition \(index) of topic \(topic.name) has no leader")
+            }
+        }
+        return found
+    }
+}

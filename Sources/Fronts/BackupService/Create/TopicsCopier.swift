@@ -1,0 +1,240 @@
+internal import Backup
+internal import Client
+internal import Controller
+internal import FoundationEssentials
+internal import KafkaWire
+internal import Model
+
+/// Copies one tenant's topics and group offsets: the bulk, then a cut, then the records up to the cut.
+///
+/// If an attempt is spoiled, the next one keeps the bulk and takes another cut.
+struct TopicsCopier {
+    typealias Contents = (topics: [BackupCatalog.Topic], groups: [BackupCatalog.Group])
+
+    private static let attemptsMax = 20
+
+    /// The bulk is brought up to date until a round is this short, so that little is left after the cut.
+    private static let shortRound = Duration.seconds(5)
+    private static let roundsMax = 3
+
+    /// A partition's group ID is never reused, unlike its topic's name.
+    private struct Copy: Sendable {
+        let group: GroupID
+        let source: Source
+        var copier: PartitionCopier
+    }
+
+    private struct Source: PartitionSource {
+        let kafka: KafkaClient
+        let partition: TopicPartition
+
+        func fetch(
+            from position: Int64,
+            committedOnly: Bool
+        ) async throws -> FetchResponse.Partition? {
+            try await kafka.fetchBatches(
+                of: partition,
+                from: position,
+                committedOnly: committedOnly,
+                bytesMax: BackupLimits.fetchBytes
+            )
+        }
+    }
+
+    private let cluster: ClusterAccess
+    private let writer: BackupWriter
+    private let tenant: TenantRecord
+
+    /// By topic ID.
+    private let parent: [String: [BackupCatalog.Partition]]
+    private var copiers: [GroupID: PartitionCopier] = [:]
+
+    init(
+        _ cluster: ClusterAccess,
+        _ writer: BackupWriter,
+        of tenant: TenantRecord,
+        parent: [BackupCatalog.Topic]
+    ) {
+        self.cluster = cluster
+        self.writer = writer
+        self.tenant = tenant
+        self.parent = Dictionary(parent.map { ($0.id, $0.partitions) }) { first, _ in first }
+    }
+
+    mutating func run() async throws -> Contents {
+        let (cluster, tenant) = (self.cluster, self.tenant)
+        var cause = ""
+        for attempt in 1...Self.attemptsMax {
+            do {
+                return try await cluster.withKafka(in: tenant.id) { kafka in
+                    try await self.attempt(kafka, pauseSeconds: UInt8(min(2 * attempt, 10)))
+                }
+            } catch let interference as Interference {
+                cause = interference.cause
+            } catch let error as KafkaClientError {
+                cause = BackupError(error).cause
+            }
+            try await Task.sleep(for: .milliseconds(100 * attempt))
+        }
+        throw BackupError(
+            failure: "no consistent copy of the topics of tenant \(tenant.name) could be taken",
+            cause: cause,
+            fix: "check the cluster, and try again: martlet cluster health"
+        )
+    }
+
+    private mutating func attempt(
+        _ kafka: KafkaClient,
+        pauseSeconds: UInt8
+    ) async throws -> Contents {
+        var image = try await cluster.metadata(for: tenant.id)
+        for _ in 0..<Self.roundsMax {
+            let began = ContinuousClock.now
+            try await catchUp(kafka, image)
+            image = try await cluster.metadata(for: tenant.id)
+            if began.duration(to: .now) < Self.shortRound { break }
+        }
+        let coordinators = image.coordinators.map(\.group)
+        let cut = try await TenantCut.Reader(
+            cluster,
+            kafka,
+            of: tenant,
+            coordinators: coordinators,
+            pauseSeconds: pauseSeconds
+        ).read()
+        let partitions = try await copies(in: cut.image, kafka)
+            .concurrentMap(limit: BackupLimits.parallelTransfers) { [cluster, tenant] item in
+                let end = cut.ends[item.source.partition] ?? 0
+                do {
+                    if let partition = try await item.copier.finish(from: item.source, end: end) {
+                        return partition
+                    }
+                } catch let error as BackupError {
+                    try await Self.checkUnchanged(cut.image.topics(of: tenant), cluster)
+                    throw error
+                }
+                throw Interference(
+                    "topic \(item.source.partition.topic) lost records during the copy"
+                )
+            }
+        let latest = try await Self.checkUnchanged(cut.image.topics(of: tenant), cluster)
+        guard latest.coordinators.map(\.group) == coordinators else {
+            throw Interference("the coordinators were created during the copy")
+        }
+        return contents(of: cut, partitions[...])
+    }
+
+    /// Topics are fetched by name, so a recreated one could have served the records of its predecessor.
+    @discardableResult
+    private static func checkUnchanged(
+        _ topics: [TopicRecord],
+        _ cluster: ClusterAccess
+    ) async throws -> MetadataImage {
+        let image = try await cluster.metadata()
+        if let topic = topics.first(where: { image.topics[key: $0.name]?.id != $0.id }) {
+            throw Interference("topic \(topic.name) was deleted during the copy")
+        }
+        return image
+    }
+
+    /// Every partition keeps its progress, even if another one fails.
+    private mutating func catchUp(_ kafka: KafkaClient, _ image: MetadataImage) async throws {
+        let topics = image.topics(of: tenant)
+        let starts = try await kafka.offsets(of: .start, in: topics)
+        let ends = try await kafka.offsets(of: .committedEnd, in: topics)
+        let results = try await copies(in: image, kafka)
+            .concurrentMap(limit: BackupLimits.parallelTransfers) { (item) -> (Copy, String?) in
+                var updated = item
+                let partition = item.source.partition
+                do {
+                    let isComplete = try await updated.copier.catchUp(
+                        from: item.source,
+                        logStart: starts[partition] ?? 0,
+                        stableEnd: ends[partition] ?? 0
+                    )
+                    return (
+                        updated,
+                        isComplete ? nil : "retention overtook the copy of \(partition.topic)"
+                    )
+                } catch let error as KafkaClientError {
+                    return (item, BackupError(error).cause)
+                }
+            }
+        for (item, _) in results { copiers[item.group] = item.copier }
+        if let cause = results.compactMap(\.1).first { throw Interference(cause) }
+    }
+
+    /// In the order of the topics and their partitions.
+    private func copies(in image: MetadataImage, _ kafka: KafkaClient) -> [Copy] {
+        image.topics(of: tenant).flatMap { topic in
+            let previous = parent[topic.id.text] ?? []
+            let mutability = PartitionCopier.Mutability(of: topic, in: image)
+            return topic.partitions.enumerated().map { index, partition in
+                let name = TopicPartition(TenantName.localName(of: topic.name), Int32(index))
+                let known = copiers[partition.group].flatMap {
+                    $0.mutability == mutability ? $0 : nil
+                }
+                let copier =
+                    known
+                    ?? PartitionCopier(
+                        writer,
+                        previous: index < previous.count ? previous[index] : nil,
+                        mutability: mutability
+                    )
+                return Copy(
+                    group: partition.group,
+                    source: Source(kafka: kafka, partition: name),
+                    copier: copier
+                )
+            }
+        }
+    }
+
+    private func contents(of cut: TenantCut, _ all: ArraySlice<BackupCatalog.Partition>) -> Contents
+    {
+        var rest = all
+        let topics = cut.image.topics(of: tenant).map { record in
+            var topic = BackupCatalog.Topic(
+                name: TenantName.localName(of: record.name),
+                id: record.id.text
+            )
+            topic.replicas = record.replicationFactor
+            topic.settings = record.settings.byName
+            topic.settings[KafkaClient.importSourceSetting] = nil
+            topic.partitions = Array(rest.prefix(record.partitions.count))
+            rest = rest.dropFirst(record.partitions.count)
+            return topic
+        }
+        let names = Set(topics.map(\.name))
+        let groups = cut.groups.map { group in
+            let offsets = group.offsets.compactMap { (committed) -> BackupCatalog.GroupOffset? in
+                guard names.contains(committed.topic),
+                    let end = cut.ends[TopicPartition(committed.topic, committed.partition)]
+                else { return nil }
+                // A client can commit any number.
+                var offset = committed
+                offset.offset = min(offset.offset, end)
+                return offset
+            }
+            return BackupCatalog.Group(id: group.id, offsets: offsets)
+        }
+        return (topics, groups.filter { !$0.offsets.isEmpty })
+    }
+}
+
+extension TopicID {
+    fileprivate var text: String { "\(String(high, radix: 16))-\(String(low, radix: 16))" }
+}
+
+extension PartitionCopier.Mutability {
+    fileprivate init(of topic: TopicRecord, in image: MetadataImage) {
+        // A cluster setting has the topic setting's name, with or without `log.` before it.
+        func value(_ name: String) -> String {
+            topic.setting(name) ?? image.clusterSettings.first { $0.name.hasSuffix(name) }?.value
+                ?? ""
+        }
+        self =
+            value("cleanup.policy").lowercased().contains("compact")
+            ? .compacted : value("durability") == "replicated" ? .unsynced : .appendOnly
+    }
+}

@@ -1,0 +1,137 @@
+internal import Backup
+internal import Bytes
+internal import Client
+internal import Controller
+internal import EtcdWire
+internal import KeyspaceModel
+internal import Model
+
+/// Adds a backup's settings, tenants, users, ACLs and quotas; what the cluster has set already stays.
+///
+/// Each step reads the current metadata, so it can be repeated after a failure.
+struct AccessRestorer {
+    let cluster: ClusterAccess
+    let job: JobProgress
+
+    func restore(settings: [String: String]) async throws {
+        try await cluster.retrying {
+            let current = try await cluster.metadata().clusterSettings.byName
+            let missing = lacking(settings, in: current, "cluster setting")
+            guard !missing.isEmpty else { return }
+            try await cluster.withKafka {
+                try await $0.changeClusterSettings(missing.map { ($0.key, $0.value) })
+            }
+        }
+    }
+
+    /// Restores what must exist before the tenant's data does.
+    func restoreIdentities(of tenant: BackupCatalog.Tenant) async throws {
+        try await cluster.retrying {
+            let image = try await cluster.metadata()
+            try await cluster.withEtcd { client in
+                try await restoreRecord(of: tenant, image.tenancy[name: tenant.name], client)
+                try await restoreUsers(of: tenant, image, client)
+                for start in stride(from: 0, to: tenant.acls.count, by: Self.aclsPerRequest) {
+                    let acls = tenant.acls[start...].prefix(Self.aclsPerRequest)
+                    _ = try await client.addACLs(acls.map(\.message), tenant: tenant.name)
+                }
+            }
+        }
+    }
+
+    /// Restores what could get in the way of the tenant's data, which may exceed a lowered quota.
+    func restoreLimits(of tenant: BackupCatalog.Tenant) async throws {
+        try await cluster.retrying {
+            let image = try await cluster.metadata()
+            guard let record = image.tenancy[name: tenant.name] else { return }
+            for (group, settings) in tenant.groupSettings {
+                let current = image.settings(ofGroup: record.id.qualify(id: ByteSlice(group)))
+                    .byName
+                let missing = lacking(
+                    settings,
+                    in: current,
+                    "group \(tenant.qualify(group)): setting"
+                )
+                guard !missing.isEmpty else { continue }
+                try await cluster.withKafka(in: record.id) {
+                    try await $0.setGroup(group, missing.map { ($0.key, $0.value) })
+                }
+            }
+            let current = record.quotasByUser
+            try await cluster.withEtcd { client in
+                for (user, quotas) in tenant.quotas {
+                    let limits = lacking(
+                        quotas,
+                        in: current[user] ?? [:],
+                        "tenant \(tenant.name): quota"
+                    )
+                    .map { QuotaLimit(name: $0.key, value: $0.value) }
+                    guard !limits.isEmpty else { continue }
+                    _ = try await client.setQuotas(limits, tenant: tenant.name, user: user)
+                }
+                if tenant.isSuspended, !record.isSuspended {
+                    _ = try await client.setSuspended(true, tenant: tenant.name)
+                }
+            }
+        }
+    }
+
+    /// Few enough that the largest ACLs fit in a request.
+    private static let aclsPerRequest = 250
+
+    private func restoreRecord(
+        of tenant: BackupCatalog.Tenant,
+        _ existing: TenantRecord?,
+        _ client: EtcdClient
+    ) async throws {
+        guard let existing else {
+            _ = try await client.createTenant(
+                tenant.name,
+                admins: tenant.admins,
+                regions: tenant.regions
+            )
+            return
+        }
+        let admins = Set(existing.admins + tenant.admins).sorted()
+        let regions = existing.regions.isEmpty ? tenant.regions : existing.regions
+        guard admins != existing.admins || regions != existing.regions else { return }
+        _ = try await client.updateTenant(
+            tenant.name,
+            admins: admins == existing.admins ? nil : admins,
+            regions: regions == existing.regions ? nil : regions
+        )
+    }
+
+    private func restoreUsers(
+        of tenant: BackupCatalog.Tenant,
+        _ image: MetadataImage,
+        _ client: EtcdClient
+    ) async throws {
+        for (local, credentials) in tenant.users.sorted(by: { $0.key < $1.key }) {
+            let name = tenant.qualify(local)
+            guard image.users[name] == nil else {
+                job.note("user \(name) exists, and keeps its password")
+                continue
+            }
+            let request = SetUserRequest(
+                name: name,
+                credentials: credentials.map(\.message),
+                isNew: true
+            )
+            let _: SetUserResponse = try await client.call(.setUser, request)
+        }
+    }
+
+    /// The entries that `current` lacks; those that it has with another value are noted.
+    private func lacking<Value: Equatable>(
+        _ wanted: [String: Value],
+        in current: [String: Value],
+        _ subject: String
+    ) -> [String: Value] {
+        for (name, value) in wanted {
+            guard let kept = current[name], kept != value else { continue }
+            job.note("\(subject) \(name) stays \(kept); the backup has \(value)")
+        }
+        return wanted.filter { current[$0.key] == nil }
+    }
+}

@@ -1,0 +1,154 @@
+internal import Backup
+internal import Bytes
+internal import Client
+internal import Controller
+internal import FoundationEssentials
+internal import KafkaWire
+internal import Streams
+
+/// Restores one tenant's topics at their original offsets, with their groups' offsets.
+///
+/// No topic is opened to producers before all have their records and offsets.
+struct TopicRestorer: Sendable {
+    private let restorer: Restorer
+    private let tenant: TenantID
+
+    private var cluster: ClusterAccess { restorer.cluster }
+
+    init(_ restorer: Restorer, in tenant: TenantID) {
+        self.restorer = restorer
+        self.tenant = tenant
+    }
+
+    func restore(_ topics: [BackupCatalog.Topic], groups: [BackupCatalog.Group]) async throws {
+        guard !topics.isEmpty else { return }
+        let limit = BackupLimits.parallelTransfers
+        let partitions = topics.flatMap { topic in topic.partitions.indices.map { (topic, $0) } }
+        let names = Set(topics.map(\.name))
+        try await cluster.withKafka(in: tenant) { kafka in
+            _ = try await topics.concurrentMap(limit: limit) { try await create($0, kafka) }
+            _ = try await partitions.concurrentMap(limit: limit) { topic, index in
+                try await cluster.retrying { try await fill(topic, index, kafka) }
+            }
+            _ = try await groups.concurrentMap(limit: limit) {
+                try await commit($0, in: names, kafka)
+            }
+            _ = try await topics.concurrentMap(limit: limit) { topic in
+                try await cluster.retrying {
+                    if topic.replicas == nil {
+                        let automatic = PlacementPolicy.automaticReplicas
+                        try await kafka.setTopic(
+                            topic.name,
+                            [(PlacementPolicy.replicasSetting, automatic)]
+                        )
+                    }
+                    try await kafka.promoteTopic(topic.name)
+                }
+            }
+        }
+    }
+
+    /// A topic that exists is left to the importer, which rejects one with another source.
+    func create(
+        _ topic: BackupCatalog.Topic,
+        _ kafka: KafkaClient,
+        isDryRun: Bool = false
+    ) async throws {
+        var settings = topic.settings
+        settings[KafkaClient.importSourceSetting] = restorer.source(of: topic)
+        do {
+            _ = try await cluster.retrying {
+                try await kafka.createTopic(
+                    topic.name,
+                    partitions: Int32(clamping: topic.partitions.count),
+                    replicas: Int16(clamping: topic.replicas ?? -1),
+                    settings: settings.map { ($0.key, $0.value) },
+                    isDryRun: isDryRun
+                )
+            }
+        } catch {
+            guard case KafkaClientError.refused(let code, let message) = error else { throw error }
+            guard code != .topicAlreadyExists else { return }
+            throw BackupError(
+                failure: "a topic of the backup cannot be created",
+                cause: message,
+                fix: "if this cluster lacks its regions or nodes, pass --ignore-placement"
+            )
+        }
+    }
+
+    /// Continues at the partition's end.
+    private func fill(_ topic: BackupCatalog.Topic, _ index: Int, _ kafka: KafkaClient) async throws
+    {
+        let partition = topic.partitions[index]
+        let importer: PartitionImporter
+        do throws(KafkaClientError) {
+            importer = try await PartitionImporter(
+                kafka,
+                TopicPartition(topic.name, Int32(index)),
+                source: restorer.source(of: topic),
+                logStart: partition.start
+            )
+        } catch {
+            // An earlier restore may have been interrupted while it promoted the topic.
+            guard case .refused(.producerFenced, _) = error,
+                try await kafka.settings(ofTopic: topic.name).contains(where: {
+                    $0.name == KafkaClient.importSourceSetting
+                        && $0.value == restorer.source(of: topic)
+                }),
+                try await kafka.offsets(of: .end, in: topic.name)[Int32(index)] == partition.end
+            else { throw error }
+            return
+        }
+        let resumed = await importer.endOffset
+        try await restorer.reader.forEach(partition.chunks.filter { $0.end > resumed }) {
+            chunk,
+            bytes in
+            try await importer.write(try RecordBatch.all(in: bytes), upTo: chunk.end)
+            restorer.job.add(bytes: bytes.count)
+        }
+        try await importer.write([], upTo: partition.end)
+        try await importer.flush()
+    }
+
+    private func commit(
+        _ group: BackupCatalog.Group,
+        in topics: Set<String>,
+        _ kafka: KafkaClient
+    ) async throws {
+        let id = ByteSlice([UInt8](group.id))
+        let offsets = Dictionary(
+            grouping: group.offsets.filter { topics.contains($0.topic) },
+            by: \.topic
+        )
+        .map { name, offsets in
+            OffsetCommitRequest.Topic(
+                name: ByteSlice(name),
+                partitions: offsets.map {
+                    OffsetCommitRequest.Partition(
+                        index: $0.partition,
+                        committedOffset: $0.offset,
+                        committedMetadata: ByteSlice([UInt8]($0.metadata))
+                    )
+                }
+            )
+        }
+        guard !offsets.isEmpty else { return }
+        do {
+            try await cluster.retrying { try await kafka.commit(topics: offsets, ofGroup: id) }
+        } catch {
+            guard case KafkaClientError.refused(let code, _) = error,
+                [.unknownMemberID, .illegalGeneration, .rebalanceInProgress].contains(code)
+            else { throw error }
+            // A copy under another name is usually made while the original is being consumed.
+            guard restorer.request.topic == nil || restorer.request.newName == nil else {
+                return restorer.job.note("group \(id) has members, so it got no offsets")
+            }
+            throw BackupError(
+                failure: "the offsets of group \(id) cannot be restored",
+                cause: "the group has members",
+                fix: "stop its consumers, and resume the restore with --skip-existing"
+            )
+        }
+    }
+}
