@@ -40,9 +40,9 @@ public enum KeyspaceFile {
             throw bytes.count >= 20 && bytes[16..<20] == bolt ? .boltFile : .foreign
         }
         var reader = ByteReader(bytes[8..<bytes.count])
-        let format = (try? reader.integer(UInt32.self)) ?? 0
-        guard format <= format else {
-            throw .newerFormat(found: format, supported: format)
+        let found = (try? reader.integer(UInt32.self)) ?? 0
+        guard found <= format else {
+            throw .newerFormat(found: found, supported: format)
         }
     }
 }
