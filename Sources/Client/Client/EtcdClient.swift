@@ -13,6 +13,7 @@ public struct EtcdClient: Sendable {
     private let channel: any Channel
     private let session: NIOLoopBound<ClientSession>
     private let timeoutSeconds: Int64
+    private let user: ClientAccess.User?
 
     /// Connects to the first endpoint that responds, and logs in if `access` has a user.
     ///
@@ -80,8 +81,21 @@ public struct EtcdClient: Sendable {
         return EtcdClient(
             channel: opened.channel,
             session: opened.session,
-            timeoutSeconds: access.timeoutSeconds
+            timeoutSeconds: access.timeoutSeconds,
+            user: access.user
         )
+    }
+
+    /// Replaces the token by a cluster user's, which is valid in every keyspace; false without a user.
+    ///
+    /// A keyspace's own user of the same name takes precedence, so the login selects one that cannot exist.
+    func logInAsClusterUser() async throws(ClientError) -> Bool {
+        guard let user else { return false }
+        let request = AuthenticateRequest(name: user.name, password: user.password)
+        let response: AuthenticateResponse = try await call(.authenticate, request, keyspace: "-")
+        let (session, token) = (session, ByteSlice(response.token))
+        channel.eventLoop.execute { session.value.token = token }
+        return true
     }
 
     /// Obtains a token and sends it with every later call.

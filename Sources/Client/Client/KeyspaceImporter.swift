@@ -167,10 +167,8 @@ public final class KeyspaceImporter {
                 guard let failure = error as? ClientError, ContinuousClock.now < deadline else {
                     throw error
                 }
-                // A token that has expired is replaced once, at the first failure.
-                let isExpired = failure.code == 16 && pause == .milliseconds(20)
                 let isLagging = code != nil && failure.code == code && pause < .seconds(1)
-                if failure.isTransient || isExpired {
+                if failure.isTransient {
                     await disconnect()
                 } else if !failure.isThrottled, !isLagging {
                     throw error
@@ -200,7 +198,14 @@ extension EtcdClient {
         _ request: ImportKeyspaceRequest,
         into name: String
     ) async throws(ClientError) -> ImportKeyspaceResponse {
-        try await call(.importKeyspace, request, keyspace: name)
+        do throws(ClientError) {
+            return try await call(.importKeyspace, request, keyspace: name)
+        } catch {
+            // The token has expired, or belongs to a user of the connection's keyspace.
+            guard error.code == 16 else { throw error }
+            guard try await logInAsClusterUser() else { throw error }
+        }
+        return try await call(.importKeyspace, request, keyspace: name)
     }
 
     fileprivate func createKeyspaceIfMissing(
