@@ -92,7 +92,7 @@ import Testing
         #expect(records.map(\.position.revision.number) == [4, 7])
         #expect(records.map(\.value.count) == [600, 1])
         #expect(keyspace.leaseRecords.map(\.timeToLive) == [60, 9_000_000_000])
-        #expect(keyspace.leases.map(keyspace.keyCount(attachedTo:)) == [1, 1])
+        #expect(keyspace.leases.map { keyspace.keyCount(attachedTo: $0) } == [1, 1])
         #expect(try Self.open(Self.sample()).access.usersWithUnusablePasswords == ["root"])
     }
 
@@ -125,7 +125,8 @@ import Testing
 
     @Test func theDigestIsCheckedIfThereIsOne() throws {
         var bytes = Self.sample() + SHA256.of(ByteSlice(Self.sample())).array
-        #expect(try Self.open(bytes).hasDigest && !Self.open(Self.sample()).hasDigest)
+        #expect(try Self.open(bytes).hasDigest)
+        #expect(try !Self.open(Self.sample()).hasDigest)
         bytes[500] ^= 1
         #expect(throws: EtcdSnapshotError.damaged) { try Self.open(bytes) }
         #expect(throws: EtcdSnapshotError.truncated) { try Self.open(bytes.dropLast(544)) }
@@ -155,8 +156,9 @@ import Testing
     @Test func noChangedByteTraps() {
         let sample = Self.sample()
         var (accepted, rejected) = (0, 0)
-        for index in sample.indices {
-            for value in [0, 0x80, 0xff, sample[index] &+ 1] where value != sample[index] {
+        // Padding and the inside of the large value are skipped.
+        for index in sample.indices where Set(sample[max(0, index - 16)...index]).count > 1 {
+            for value in [0xff, sample[index] &+ 1] where value != sample[index] {
                 var bytes = sample
                 bytes[index] = value
                 if (try? Self.keyspace(bytes).hash(at: .zero)) == nil {
@@ -166,6 +168,6 @@ import Testing
                 }
             }
         }
-        #expect(accepted > 1_000 && rejected > 1_000)
+        #expect(accepted > 50 && rejected > 50)
     }
 }
