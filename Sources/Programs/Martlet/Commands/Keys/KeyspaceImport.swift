@@ -59,6 +59,7 @@ extension Keyspaces {
 
     struct AbortImport: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "abort-import",
             abstract: "Discard a keyspace's unfinished import, leaving it empty and usable."
         )
 
