@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Client
+internal import EtcdWire
 internal import KeyspaceModel
 
 /// Copies one keyspace until it is promoted.
@@ -81,7 +82,9 @@ struct KeyspaceCopier: Sendable {
             return target
         case .empty(let revision):
             let identity = described.identity(try await source.currentHeader())
-            guard existing?.identity(try await client.currentHeader()) != identity else {
+            if existing?.identity(try await client.currentHeader()) == identity,
+                try await Self.isSameKeyspace(source, client)
+            {
                 throw MirrorError.blocked("the source and the target are the same keyspace")
             }
             return try await KeyspaceTarget.claim(
@@ -91,6 +94,24 @@ struct KeyspaceCopier: Sendable {
             )
         case .promoted, .unrelated: throw CheckpointConflict()
         }
+    }
+
+    /// Clusters that were founded with the same member names can share an ID, but not a random lease.
+    private static func isSameKeyspace(
+        _ source: EtcdClient,
+        _ target: EtcdClient
+    ) async throws -> Bool {
+        let id = Int64.random(in: 1..<Int64.max)
+        let _: LeaseGrantResponse = try await target.call(
+            .leaseGrant,
+            LeaseGrantRequest(ttl: 60, id: id)
+        )
+        let seen: LeaseTimeToLiveResponse = try await source.call(
+            .leaseTimeToLive,
+            LeaseTimeToLiveRequest(id: id)
+        )
+        let _: LeaseRevokeResponse = try await target.call(.leaseRevoke, LeaseRevokeRequest(id: id))
+        return seen.grantedTTL > 0
     }
 
     /// Creates the target keyspace if necessary, within the source's regions, and describes the source.

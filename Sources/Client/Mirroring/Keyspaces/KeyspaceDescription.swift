@@ -14,13 +14,15 @@ struct KeyspaceDescription: Sendable {
 
     var residency: Residency { Residency(summary?.policy?.regions ?? []) }
 
-    /// The keyspaces of the cluster that `client` is connected to, by name.
+    /// The keyspaces of the cluster that `client` is connected to, by name, without other tenants'.
     static func all(on client: EtcdClient) async throws -> [String: KeyspaceDescription] {
         guard let summaries = try await client.keyspacesIfSupported() else {
             return [defaultName: KeyspaceDescription(name: defaultName, summary: nil)]
         }
         return Dictionary(
-            summaries.map { ($0.name, KeyspaceDescription(name: $0.name, summary: $0)) }
+            summaries.filter { !$0.name.contains("/") }.map {
+                ($0.name, KeyspaceDescription(name: $0.name, summary: $0))
+            }
         ) { $1 }
     }
 

@@ -43,7 +43,7 @@ final class RevisionFeed: Sendable {
     /// Returns only by throwing.
     func watch(_ source: EtcdClient) async throws {
         while true {
-            // From a revision that is known: etcd before 3.5.16 omits the deletions of the compacted one.
+            // From a revision that is known: some etcd releases omit the deletions of the compacted one.
             let create = WatchCreateRequest(
                 key: .zeroKey,
                 rangeEnd: .zeroKey,

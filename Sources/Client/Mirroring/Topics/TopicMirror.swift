@@ -11,6 +11,7 @@ struct TopicMirror: Sendable {
         let trackers = PartitionTrackers()
         let budget = MemoryBudget(bytes: Limits.recordBytesMax)
         var reconciler: TopicReconciler
+        var tenant: TenantRegions
 
         /// The identities of both sides of each topic that has copiers.
         var running: [String: [String]] = [:]
@@ -52,7 +53,12 @@ struct TopicMirror: Sendable {
     /// Throws only if the clients need new credentials; they reconnect by themselves.
     private func run(_ source: KafkaClient, _ target: KafkaClient) async throws {
         let reconciler = TopicReconciler(target: target, settings: settings, monitor: monitor)
-        var session = Session(source: source, target: target, reconciler: reconciler)
+        var session = Session(
+            source: source,
+            target: target,
+            reconciler: reconciler,
+            tenant: TenantRegions(at: settings.source.etcd)
+        )
         let trackers = session.trackers
         let groups = GroupOffsetCopier(source: source, target: target, filter: settings.groups)
         try await withThrowingDiscardingTaskGroup { tasks in
@@ -75,14 +81,16 @@ struct TopicMirror: Sendable {
                     progress = try await refresh(&session, starting: &copiers)
                     monitor.resolve(subject)
                 } catch {
+                    await session.tenant.close()
                     guard error.kafkaCode != .saslAuthenticationFailed else { throw error }
                     monitor.report(error, of: subject)
                 }
                 for copier in copiers { tasks.addTask { await copier.run() } }
-                guard progress != .finished else { return }
+                guard progress != .finished else { break }
                 await pause(progress == .changed ? .milliseconds(100) : settings.refreshInterval)
             }
         }
+        await session.tenant.close()
     }
 
     private func periodically(_ name: String, _ body: () async throws -> Void) async {
@@ -107,7 +115,7 @@ struct TopicMirror: Sendable {
         let ledger = try await TopicLedger(on: session.target)
         let tenant =
             sources.values.contains(where: \.isOnMartlet)
-            ? try await tenantResidency() : Residency()
+            ? try await session.tenant.read() : Residency()
         let orphans = copies.values.filter {
             $0.importSource?.hasPrefix(TopicDescription.identityPrefix) == true
         }
@@ -124,13 +132,17 @@ struct TopicMirror: Sendable {
                         source,
                         with: copies[name],
                         ledger,
-                        tenant: tenant
+                        tenant: tenant,
+                        isRunning: session.running[name] == [
+                            source.identity, copies[name]?.identity ?? "",
+                        ]
                     ),
                     let copy = copies[name]
                 else {
                     progress = .changed
                     continue
                 }
+                if session.running[name] == nil { warnOfMissedTombstones(source, ledger) }
                 copiers += start(source, copy, &session)
                 monitor.resolve(subject)
             } catch {
@@ -148,13 +160,17 @@ struct TopicMirror: Sendable {
         return !names.isEmpty && names == session.promoted ? .finished : progress
     }
 
-    private func tenantResidency() async throws -> Residency {
-        guard let port = settings.source.etcd else {
-            throw MirrorError.blocked(
-                "cannot read the tenant's regions: give the source's etcd endpoints too"
-            )
-        }
-        return try await port.withEtcd { try await Residency.ofTenant($0) }
+    /// The source forgets a tombstone after `delete.retention.ms`, whether it was copied or not.
+    private func warnOfMissedTombstones(_ source: TopicDescription, _ ledger: TopicLedger) {
+        guard source.isCompacted,
+            let retention = source["delete.retention.ms"].flatMap({ Int64($0) }),
+            let seen = source.partitions.compactMap({ ledger.statuses[$0]?.time }).min(),
+            wallTime() - seen > retention
+        else { return }
+        monitor.warn(
+            MirrorMonitor.Subject(.topic, source.name),
+            "it was not copied for longer than delete.retention.ms, so the copy may keep deleted keys"
+        )
     }
 
     /// Returns copiers for the partitions that have none.

@@ -23,10 +23,11 @@ struct TopicReconciler {
         _ source: TopicDescription,
         with copy: TopicDescription?,
         _ ledger: TopicLedger,
-        tenant: Residency
+        tenant: Residency,
+        isRunning: Bool
     ) async throws -> Bool {
         if let failure = source.failure { throw failure }
-        if let copy { try await checkOwnership(of: copy, source, ledger) }
+        if let copy { try await checkOwnership(of: copy, source, ledger, isRunning) }
         let residency = source.residency.intersection(tenant)
         if settings.translatesOffsets { try residency.check(declared: settings.targetRegion) }
         let needsPin =
@@ -58,7 +59,8 @@ struct TopicReconciler {
     private func checkOwnership(
         of copy: TopicDescription,
         _ source: TopicDescription,
-        _ ledger: TopicLedger
+        _ ledger: TopicLedger,
+        _ isRunning: Bool
     ) async throws {
         guard copy.identity != source.identity else {
             throw MirrorError.blocked("the source and the target are the same topic")
@@ -72,6 +74,8 @@ struct TopicReconciler {
                     "the copy was started \(isTranslated ? "with" : "without") --translate-offsets"
                 )
             }
+        // A running copier's first checkpoint may be newer than the ledger.
+        case .unrelated where isRunning && settings.translatesOffsets: return
         case .unrelated:
             guard settings.translatesOffsets,
                 try await target.allOffsets(.start, in: [copy])

@@ -46,11 +46,7 @@ struct MirrorStatus: AsyncParsableCommand {
         let (settings, source, target) = try options.resolve(sourceTimeout: 10)
         if wait != nil, !source.has(.etcd) { try source.require(.kafka, for: "for --wait") }
         let deadline = ContinuousClock.now + .seconds(wait ?? 0)
-        var report = try await MirrorReport.read(settings, target)
-        while !report.isCaughtUp, ContinuousClock.now < deadline {
-            try await Task.sleep(for: .milliseconds(300))
-            report = try await MirrorReport.read(settings, target)
-        }
+        let report = try await Self.caughtUpReport(settings, target, by: deadline)
         report.show(as: output.format)
         guard let wait, !report.isCaughtUp else { return }
         throw CommandFailure(
@@ -60,6 +56,25 @@ struct MirrorStatus: AsyncParsableCommand {
                 "the source is still written to or unreachable, or the mirror is stopped or blocked",
             fix: "stop the source's clients, and check the log of 'martlet mirror run'"
         )
+    }
+
+    /// Until the deadline it also waits out the target's errors, such as those of an election.
+    private static func caughtUpReport(
+        _ settings: MirrorSettings,
+        _ target: MirrorSide,
+        by deadline: ContinuousClock.Instant
+    ) async throws -> MirrorReport {
+        while true {
+            do {
+                let report = try await MirrorReport.read(settings, target)
+                if report.isCaughtUp || ContinuousClock.now >= deadline { return report }
+            } catch {
+                guard let failure = error as? CommandFailure, failure.exitCode != .denied,
+                    ContinuousClock.now < deadline
+                else { throw error }
+            }
+            try await Task.sleep(for: .milliseconds(300))
+        }
     }
 }
 
