@@ -72,7 +72,7 @@ RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability robustness failover \
 	bench-data tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
-	package fresh-clone console-at-scale
+	package fresh-clone console-at-scale mirror-faults
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -207,6 +207,9 @@ conformance-suite: setup build ## only the pytest suite; FILTER=main_job selects
 upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade from the last release, under load
 	RELEASED_MARTLET=$(abspath $(RELEASED_MARTLET)) $(PYTHON) -m pytest $(SUITE)/rolling_upgrade.py
 
+mirror-faults: setup build ## mirroring with translated offsets, replaced sources, regions and restarts
+	$(PYTHON) -m pytest $(SUITE)/mirror_faults.py
+
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
 
@@ -276,6 +279,7 @@ bench-tenants: setup build ## benchmark tenant isolation, overload, authorizatio
 bench-data: setup build ## benchmark tiered storage, backups and migrations
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tiering.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/backup.py
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/mirror.py
 
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py

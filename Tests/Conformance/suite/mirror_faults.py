@@ -1,0 +1,180 @@
+"""The longer tests of `martlet mirror`. `make mirror-faults` runs them."""
+
+import shutil
+import urllib.request
+
+import grpc
+import pytest
+from confluent_kafka import KafkaException, TopicPartition
+from confluent_kafka.admin import AdminClient
+
+from harness import regions as shared
+from harness.kafka import create_topic, produce
+from harness.mirror import Operator, wait_for_log
+from harness.regions import (
+    BOTH,
+    commit,
+    committed,
+    group,
+    keys,
+    load,
+    next_message,
+    records,
+    wait_for_progress,
+)
+from harness.system import free_port, wait_until
+
+link, regions, tenant = shared.link, shared.regions, shared.tenant
+east, west, operator = shared.east, shared.west, shared.operator
+
+
+def test_a_kafka_target_gets_each_record_once_with_offsets_translated(operator, east, west):
+    create_topic(east, "orders", 2)
+    selection = (*BOTH, "--topics", "orders")
+    mirror = operator.start(*selection, "--translate-offsets")
+    with load(east, ["orders"]) as more:
+        wait_for_progress(operator)
+        mirror = operator.crash(mirror)
+        wait_for_progress(operator)
+        more()
+    resume_at = [record for record in records(east, "orders") if record[0] == 0][-3]
+    commit(east, "billing", "orders", resume_at[1])
+    operator.catch_up(*selection)
+    assert records(west, "orders", offsets=False) == records(east, "orders", offsets=False)
+    assert next_message(west, "billing", "orders").value() == resume_at[4]
+    operator.cli("mirror", "promote", "--target", "west", "--timeout", "30")
+    produce(east, "orders", [b"never copied"])
+    mirror.finish()
+    assert b"never copied" not in [record[4] for record in records(west, "orders")]
+
+
+def test_the_mirror_stops_instead_of_mixing_histories(operator, regions, east, west):
+    for topic in ("recreated", "expired", "taken", "read"):
+        create_topic(east, topic)
+        produce(east, topic, [b"one", b"two"])
+    create_topic(east, "pinned", replicas=1, config={"placement.regions": "eu"})
+    create_topic(west, "taken")
+    port = free_port()
+    selection = (*BOTH, "--topics", "*")
+    mirror = operator.start(*selection, "--metrics-address", f"127.0.0.1:{port}")
+    wait_for_log(mirror, "topic 'pinned': restricted to the regions [eu]")
+    wait_for_log(mirror, "topic 'taken': the target has a topic of this name")
+    operator.catch_up(*BOTH, "--topics", "recreated,expired,read")
+    assert "pinned" not in west.cli("topic", "list").stdout
+
+    with group(west, "active") as member:
+        member.subscribe(["taken"])
+        wait_until(lambda: member.poll(0.1) and False or member.assignment(), "the group to form")
+        commit(east, "active", "read", 1)
+        commit(east, "ahead", "read", 1000)
+        wait_for_log(mirror, "group 'active': its offsets are not copied")
+        assert committed(west, "active", "read") < 0
+    wait_until(lambda: committed(west, "ahead", "read") == 2, "the offset to be clamped")
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    metrics = opener.open(f"http://127.0.0.1:{port}/metrics", timeout=30).read().decode()
+    assert 'martlet_mirror_records_total{kind="topic",name="read"} 2\n' in metrics
+    assert 'martlet_mirror_problems{kind="topic",name="pinned"} 1\n' in metrics
+    assert mirror.stop() == 0
+
+    east.cli("topic", "delete", "recreated", "--yes")
+    create_topic(east, "recreated")
+    produce(east, "recreated", [b"other"] * 3)
+    produce(east, "expired", [b"lost", b"kept"])
+    admin = AdminClient(east.kafka_config())
+    (deletion,) = admin.delete_records([TopicPartition("expired", 0, 3)]).values()
+    deletion.result(60)
+    mirror = operator.start(*selection)
+    wait_for_log(mirror, "topic 'recreated': the target is a copy of another topic")
+    wait_for_log(mirror, "the source deleted offsets 2 to 2 before they were copied")
+    states = {topic["name"]: topic["state"] for topic in operator.status(*selection)["topics"]}
+    assert [states[name] for name in ("recreated", "expired", "taken")] == ["blocked"] * 3
+    mirror.stop()
+
+    mirror = operator.start(*selection, "--skip-lost-records")
+    operator.catch_up(*BOTH, "--topics", "expired")
+    assert [(r[1], r[4]) for r in records(west, "expired")] == [(0, b"one"), (1, b"two"), (3, b"kept")]
+    assert [r[4] for r in records(west, "recreated")] == [b"one", b"two"]
+
+    regions[0].admin.cli("tenant", "update", east.login.split("/")[0], "--regions", "eu")
+    wait_for_log(mirror, "topic 'read': restricted to the regions [eu]")
+
+
+def test_importing_needs_a_permission_and_survives_a_restart(operator, regions, tenant, east, west):
+    create_topic(east, "orders")
+    east.etcd().put(b"key", b"value")
+    with load(east, ["orders"]) as more:
+        more()
+    selection = (*BOTH, "--topics", "orders", "--keyspaces", "default")
+    mirror = operator.start(*selection)
+    operator.catch_up(*selection)
+    mirror.stop()
+
+    writer = regions[1].create_user(f"{tenant}/writer")
+    operations = ("--operation", "read,write,describe-configs")
+    regions[1].allow(writer.login, "--topic", "orders", *operations)
+    regions[1].allow(writer.login, "--group", "*", "--operation", "read")
+    operator.add_context("writer", writer)
+    denied = operator.cli("mirror", "promote", "--target", "writer", "--topics", "orders", check=False)
+    assert denied.returncode == 77, denied.stderr
+
+    cluster = west.cluster
+    for node in cluster.running:
+        node.kill()
+    cluster.start()
+    assert records(west, "orders") == records(east, "orders")
+    with pytest.raises(KafkaException, match="POLICY_VIOLATION"):
+        produce(west, "orders", [b"early"])
+    with pytest.raises(grpc.RpcError, match="read-only mirror"):
+        west.etcd().put(b"key", b"early")
+    regions[1].degrade()
+
+
+def test_a_source_that_lost_its_latest_writes_is_not_followed(make_cluster, tmp_path):
+    source, target = make_cluster(1), make_cluster(1)
+    flags = ["--topics", "orders", "--keyspaces", "default"]
+    for side, cluster in (("source", source), ("target", target)):
+        flags += [
+            f"--{side}-kafka-endpoints",
+            cluster.bootstrap,
+            f"--{side}-etcd-endpoints",
+            cluster.endpoints,
+        ]
+    node = source.nodes[0]
+
+    def write(*values):
+        produce(source, "orders", values)
+        for value in values:
+            source.etcd().put(value, b"")
+
+    create_topic(source, "orders")
+    write(b"shared")
+    node.stop()
+    shutil.copytree(node.data, tmp_path / "earlier")
+    source.start()
+    write(b"forgotten")
+    with Operator(tmp_path) as commands:
+        mirror = commands.start(*flags)
+        commands.catch_up(*flags)
+        mirror.stop()
+        node.stop()
+        shutil.rmtree(node.data)
+        (tmp_path / "earlier").rename(node.data)
+        source.start()
+        # The source's offsets and revisions are ahead of the copy's again.
+        write(b"other", b"history")
+        mirror = commands.start(*flags)
+        wait_for_log(mirror, "the source's log was truncated or rewritten before offset 2")
+        wait_for_log(mirror, "the source has lost revisions that are copied")
+        wait_until(lambda: commands.status(*flags)["topics"][0]["state"] == "blocked", "the status")
+        assert commands.status(*flags)["keyspaces"][0]["state"] == "blocked"
+    assert [record[4] for record in records(target, "orders")] == [b"shared", b"forgotten"]
+    assert set(keys(target.etcd())) == {b"shared", b"forgotten"}
+
+
+def test_a_keyspace_is_not_copied_onto_itself_or_out_of_its_regions(operator, east, west):
+    east.cli("keyspace", "create", "pinned", "--regions", "eu")
+    wait_for_log(operator.start(*BOTH, "--keyspaces", "pinned"), "restricted to the regions [eu]")
+    assert "pinned" not in west.cli("keyspace", "list").stdout
+    mirror = operator.start("--source", "west", "--target", "west", "--keyspaces", "default")
+    wait_for_log(mirror, "the source and the target are the same keyspace")
+    west.etcd().put(b"still", b"writable")
