@@ -389,7 +389,8 @@ let modules: [Module] = [
         uses: [
             "Bytes", "Client", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
             "Streams",
-        ]
+        ],
+        testUses: ["Groups", "Keyspace"]
     ),
     Module(
         name: "Backup",
