@@ -51,6 +51,7 @@ public struct FuzzTarget: Sendable {
     public static let all: [FuzzTarget] =
         encryptionTargets + wireTargets + etcdTargets + kafkaTargets + frontTargets + peerTargets
         + storageTargets
+        + recordImportTargets
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
         + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets
 }
