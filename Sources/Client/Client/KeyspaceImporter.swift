@@ -203,7 +203,12 @@ extension EtcdClient {
         } catch {
             // The token has expired, or belongs to a user of the connection's keyspace.
             guard error.code == 16 else { throw error }
-            guard try await logInAsClusterUser() else { throw error }
+            let rejection = error
+            do throws(ClientError) {
+                guard try await logInAsClusterUser() else { throw rejection }
+            } catch {
+                throw error.isTransient ? error : rejection
+            }
         }
         return try await call(.importKeyspace, request, keyspace: name)
     }

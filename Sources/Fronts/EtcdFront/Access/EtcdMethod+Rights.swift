@@ -25,7 +25,7 @@ extension EtcdMethod {
         case .memberList: .none
         // Refuses each watch by itself: clients log in anew by what it says.
         case .watch: .none
-        // A keyspace that has users rejects every import.
+        // A keyspace that has users rejects every import; the handler checks the login first.
         case .importKeyspace: .none
         case .range, .rangeStream, .put, .deleteRange, .txn, .leaseGrant, .leaseRevoke,
             .leaseKeepAlive, .leaseTimeToLive, .leaseLeases, .alarm, .status, .userGet, .roleGet,

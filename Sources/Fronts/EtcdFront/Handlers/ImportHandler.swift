@@ -31,7 +31,7 @@ final class ImportHandler: CallHandler {
             calls.audit(call, changing: "\(resource) (\(step))")
         }
         do throws(KeyspaceError) {
-            try check(request, against: keyspace, of: owner)
+            try check(request, of: call, against: keyspace, ownedBy: owner)
         } catch {
             return calls.fail(call, error)
         }
@@ -50,11 +50,13 @@ final class ImportHandler: CallHandler {
 
     private func check(
         _ request: ImportKeyspaceRequest,
+        of call: Call,
         against keyspace: Keyspace,
-        of owner: TenantRecord?
+        ownedBy owner: TenantRecord?
     ) throws(KeyspaceError) {
-        // Nothing reaches the log of a keyspace that is in use, whose own users may be unknown here.
+        // The end of an import may be repeated without a login, as it may have enabled authentication.
         guard keyspace.isUntouched || keyspace.hasFinishedImport(request.id) else {
+            try keyspace.authorizeAll(by: call.login)
             throw .importing(.notEmpty)
         }
         guard case .chunk(let chunk) = request.step else { return }
