@@ -182,7 +182,7 @@ let modules: [Module] = [
         packages: [deque],
         testUses: ["SystemEnvironment"]
     ),
-    Module(name: "ObjectStorage", layer: .host, uses: ["Bytes", "Digests"], hasTests: false),
+    Module(name: "ObjectStorage", layer: .host, uses: ["Bytes", "Digests"]),
     Module(name: "Bcrypt", layer: .host, uses: ["Bytes", "Credentials", "KeyspaceModel"]),
     Module(
         name: "EtcdSnapshot",
@@ -293,7 +293,8 @@ let modules: [Module] = [
         layer: .host,
         uses: ["Bytes", "Digests", "NodeSettings", "ObjectStorage", "Transport", "XML"],
         packages: [crypto, httpClient, nioCore, nioHTTP1, nioSSL],
-        hasTests: false
+        testPackages: [nioPosix],
+        testVectors: ["Vectors"]
     ),
 
     Module(

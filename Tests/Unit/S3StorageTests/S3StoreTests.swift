@@ -1,0 +1,180 @@
+import Bytes
+import NIOHTTP1
+import ObjectStorage
+import Testing
+import XML
+
+@testable import S3Storage
+
+@Suite(.timeLimit(.minutes(1))) struct S3StoreTests {
+    private typealias Reply = MockServer.Reply
+
+    private static let initiated = Reply(
+        body:
+            "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>"
+    )
+
+    @Test func transientFailuresAreRetriedUpToALimit() async throws {
+        let server = try await MockServer(
+            .error(503, "SlowDown"),
+            .error(500, ""),
+            Reply(body: "x")
+        )
+        #expect(try await server.store().get("k") == "x")
+        let down = try await MockServer(.error(503, "SlowDown"))
+        #expect(await failure { try await down.store().put("k", "x") }?.isTransient == true)
+        #expect(down.requests.count == RetryPolicy().maxAttempts)
+    }
+
+    @Test func aDenialIsFinalAndShowsNoSecretOrEscapeSequence() async throws {
+        let server = try await MockServer(.error(403, "AccessDenied", "t0ken hunter2&#10;\u{9b}2J"))
+        let error = try #require(await failure { try await server.store().delete("k") })
+        #expect(error.kind == .accessDenied && server.requests.count == 1)
+        #expect(error.message.hasSuffix("HTTP 403 AccessDenied ([secret] [secret]   2J)"))
+        #expect(error.fix?.contains("s3:DeleteObject") == true)
+    }
+
+    @Test func redirectsAreNotFollowed() async throws {
+        let other = try await MockServer(Reply())
+        let headers = ["location": other.url, "x-amz-bucket-region": "eu-north-1"]
+        let server = try await MockServer(Reply(status: 307, headers: headers))
+        let error = await failure { _ = try await server.store().get("k") }
+        #expect(error?.fix == "use --object-store-region eu-north-1" && other.requests.isEmpty)
+    }
+
+    @Test func theDeadlineCoversTheBody() async throws {
+        let server = try await MockServer(Reply(body: "x", stalls: true))
+        let policy = RetryPolicy(
+            maxAttempts: 1,
+            idleTimeout: .seconds(600),
+            baseTimeout: .milliseconds(200)
+        )
+        let error = await failure {
+            _ = try await server.store(policy: policy).get("k", range: 0..<2)
+        }
+        #expect(error?.isTransient == true && error?.message.hasSuffix("timed out") == true)
+    }
+
+    @Test func cancellationEndsAStalledRead() async throws {
+        let server = try await MockServer(Reply(body: "x", stalls: true))
+        let store = try server.store()
+        let read = Task { try await store.download("k", range: 0..<2) { _ in } }
+        for await _ in server.arrivals.stream { break }
+        read.cancel()
+        #expect(await failure { try await read.value }?.kind == .cancelled)
+    }
+
+    @Test func aWrongRangeIsNeverReturned() async throws {
+        let replies: [(Reply, ObjectStoreError.Kind)] = [
+            (Reply(body: "012"), .rejected), (Reply(body: "0123456789"), .tooLarge),
+            (Reply(status: 206, headers: ["content-range": "bytes 0-2/9"], body: "012"), .rejected),
+            (
+                Reply(status: 206, headers: ["content-range": "bytes 2-3/4"], body: "23"),
+                .invalidRange
+            ),
+            (.error(416, "InvalidRange"), .invalidRange), (.error(404, "NoSuchKey"), .notFound),
+            (.error(404, "NoSuchBucket"), .misconfigured), (Reply(status: 404), .misconfigured),
+        ]
+        for (reply, kind) in replies {
+            let server = try await MockServer(reply)
+            #expect(
+                await failure { _ = try await server.store().get("k", range: 2..<5) }?.kind == kind
+            )
+            #expect(server.requests.count == 1)
+        }
+    }
+
+    @Test func anErrorInASuccessfulCompletionIsAnError() async throws {
+        let server = try await MockServer(
+            Self.initiated,
+            Reply(body: "  \n"),
+            Reply(body: "<?xml version=\"1.0\"?>\n  <Error><Code>InternalError</Code></Error>"),
+            Reply(body: "\n <?xml version=\"1.0\"?><Error><Code>InvalidPart</Code></Error>")
+        )
+        let upload = try await server.store().beginUpload("k")
+        let error = await failure { try await upload.complete(mode: .overwrite) }
+        #expect(error?.kind == .rejected && server.requests.count == 4)
+    }
+
+    @Test func aFailedPartAbortsTheUpload() async throws {
+        let server = try await MockServer(Self.initiated, .error(400, "InvalidRequest"))
+        let error = await failure {
+            try await server.store().upload("k") { writer in
+                try await writer.write(
+                    ByteSlice([UInt8](repeating: 0, count: ObjectLimits.partBytes + 1))
+                )
+            }
+        }
+        #expect(error?.kind == .rejected)
+        #expect(
+            server.requests.contains {
+                $0.head.method == .DELETE && $0.head.uri == "/bucket/p/k?uploadId=u"
+            }
+        )
+    }
+
+    @Test func aListingSkipsEmptyPagesAndFolderMarkers() async throws {
+        func page(_ keys: [String], token: String) -> Reply {
+            let time = "<LastModified>1970-01-01T00:00:01.500Z</LastModified>"
+            let contents = keys.map { "<Contents><Key>\($0)</Key><Size>3</Size>\(time)</Contents>" }
+            return Reply(
+                body: "<ListBucketResult><EncodingType>url</EncodingType>\(contents.joined())"
+                    + "<IsTruncated>true</IsTruncated>"
+                    + "<NextContinuationToken>\(token)</NextContinuationToken></ListBucketResult>"
+            )
+        }
+        let server = try await MockServer(
+            page(["p/a/"], token: "1"),
+            page(["p/a+b%2B%C3%A9"], token: "2"),
+            page([], token: "3")
+        )
+        let store = try server.store()
+        let first = try await store.list(prefix: "a", after: nil, limit: 1)
+        let object = ObjectInfo(key: "a b+é", size: 3, modifiedMilliseconds: 1_500)
+        #expect(first == ObjectPage(objects: [object], next: object.key))
+        let error = await failure {
+            _ = try await store.list(prefix: "a", after: first.next, limit: 1)
+        }
+        #expect(error?.message.contains("does not advance") == true)
+        #expect(server.requests[2].head.uri.hasSuffix("start-after=p%2Fa%20b%2B%C3%A9"))
+    }
+
+    @Test func staleUploadsAreAbortedAcrossPages() async throws {
+        func page(_ id: String, year: Int, more: Bool) -> Reply {
+            Reply(
+                body: "<ListMultipartUploadsResult><Upload><Key>p/k</Key><UploadId>\(id)</UploadId>"
+                    + "<Initiated>\(year)-01-01T00:00:00Z</Initiated></Upload><IsTruncated>\(more)"
+                    + "</IsTruncated><NextKeyMarker>p/k</NextKeyMarker><NextUploadIdMarker>\(id)"
+                    + "</NextUploadIdMarker></ListMultipartUploadsResult>"
+            )
+        }
+        let server = try await MockServer(
+            page("new", year: 2999, more: true),
+            page("old", year: 2000, more: false),
+            Reply()
+        )
+        #expect(try await server.store().abortUploads(prefix: "", olderThan: .seconds(60)) == 1)
+        #expect(
+            server.requests.dropFirst().map(\.head.uri) == [
+                "/bucket?key-marker=p%2Fk&prefix=p%2F&upload-id-marker=new&uploads=",
+                "/bucket/p/k?uploadId=old",
+            ]
+        )
+    }
+
+    @Test func headReadsTheSizeAndTime() async throws {
+        let found = Reply(headers: ["last-modified": "Sun, 06 Nov 1994 08:49:37 GMT"])
+        let server = try await MockServer(found, Reply(status: 404))
+        #expect(try await server.store().head("k")?.modifiedMilliseconds == 784_111_777_000)
+        #expect(try await server.store().head("k") == nil)
+    }
+
+    @Test(arguments: [
+        "", "<a>", "<a/><b/>", "<a>&x;</a>", "<!DOCTYPE a [<!ENTITY x \"y\">]><a>&x;</a>",
+        "<!DOCTYPE a SYSTEM \"a.dtd\"><a/>",
+        String(repeating: "<a>", count: 33) + String(repeating: "</a>", count: 33),
+    ])
+    func invalidXMLAndEntitiesAreRejected(text: String) {
+        #expect(throws: XMLError.self) { try XMLTree(parsing: ByteSlice(text)) }
+    }
+}
