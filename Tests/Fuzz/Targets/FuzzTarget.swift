@@ -54,6 +54,7 @@ public struct FuzzTarget: Sendable {
         + recordImportTargets
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
         + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets
+        + xmlTargets
 }
 
 /// Measures what a piece of code holds; only the fuzzer's process can.
