@@ -10,7 +10,9 @@ struct ServiceError {
 
     /// Empty if the response has no error document, as after a HEAD request.
     let code: String
-    private let message: String
+
+    /// The status, code and message, made safe to print.
+    let summary: String
 
     /// The bucket's region, if the response names it.
     private let region: String?
@@ -25,8 +27,12 @@ struct ServiceError {
         let root = response.document
         let error = root?.name == "Error" ? root : root?["Error"]
         status = response.status
-        code = clean(error?["Code"]?.text ?? "")
-        message = clean(error?["Message"]?.text ?? "")
+        let code = error?["Code"]?.text ?? ""
+        var message = clean(error?["Message"]?.text ?? "")
+        if message.last == "." { message.removeLast() }
+        let details = [clean(code), message.isEmpty ? "" : "(\(message))"].filter { !$0.isEmpty }
+        summary = (["HTTP \(response.status)"] + details).joined(separator: " ")
+        self.code = code
         region = (response.headers.first(name: "x-amz-bucket-region") ?? error?["Region"]?.text)
             .map(clean)
     }
@@ -38,12 +44,6 @@ struct ServiceError {
             "SignatureDoesNotMatch",
         ]
         return codes.contains(code) || code.isEmpty && [400, 403].contains(status)
-    }
-
-    var summary: String {
-        let text = message.last == "." ? String(message.dropLast()) : message
-        return "HTTP \(status)" + (code.isEmpty ? "" : " \(code)")
-            + (text.isEmpty ? "" : " (\(text))")
     }
 
     var isTransient: Bool {
