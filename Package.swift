@@ -400,8 +400,7 @@ let modules: [Module] = [
             "Bytes", "Client", "Controller", "Digests", "KafkaWire", "KeyspaceModel", "Model",
             "ObjectStorage", "Streams",
         ],
-        packages: [crypto],
-        hasTests: false
+        packages: [crypto]
     ),
     Module(name: "Resources", layer: .client, uses: ["Client", "Controller", "KeyspaceModel"]),
     Module(
@@ -500,6 +499,7 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
+    "Backup",
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
     "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
     "ClusterMetrics", "NodeClient", "NodeRuntime", "Sessions",

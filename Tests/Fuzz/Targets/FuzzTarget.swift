@@ -53,6 +53,7 @@ public struct FuzzTarget: Sendable {
         + storageTargets
         + recordImportTargets
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
+        + backupTargets
         + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets
         + xmlTargets
 }

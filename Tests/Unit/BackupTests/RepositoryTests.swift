@@ -1,0 +1,161 @@
+import Bytes
+import ObjectStorage
+import Synchronization
+import Testing
+
+@testable import Backup
+
+@Suite struct RepositoryTests {
+    let store = MemoryStore()
+    var repository: BackupRepository { BackupRepository(store) }
+
+    /// Backs up a keyspace with one chunk for each text.
+    @discardableResult
+    private func backUp(
+        _ texts: [String],
+        at second: Int64,
+        wrapper: NamedWrapper? = nil,
+        meanwhile: () async throws -> Void = {}
+    ) async throws -> BackupSummary {
+        try await repository.backUp(at: second, wrapper: wrapper) { writer, tenant in
+            var builder = ChunkBuilder(writer, comparesContent: true, chunkBytes: 1)
+            for text in texts { try await builder.append(ByteSlice(text), upTo: 0) }
+            tenant.keyspaces = [BackupCatalog.Keyspace(name: "default")]
+            tenant.keyspaces[0].chunks = builder.chunks
+            try await meanwhile()
+        }
+    }
+
+    private func texts(of id: String, wrapper: NamedWrapper? = nil) async throws -> [String] {
+        let reader = try await BackupReader(id, in: repository, wrapper: wrapper)
+        try await reader.verify()
+        var texts: [String] = []
+        try await reader.forEach(reader.catalog().chunks) { texts.append($1.text) }
+        return texts
+    }
+
+    private var dataKeys: [String] { store.keys.filter { $0.hasPrefix(BackupRepository.data) } }
+
+    @Test(arguments: [nil, NamedWrapper()])
+    func anyDamageToAnyObjectIsDetected(wrapper: NamedWrapper?) async throws {
+        let id = try await backUp(["first", "second"], at: 1, wrapper: wrapper).id
+        for key in store.keys {
+            let original = try #require(store[key])
+            var damages: [ByteSlice?] = [nil, .empty, original[0..<original.count - 1]]
+            for position in stride(from: 0, to: original.count, by: 7) {
+                var bytes = original.array
+                bytes[position] ^= 1
+                damages.append(ByteSlice(bytes))
+            }
+            for damage in damages {
+                store[key] = damage
+                // Checksums need no key.
+                await #expect(throws: BackupError.self) {
+                    try await BackupReader(id, in: repository, wrapper: nil).verify()
+                }
+            }
+            store[key] = original
+        }
+        #expect(try await texts(of: id, wrapper: wrapper) == ["first", "second"])
+    }
+
+    @Test func anInterruptedBackupDoesNotExistAndItsChunksAreCollected() async throws {
+        let first = try await backUp(["kept"], at: 1)
+        let kept = dataKeys
+        // The lease, two chunks and the catalog come before the manifest.
+        for writes in 0...4 {
+            store.state.withLock { $0.writesLeft = writes }
+            await #expect(throws: ObjectStoreError.self) { try await backUp(["a", "b"], at: 2) }
+            #expect(try await repository.ids() == [first.id])
+        }
+        store.state.withLock { $0.writesLeft = .max }
+        try await repository.delete([])
+        #expect(dataKeys == kept)
+    }
+
+    @Test func deletionKeepsSharedChunks() async throws {
+        let first = try await backUp(["shared", "old"], at: 1)
+        let second = try await backUp(["shared", "new"], at: 2)
+        #expect(second.bytes - second.uploadedBytes == "shared".count)
+        try await repository.delete([first.id])
+        #expect(try await texts(of: second.id) == ["shared", "new"])
+        #expect(dataKeys.count == 3)
+        try await repository.delete([second.id])
+        #expect(store.keys == [])
+    }
+
+    @Test func aRunningBackupKeepsTheChunksOfItsDeletedParent() async throws {
+        let first = try await backUp(["shared"], at: 1)
+        let second = try await backUp(["shared", "new"], at: 2) {
+            let freed = try await repository.delete([first.id])
+            #expect(freed == nil)
+        }
+        #expect(try await texts(of: second.id) == ["shared", "new"])
+    }
+
+    @Test func theLeaseOfAFailedNodeExpires() async throws {
+        let first = try await backUp(["old"], at: 1)
+        store[BackupRepository.leases + "failed"] = "in use"
+        #expect(try await repository.delete([first.id]) == nil)
+        store.state.withLock { $0.time += BackupLimits.leaseMilliseconds }
+        try await repository.delete([])
+        #expect(store.keys == [])
+    }
+
+    @Test func anUnreadableManifestStopsTheCollection() async throws {
+        let first = try await backUp(["old"], at: 1)
+        store[BackupRepository.manifests + first.id] = "damaged"
+        await #expect(throws: BackupError.self) { try await repository.delete([]) }
+        #expect(dataKeys.count == 2)
+        try await repository.delete([first.id])
+        #expect(store.keys == [])
+    }
+
+    @Test func aLostChunkIsUploadedAgain() async throws {
+        let first = try await backUp(["lost"], at: 1)
+        store["\(BackupRepository.data)\(first.id)/1"] = nil
+        #expect(try await texts(of: backUp(["lost"], at: 2).id) == ["lost"])
+    }
+
+    @Test func encryptionHidesTheDataAndFollowsTheWrappingKey() async throws {
+        let (one, two) = (NamedWrapper(), NamedWrapper(name: "two"))
+        try await backUp(["a secret value"], at: 1)
+        let first = try await backUp(["a secret value"], at: 2, wrapper: one)
+        #expect(first.uploadedBytes == first.bytes)
+        for key in store.keys where key.contains(first.id) {
+            #expect(store[key]?.text.contains("secret") == false)
+        }
+        let second = try await backUp(["a secret value"], at: 3, wrapper: one)
+        #expect(second.uploadedBytes < second.bytes)
+        let third = try await backUp(["a secret value"], at: 4, wrapper: two)
+        #expect(try await texts(of: third.id, wrapper: two) == ["a secret value"])
+        await #expect(throws: BackupError.self) { try await texts(of: second.id, wrapper: two) }
+        await #expect(throws: BackupError.self) { try await texts(of: second.id) }
+        await #expect(throws: BackupError.self) { try await backUp(["plain"], at: 5) }
+    }
+
+    @Test func anEncryptedObjectOpensOnlyUnderItsName() throws {
+        let key = BackupKey(secret: NamedWrapper().makeSecret())
+        let sealed = try key.seal("value", as: "1/1")
+        #expect(key.open(sealed, as: "1/1") == "value")
+        #expect(key.open(sealed, as: "1/2") == nil)
+    }
+
+    @Test func retentionSparesManualBackupsAndOtherClusters() {
+        let kinds = [("old", true), ("new", true), ("new", false), ("new", true), ("new", true)]
+        let all = kinds.map { BackupSummary(cluster: $0.0, created: 0, isScheduled: $0.1) }
+        #expect(all.expired(of: "new", keeping: 2) == [all[1].id])
+    }
+
+    @Test func aNewerFormatIsNamed() throws {
+        var manifest = BackupManifest(
+            summary: BackupSummary(cluster: "c", created: 0, isScheduled: false)
+        )
+        manifest.summary.format = 2
+        let bytes = try manifest.encoded()
+        let error = #expect(throws: BackupError.self) {
+            try BackupManifest(decoding: bytes, id: manifest.summary.id)
+        }
+        #expect(error?.failure.hasSuffix("has format 2") == true)
+    }
+}
