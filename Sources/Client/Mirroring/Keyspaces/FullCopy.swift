@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Client
+internal import FoundationEssentials
 internal import KeyspaceModel
 
 /// Makes the target equal to the source at one revision, by comparing both in key order.
@@ -17,6 +18,9 @@ enum FullCopy {
         var next: ByteSlice? = .zeroKey
         var limit = 16
 
+        /// The latest write among the keys that were read.
+        var probe: KeyspaceCheckpoint.Probe?
+
         /// The next key, which stays until it is removed from `page`.
         mutating func peek() async throws -> KeyValue? {
             while page.isEmpty, let start = next {
@@ -29,6 +33,12 @@ enum FullCopy {
                     )
                 )
                 page = response.kvs.filter { !$0.key.isMirrorKey }[...]
+                for pair in page
+                where pair.modRevision > probe?.revision ?? 0
+                    && pair.key.count <= Limits.probeKeyBytesMax
+                {
+                    probe = .init(key: Data(pair.key.array), revision: pair.modRevision)
+                }
                 next =
                     response.more
                     ? response.kvs.last.map {
@@ -71,6 +81,7 @@ enum FullCopy {
         try await writer.writeInParts(changes[...], checkpoint)
         checkpoint.phase = .following
         checkpoint.revision = revision
+        checkpoint.probe = source.probe
         try await writer.target.write([], checkpoint)
     }
 
