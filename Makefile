@@ -63,16 +63,18 @@ ROUNDS ?= 1
 SHORT ?=
 KILLS ?= 100
 STEPS ?=
+# The suite's tests mostly wait for elections and timeouts, so three files at a time fit two cores.
+JOBS ?= 3
 
 # The last release, which `make upgrade` builds unless RELEASED_MARTLET names its binary.
 RELEASED_COMMIT := 5426670
 RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
-	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability robustness failover \
+	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
 	bench-data tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
-	package fresh-clone console-at-scale mirror-faults
+	package fresh-clone console-at-scale diagnosis mirror-faults
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -201,8 +203,8 @@ conformance: conformance-scripts conformance-suite ## third-party clients agains
 conformance-scripts: setup build ## only the conformance scripts, many of which compare with etcd
 	$(PYTHON) Tests/Conformance/run.py --jobs 3
 
-conformance-suite: setup build ## only the pytest suite; FILTER=main_job selects tests
-	$(PYTHON) -m pytest $(SUITE) --durations 10 -k '$(FILTER)'
+conformance-suite: setup build ## only the pytest suite; FILTER=main_job selects tests, JOBS=0 runs one file at a time
+	$(PYTHON) -m pytest $(SUITE) -n $(JOBS) --dist loadfile --durations 10 -k '$(FILTER)'
 
 upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade from the last release, under load
 	RELEASED_MARTLET=$(abspath $(RELEASED_MARTLET)) $(PYTHON) -m pytest $(SUITE)/rolling_upgrade.py
@@ -215,6 +217,9 @@ console-at-scale: setup build ## the web console with 10,000 topics
 
 tiering-faults: setup build ## tiered storage with damaged objects, unshared stores and pinned topics
 	$(PYTHON) -m pytest $(SUITE)/tiering_faults.py
+
+diagnosis: setup build $(RELEASED_MARTLET) ## the doctor, top and the debug bundle under the slower faults
+	RELEASED_MARTLET=$(abspath $(RELEASED_MARTLET)) $(PYTHON) -m pytest $(SUITE)/diagnosis_faults.py
 
 fresh-clone: setup ## build a new clone of HEAD from scratch, then test its packages and quick start
 	Tools/fresh-clone $(VENV)
@@ -256,6 +261,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-placement
 	$(MAKE) bench-tenants
 	$(MAKE) bench-observability
+	$(MAKE) bench-capacity
 
 bench-targets: setup build ## benchmark latency beside producers, CPU cost and shards; QUICK=1, OLDER=binary
 	$(PYTHON) Tests/Performance/targets.py $(if $(QUICK),--quick) $(if $(OLDER),--older $(OLDER))
@@ -284,6 +290,9 @@ bench-data: setup build ## benchmark tiered storage, backups and migrations
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tracing.py
+
+bench-capacity: setup build ## compare the predictions of martlet plan with measured loads
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/capacity.py
 
 hooks: ## lint what is staged before each commit
 	git config core.hooksPath Tools/hooks

@@ -98,6 +98,7 @@ let modules: [Module] = [
     Module(name: "SASLWire", layer: .wire, uses: ["Bytes", "Credentials"]),
     Module(name: "PeerWire", layer: .wire, uses: ["Bytes", "Model", "RaftCore"]),
     Module(name: "TraceWire", layer: .wire, uses: ["Bytes", "Model"]),
+    Module(name: "DiagnosticReports", layer: .wire, uses: ["Bytes"], hasTests: false),
     Module(name: "CCodecs", layer: .wire, isC: true, isSystem: true, hasTests: false),
     Module(
         name: "Compression",
@@ -252,6 +253,16 @@ let modules: [Module] = [
         testUses: ["Journal", "NodeRuntime", "SystemEnvironment"]
     ),
     Module(
+        name: "Diagnostics",
+        layer: .host,
+        uses: [
+            "Bytes", "Compression", "Controller", "DiagnosticReports", "Environment", "Groups",
+            "KeyspaceModel", "Model", "Sessions", "Streams", "Telemetry",
+        ],
+        packages: [deque],
+        testUses: ["NodeRuntime", "PeerWire", "SystemEnvironment"]
+    ),
+    Module(
         name: "SessionsNIO",
         layer: .host,
         uses: ["Bytes", "Environment", "Sessions", "Transport"],
@@ -375,6 +386,7 @@ let modules: [Module] = [
         uses: [
             "Backup", "BackupService",
             "Bytes", "Client", "Controller", "Credentials", "Digests", "EtcdWire", "HTTPFront",
+            "DiagnosticReports", "Doctor",
             "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient", "Resources",
             "Sessions",
             "Streams", "WebAssets", "YAML",
@@ -414,13 +426,20 @@ let modules: [Module] = [
         testPackages: [nioEmbedded]
     ),
     Module(
+        name: "Doctor",
+        layer: .client,
+        uses: [
+            "Bytes", "Client", "Compression", "DiagnosticReports", "EtcdWire", "KeyspaceModel",
+            "Model", "Streams",
+        ]
+    ),
+    Module(
         name: "Workloads",
         layer: .client,
         uses: [
             "Bytes", "Client", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model", "NodeSettings",
-            "Streams", "YAML",
-        ],
-        hasTests: false
+            "Streams",
+        ]
     ),
 
     Module(
@@ -450,6 +469,7 @@ let modules: [Module] = [
             "Bytes", "Client", "ClusterMetrics", "Digests", "HTTPFront", "NodeSettings",
             "Controller", "Credentials",
             "Encryption", "Environment",
+            "DiagnosticReports", "Diagnostics", "Doctor",
             "Bcrypt", "EtcdFront", "EtcdHTTP", "EtcdSnapshot", "EtcdWire",
             "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
@@ -502,7 +522,7 @@ let fuzzed = [
     "Backup",
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
     "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
-    "ClusterMetrics", "NodeClient", "NodeRuntime", "Sessions",
+    "ClusterMetrics", "Diagnostics", "NodeClient", "NodeRuntime", "Sessions",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
     "EtcdSnapshot", "Tiering", "TraceWire", "Transport",

@@ -70,6 +70,7 @@ public struct AdminService: HTTPService {
         AuditRoutes.add(to: &table)
         ApplyRoutes.add(to: &table)
         BackupRoutes.add(to: &table, jobs: backups)
+        DiagnosticsRoutes.add(to: &table)
         return table
     }
 }

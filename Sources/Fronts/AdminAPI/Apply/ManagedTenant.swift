@@ -28,7 +28,7 @@ struct ManagedTenant {
         let exists = try await caller.client.withEtcd { client in
             if !prefix.isEmpty || desired.admins != nil || desired.regions != nil
                 || desired.quotas != nil
-                || desired.userQuotas != nil
+                || desired.userQuotas != nil || desired.users != nil
             {
                 guard let tenant = try await describe(client) else { return false }
                 (state.resources.admins, state.resources.regions) = (tenant.admins, tenant.regions)
@@ -67,7 +67,11 @@ struct ManagedTenant {
                         try await client.update(update, isDryRun: true)
                     }
                 } catch {
-                    throw APIError(error, in: planned.change)
+                    var failure = APIError(error, in: planned.change)
+                    if case KafkaClientError.refused(.topicAlreadyExists, _) = error {
+                        failure.message += ", but the ACLs do not let this caller describe it"
+                    }
+                    throw failure
                 }
             }
         }

@@ -1,5 +1,6 @@
 import ClusterMetrics
 import Controller
+import Diagnostics
 import Model
 import NodeClient
 import NodeRuntime
@@ -42,8 +43,11 @@ extension NodeConfiguration {
     }
 
     /// The protocols that the node serves.
-    func fronts(tiering: TieringSettings) -> [FrontFactory] {
-        [etcdFront, kafkaFront(tiering: tiering), meteringFront, { TunnelFront($0) }]
+    func fronts(with diagnostics: DiagnosticsService, tiering: TieringSettings) -> [FrontFactory] {
+        [
+            etcdFront(diagnostics), kafkaFront(tiering: tiering), meteringFront, diagnostics.front,
+            { TunnelFront($0) },
+        ]
     }
 
     private var record: NodeRecord {

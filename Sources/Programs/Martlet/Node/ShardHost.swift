@@ -1,4 +1,5 @@
 import BackupService
+import Diagnostics
 import Environment
 import Groups
 import HTTPFront
@@ -38,10 +39,12 @@ final class ShardHost: Sendable {
     private let watch = LoopWatch()
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
+    private let reportWorkers = WorkerPool(name: "report", isBackground: false)
 
     init(
         _ configuration: NodeConfiguration,
         log: Log,
+        timeline: EventTimeline,
         recovered: NodeStorage,
         certificates: CertificateStore,
         tokens: OIDCVerifier?,
@@ -65,10 +68,18 @@ final class ShardHost: Sendable {
             log: log
         )
         let backupMetrics = BackupMetrics()
+        let diagnostics = configuration.diagnostics(
+            timeline: timeline,
+            certificates: certificates,
+            storage: recovered,
+            workers: reportWorkers
+        )
         runtime = NodeRuntime(
             settings,
             shardCount: shards.count,
-            fronts: configuration.fronts(tiering: tiering) + [backupMetrics.front]
+            fronts: configuration.fronts(with: diagnostics, tiering: tiering) + [
+                backupMetrics.front
+            ]
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
@@ -158,6 +169,7 @@ final class ShardHost: Sendable {
         watermarks?.sync()
         workers.stop()
         codecWorkers.stop()
+        reportWorkers.stop()
         _ = try? await group.shutdownGracefully()
         await exporter?.stop()
     }
