@@ -25,8 +25,15 @@ struct Module {
     /// Files and folders among its sources that are not compiled.
     var excluded: [String] = []
 
+    var target: String { targetName(of: name) }
+
     var folder: String { "\(layer)".prefix(1).uppercased() + "\(layer)".dropFirst() }
 }
+
+/// The name under which a module is imported.
+///
+/// Module names must be unique among all packages of a program that uses the SDK, so each has a prefix.
+func targetName(of module: String) -> String { module == "Martlet" ? module : "Martlet" + module }
 
 let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
 let nioPosix = Target.Dependency.product(name: "NIOPosix", package: "swift-nio")
@@ -59,6 +66,7 @@ let modules: [Module] = [
     Module(name: "Bytes", layer: .base, uses: ["CChecksum"]),
     Module(name: "Environment", layer: .base, uses: ["Bytes", "Model"], hasTests: false),
     Module(name: "KeyspaceModel", layer: .base, uses: ["Bytes"], hasTests: false),
+    Module(name: "Records", layer: .base, uses: ["Bytes", "Model"], hasTests: false),
     Module(name: "Digests", layer: .base, uses: ["Bytes"], packages: [crypto, cryptoExtras]),
     Module(name: "Credentials", layer: .base, uses: ["Bytes", "Digests"]),
 
@@ -72,7 +80,7 @@ let modules: [Module] = [
     ),
     Module(name: "Controller", layer: .core, uses: ["Bytes", "Credentials", "Model"]),
     Module(name: "Coordinators", layer: .core, uses: ["Bytes", "Model"], packages: [heap]),
-    Module(name: "Streams", layer: .core, uses: ["Bytes", "Digests", "Model"]),
+    Module(name: "Streams", layer: .core, uses: ["Bytes", "Digests", "Model", "Records"]),
 
     Module(
         name: "HTTP2Wire",
@@ -103,9 +111,9 @@ let modules: [Module] = [
     Module(
         name: "Compression",
         layer: .wire,
-        uses: ["Bytes", "CCodecs", "Streams"],
+        uses: ["Bytes", "CCodecs", "Records"],
         libraries: ["lz4", "snappy", "z", "zstd"],
-        testUses: ["Model"],
+        testUses: ["Model", "Streams"],
         testVectors: ["Vectors"]
     ),
     Module(name: "CYAML", layer: .wire, isC: true, isSystem: true, hasTests: false),
@@ -363,7 +371,7 @@ let modules: [Module] = [
         name: "NodeClient",
         layer: .fronts,
         uses: [
-            "Bytes", "Client", "Controller", "Environment", "EtcdFront", "Groups", "KafkaFront",
+            "Bytes", "ClientCore", "Controller", "Environment", "EtcdFront", "Groups", "KafkaFront",
             "KafkaWire", "Model", "NodeRuntime", "Sessions", "SessionsNIO", "Sockets",
         ],
         packages: [nioCore, nioPosix],
@@ -373,7 +381,7 @@ let modules: [Module] = [
         name: "BackupService",
         layer: .fronts,
         uses: [
-            "Backup", "Bytes", "Client", "Controller", "CoordinatorService", "Credentials",
+            "Backup", "Bytes", "ClientCore", "Controller", "CoordinatorService", "Credentials",
             "EtcdWire", "Groups", "KafkaFront", "KafkaWire", "KeyspaceModel", "Model", "NodeClient",
             "NodeRuntime", "ObjectStorage", "Sessions", "Streams", "Telemetry",
         ],
@@ -385,7 +393,7 @@ let modules: [Module] = [
         layer: .fronts,
         uses: [
             "Backup", "BackupService",
-            "Bytes", "Client", "Controller", "Credentials", "Digests", "EtcdWire", "HTTPFront",
+            "Bytes", "ClientCore", "Controller", "Credentials", "Digests", "EtcdWire", "HTTPFront",
             "DiagnosticReports", "Doctor",
             "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient", "Resources",
             "Sessions",
@@ -400,7 +408,7 @@ let modules: [Module] = [
         name: "Mirroring",
         layer: .client,
         uses: [
-            "Bytes", "Client", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
+            "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
             "Streams",
         ],
         testUses: ["Groups", "Keyspace"]
@@ -409,18 +417,18 @@ let modules: [Module] = [
         name: "Backup",
         layer: .client,
         uses: [
-            "Bytes", "Client", "Controller", "Digests", "KafkaWire", "KeyspaceModel", "Model",
-            "ObjectStorage", "Streams",
+            "Bytes", "ClientCore", "Controller", "Digests", "EtcdWire", "KafkaWire", "KeyspaceModel",
+            "KeyspaceWire", "Model", "ObjectStorage", "Streams",
         ],
         packages: [crypto]
     ),
-    Module(name: "Resources", layer: .client, uses: ["Client", "Controller", "KeyspaceModel"]),
+    Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
     Module(
-        name: "Client",
+        name: "ClientCore",
         layer: .client,
         uses: [
             "Bytes", "Compression", "Credentials", "EtcdWire", "HTTP2Wire", "KafkaWire",
-            "KeyspaceModel", "KeyspaceWire", "Model", "SASLWire", "Sockets", "Streams",
+            "KeyspaceModel", "Model", "Records", "SASLWire", "Sockets",
         ],
         packages: [deque, nioCore, nioPosix, nioSSL],
         testPackages: [nioEmbedded]
@@ -429,7 +437,7 @@ let modules: [Module] = [
         name: "Doctor",
         layer: .client,
         uses: [
-            "Bytes", "Client", "Compression", "DiagnosticReports", "EtcdWire", "KeyspaceModel",
+            "Bytes", "ClientCore", "Compression", "DiagnosticReports", "EtcdWire", "KeyspaceModel",
             "Model", "Streams",
         ]
     ),
@@ -437,7 +445,7 @@ let modules: [Module] = [
         name: "Workloads",
         layer: .client,
         uses: [
-            "Bytes", "Client", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model", "NodeSettings",
+            "Bytes", "ClientCore", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model", "NodeSettings",
             "Streams",
         ]
     ),
@@ -466,7 +474,7 @@ let modules: [Module] = [
         layer: .programs,
         uses: [
             "Backup", "BackupService",
-            "Bytes", "Client", "ClusterMetrics", "Digests", "HTTPFront", "NodeSettings",
+            "Bytes", "ClientCore", "ClusterMetrics", "Digests", "HTTPFront", "NodeSettings",
             "Controller", "Credentials",
             "Encryption", "Environment",
             "DiagnosticReports", "Diagnostics", "Doctor",
@@ -547,7 +555,7 @@ let built = closure(of: wanted + usedByTests + (wanted.contains("FuzzTargets") ?
 /// A target is compiled again only for changes to what it names, and optimization across modules inlines
 /// the layout of types from further down: a module that was kept would crash.
 func reach(of names: [String]) -> [Target.Dependency] {
-    closure(of: names).sorted().map { .target(name: $0) }
+    closure(of: names).sorted().map { .target(name: targetName(of: $0)) }
 }
 
 let settings: [SwiftSetting] = [
@@ -560,6 +568,7 @@ let settings: [SwiftSetting] = [
 ]
 
 var targets: [Target] = []
+var products: [Product] = []
 var usedPackages: [Target.Dependency] = []
 
 for module in modules where built.contains(module.name) {
@@ -570,13 +579,14 @@ for module in modules where built.contains(module.name) {
         : "Sources/\(module.folder)/\(module.name)"
     usedPackages += module.packages
     if module.isSystem {
-        targets.append(.systemLibrary(name: module.name, path: path))
+        targets.append(.systemLibrary(name: module.target, path: path))
     } else if module.isC {
-        targets.append(.target(name: module.name, path: path, exclude: module.excluded))
+        targets.append(.target(name: module.target, path: path, exclude: module.excluded))
     } else if module.layer == .programs {
+        products.append(.executable(name: module.name, targets: [module.target]))
         targets.append(
             .executableTarget(
-                name: module.name,
+                name: module.target,
                 dependencies: dependencies,
                 path: path,
                 swiftSettings: settings
@@ -585,7 +595,7 @@ for module in modules where built.contains(module.name) {
     } else {
         targets.append(
             .target(
-                name: module.name,
+                name: module.target,
                 dependencies: dependencies,
                 path: path,
                 exclude: module.excluded,
@@ -619,14 +629,14 @@ if wanted.contains("FuzzTargets") {
     usedPackages.append(nioCore)
     targets += [
         .target(
-            name: "FuzzTargets",
+            name: "MartletFuzzTargets",
             dependencies: reach(of: fuzzed) + [nioCore, nioEmbedded],
             path: "Tests/Fuzz/Targets",
             swiftSettings: settings
         ),
         .testTarget(
             name: "FuzzReplay",
-            dependencies: ["FuzzTargets", "Bytes"],
+            dependencies: ["MartletFuzzTargets", "MartletBytes"],
             path: "Tests/Fuzz/Replay",
             swiftSettings: settings
         ),
@@ -646,7 +656,7 @@ if Context.environment["MARTLET_FUZZ"] != nil {
     targets.append(
         .executableTarget(
             name: "Fuzz",
-            dependencies: ["FuzzTargets", "Bytes"],
+            dependencies: ["MartletFuzzTargets", "MartletBytes"],
             path: "Tests/Fuzz/Program",
             swiftSettings: settings + [.enableExperimentalFeature("Extern")],
             linkerSettings: libFuzzer
@@ -729,7 +739,7 @@ if needs(argumentParser) {
 
 let package = Package(
     name: "martlet",
-    products: [],
+    products: products,
     dependencies: dependencies,
     targets: targets
 )

@@ -29,7 +29,7 @@ struct Tidy {
     @Test func importsAreThoseOfTheTable() {
         let statement =
             #/
-            ^(?:@\w+\ )?(?:(?:public|internal|private|fileprivate)\ )?
+            ^(?:@\w+\ )?(?:(?:public|internal|package|private|fileprivate)\ )?
             import\ (?:(?:struct|class|enum|func)\ )?(\w+)
             /#
         var faults: [String] = []
@@ -38,7 +38,7 @@ struct Tidy {
                 faults.append("\(file.path): \(file.module) is not in Package.swift's table")
                 continue
             }
-            let may = module.uses.union(module.products)
+            let may = Set(module.uses.map { "Martlet" + $0 }).union(module.products)
                 .union(systemModules[file.layer, default: []])
                 .union(["FoundationEssentials"])
             for (index, line) in file.code(holding: ["import "]) {

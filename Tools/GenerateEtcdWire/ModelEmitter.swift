@@ -3,7 +3,7 @@ struct ModelEmitter {
     let schema: Schema
 
     func source(of chapter: Chapter) -> String {
-        var lines = Lines(imports: ["public import Bytes"])
+        var lines = Lines(imports: ["public import MartletBytes"])
         for enumeration in chapter.enumerations {
             lines.add("")
             emit(enumeration, into: &lines)
@@ -13,7 +13,7 @@ struct ModelEmitter {
             emit(message, into: &lines)
         }
         if !lines.text.contains("ByteSlice") {
-            return lines.text.replacing("\n\npublic import Bytes\n", with: "\n")
+            return lines.text.replacing("\n\npublic import MartletBytes\n", with: "\n")
         }
         return lines.text
     }

@@ -61,7 +61,7 @@ struct Generator {
     private static func files(of table: MessageTable) -> [(path: String, text: String)] {
         var files: [(path: String, text: String)] = []
         for api in table.apis {
-            var lines = Lines(imports: ["public import Bytes"])
+            var lines = Lines(imports: ["public import MartletBytes"])
             for message in [api.request, api.response] {
                 lines.add("")
                 MessageEmitter(message: message, api: propertyName(api.name)).emit(into: &lines)
@@ -69,7 +69,7 @@ struct Generator {
             files.append(("\(codecFolder)/\(typeName(api.name)).swift", lines.text))
         }
         for payload in table.payloads {
-            var lines = Lines(imports: ["public import Bytes"])
+            var lines = Lines(imports: ["public import MartletBytes"])
             lines.add("")
             MessageEmitter(message: payload, api: nil).emit(into: &lines)
             files.append(("\(codecFolder)/\(payload.name).swift", lines.text))

@@ -4,7 +4,7 @@ struct TestEmitter {
 
     /// For each structure a way to make one with random values in all fields that a version has.
     var randomValues: String {
-        var lines = Lines(imports: ["import Bytes", "import KafkaWire"])
+        var lines = Lines(imports: ["import MartletBytes", "import MartletKafkaWire"])
         for message in table.messages {
             for structure in message.structures {
                 let name = structure.name.isEmpty ? "" : ".\(structure.name)"
@@ -41,7 +41,7 @@ struct TestEmitter {
     }
 
     var list: String {
-        var lines = Lines(imports: ["import KafkaWire"])
+        var lines = Lines(imports: ["import MartletKafkaWire"])
         lines.add("")
         lines.block("extension MessageCodec") { lines in
             lines.add("static let all: [MessageCodec] = [")

@@ -1,4 +1,4 @@
-internal import CChecksum
+internal import MartletCChecksum
 
 /// CRC-32C (Castagnoli), the checksum of journal frames, Kafka batches and etcd's HashKV.
 public struct CRC32C: Sendable, Equatable {

@@ -1,5 +1,5 @@
-public import Bytes
-internal import Digests
+public import MartletBytes
+internal import MartletDigests
 
 extension SCRAMCredential {
     /// A credential for a user whom nobody knows, which no password opens.

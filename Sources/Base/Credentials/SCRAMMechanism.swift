@@ -1,5 +1,5 @@
-public import Bytes
-internal import Digests
+public import MartletBytes
+internal import MartletDigests
 
 /// The mechanisms of RFC 5802 and RFC 7677 by which a client shows that it knows a password without
 /// telling it.

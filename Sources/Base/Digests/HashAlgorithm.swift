@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 internal import Crypto
 internal import CryptoExtras
 internal import FoundationEssentials

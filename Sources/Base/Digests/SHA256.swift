@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 internal import Crypto
 
 /// An incremental SHA-256 (FIPS 180-4) over byte slices, computed by swift-crypto.

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// An open file of a `Disk`.
 public struct FileID: Hashable, Sendable {

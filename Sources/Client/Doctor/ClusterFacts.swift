@@ -1,7 +1,7 @@
-public import Client
-internal import DiagnosticReports
-internal import EtcdWire
-public import KeyspaceModel
+public import MartletClientCore
+internal import MartletDiagnosticReports
+internal import MartletEtcdWire
+public import MartletKeyspaceModel
 
 /// What the checks examine; whatever could not be read is nil.
 public struct ClusterFacts: Sendable {

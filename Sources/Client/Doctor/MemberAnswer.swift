@@ -1,7 +1,7 @@
-public import Client
-public import DiagnosticReports
-internal import EtcdWire
-internal import KeyspaceModel
+public import MartletClientCore
+public import MartletDiagnosticReports
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
 
 /// The answer of one member to a collection.
 public struct MemberAnswer: Sendable {

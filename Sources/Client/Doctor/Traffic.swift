@@ -1,6 +1,6 @@
-public import Client
-internal import DiagnosticReports
+public import MartletClientCore
 internal import FoundationEssentials
+internal import MartletDiagnosticReports
 
 /// The cluster's traffic between two collections, with the busiest resources first.
 ///

@@ -1,4 +1,4 @@
-internal import DiagnosticReports
+internal import MartletDiagnosticReports
 
 /// Adds up the rates of a cluster's nodes.
 struct TrafficSums {

@@ -1,4 +1,4 @@
-public import Client
+public import MartletClientCore
 
 /// What to copy between two clusters, and how.
 public struct MirrorSettings: Sendable {

@@ -1,5 +1,5 @@
-internal import Client
-internal import KafkaWire
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// Makes copies writable and fences their mirror.
 ///

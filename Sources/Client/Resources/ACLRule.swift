@@ -1,5 +1,5 @@
-internal import Controller
-public import KeyspaceModel
+internal import MartletController
+public import MartletKeyspaceModel
 
 /// One ACL of a tenant.
 public struct ACLRule: Codable, Sendable, Hashable, CustomStringConvertible {

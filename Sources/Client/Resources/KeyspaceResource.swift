@@ -1,5 +1,5 @@
-internal import Controller
-public import KeyspaceModel
+internal import MartletController
+public import MartletKeyspaceModel
 
 /// A keyspace and its placement policy.
 public struct KeyspaceResource: Codable, Sendable, Equatable {

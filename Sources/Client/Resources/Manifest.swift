@@ -1,4 +1,4 @@
-internal import Controller
+internal import MartletController
 
 /// The desired state of some of a cluster's resources.
 ///

@@ -1,6 +1,6 @@
-public import Client
-internal import Controller
-public import KeyspaceModel
+public import MartletClientCore
+internal import MartletController
+public import MartletKeyspaceModel
 
 /// Limits by the names of their quotas; rates are per second, and sizes are in bytes.
 public typealias QuotaLimits = [String: UInt64]

@@ -1,5 +1,5 @@
-internal import Controller
-internal import KeyspaceModel
+internal import MartletController
+internal import MartletKeyspaceModel
 
 /// What a tenant contains now, as far as a manifest manages it; names have no tenant prefix.
 public struct TenantState: Sendable {

@@ -1,5 +1,5 @@
-public import Client
-internal import Controller
+public import MartletClientCore
+internal import MartletController
 
 /// A topic; the cluster's defaults apply to what is nil when it is created.
 public struct TopicResource: Codable, Sendable, Equatable {

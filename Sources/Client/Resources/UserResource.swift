@@ -1,4 +1,4 @@
-internal import Controller
+internal import MartletController
 
 /// A user that logs in with a password.
 public struct UserResource: Codable, Sendable, Equatable, CustomStringConvertible {

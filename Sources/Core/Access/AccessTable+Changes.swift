@@ -1,6 +1,6 @@
-internal import Bytes
-public import KeyspaceModel
-internal import Model
+internal import MartletBytes
+public import MartletKeyspaceModel
+internal import MartletModel
 
 /// What etcd's Auth service changes, with its checks in its order.
 ///

@@ -1,6 +1,6 @@
-public import Bytes
-public import KeyspaceModel
-internal import Model
+public import MartletBytes
+public import MartletKeyspaceModel
+internal import MartletModel
 
 /// A table out as the records of a snapshot, and back.
 extension AccessTable {

@@ -1,6 +1,6 @@
-public import Bytes
-public import KeyspaceModel
-public import Model
+public import MartletBytes
+public import MartletKeyspaceModel
+public import MartletModel
 
 // Access: who may log in to a keyspace, and which of its keys they may read and write.
 //

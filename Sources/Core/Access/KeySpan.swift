@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// All keys from one on, up to another.
 struct KeySpan: Sendable, Equatable {

@@ -1,6 +1,6 @@
-public import Bytes
-internal import KeyspaceModel
-public import Model
+public import MartletBytes
+internal import MartletKeyspaceModel
+public import MartletModel
 
 /// What whoever has logged in may do.
 public struct Permit: Sendable {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// An atomic change of the cluster settings, Kafka's cluster-wide broker defaults (KIP-226).
 ///

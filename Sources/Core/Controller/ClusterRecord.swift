@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A change of the cluster's metadata, as the control group's log holds it.
 public enum ClusterRecord: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // Keyspaces that come and go. Whoever asks for one names it; its group and its place follow from the
 // image alone, and so are the same on every node.

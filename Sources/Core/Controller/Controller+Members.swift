@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 // Changes of who belongs to the cluster, with etcd's rules for them.
 //

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 // Topics that come, grow and go. As with keyspaces, what is asked for is a name; groups and places
 // follow from the image alone.

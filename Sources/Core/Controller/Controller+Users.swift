@@ -1,5 +1,5 @@
-internal import Credentials
-internal import Model
+internal import MartletCredentials
+internal import MartletModel
 
 // Users of Kafka's port, who come, go, and change their passwords.
 extension Controller {

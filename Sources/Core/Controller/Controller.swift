@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// The control group's state machine: what the cluster is.
 ///

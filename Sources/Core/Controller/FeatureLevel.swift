@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What a version of Martlet understands of the groups' logs.
 ///

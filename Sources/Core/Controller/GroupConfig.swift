@@ -1,5 +1,5 @@
-public import Bytes
-internal import Model
+public import MartletBytes
+internal import MartletModel
 
 /// The settings that a consumer group overrides (a GROUP config resource, KIP-848).
 ///

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// The cluster's keyspaces, indexed by name and by group, with the load that they put on each node.
 ///

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Gives leaderships back to whom they are planned for, some at a time.
 ///

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A step of a member's removal; the raw values are on disk.
 public enum RemovalStep: UInt8, Sendable {

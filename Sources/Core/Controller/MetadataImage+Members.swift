@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // Who belongs to the cluster.
 extension MetadataImage {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // Topics, and the groups of their partitions.
 extension MetadataImage {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// The cluster's metadata at one index of the control group's log.
 ///

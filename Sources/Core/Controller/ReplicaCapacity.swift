@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // A node holds only as many replicas as its memory has room for, and registers that number. The proposer of
 // a record copies the numbers into it. Every replica therefore reaches the same decision, even one whose

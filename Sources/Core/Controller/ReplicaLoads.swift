@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// How many of the placed groups each node is to hold, and how many to lead.
 ///

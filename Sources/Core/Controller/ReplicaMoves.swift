@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// How a group has moved from members to members, and whether it does now.
 public struct ReplicaMoves: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// What the proposer of a record knew about the members.
 struct PlacementHints {

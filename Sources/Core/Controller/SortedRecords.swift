@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// A record with a unique key that orders it.
 public protocol KeyedRecord: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A topic's name for the wire from Kafka 2.8 on (KIP-516): one that was deleted and created again
 /// has another.

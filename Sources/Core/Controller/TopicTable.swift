@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 extension TopicRecord: KeyedRecord {
     public var key: String { name }

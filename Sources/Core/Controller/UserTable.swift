@@ -1,6 +1,6 @@
-public import Bytes
-public import Credentials
-internal import Model
+public import MartletBytes
+public import MartletCredentials
+internal import MartletModel
 
 /// Who may log in to Kafka's port, and what is kept of their passwords.
 public struct UserTable: Sendable, Equatable {

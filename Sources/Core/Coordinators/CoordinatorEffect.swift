@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Who waits for an answer, as the front counts its requests.
 public struct CoordinatorWaiter: Identifier {

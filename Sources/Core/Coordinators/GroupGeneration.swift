@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A group's count of rebalances, by which requests of an earlier membership are known.
 public struct GroupGeneration: Identifier {

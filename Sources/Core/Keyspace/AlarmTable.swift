@@ -1,4 +1,4 @@
-public import KeyspaceModel
+public import MartletKeyspaceModel
 
 /// The alarms that members have raised, in the order of their types and members.
 ///

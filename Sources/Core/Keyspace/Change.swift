@@ -1,5 +1,5 @@
-public import KeyspaceModel
-public import Model
+public import MartletKeyspaceModel
+public import MartletModel
 
 /// All that one revision changed, in order.
 public struct Change: Sendable, Equatable {

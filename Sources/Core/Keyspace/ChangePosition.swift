@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Where a change stands in the history: its revision, and its place among that revision's changes.
 ///

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 extension GroupTime {
     /// The time `seconds` from here, or the end of time.

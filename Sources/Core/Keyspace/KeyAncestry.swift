@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// The way from a version of a key to those before it: the one it superseded, and one farther back.
 ///

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// The keys that a request names by `key` and `range_end`.
 struct KeyRange: Sendable {

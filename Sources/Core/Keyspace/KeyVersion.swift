@@ -1,6 +1,6 @@
-internal import Bytes
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// One version of one key: what a put wrote, or the tombstone that a deletion left.
 ///

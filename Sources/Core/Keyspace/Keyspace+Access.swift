@@ -1,7 +1,7 @@
-public import Access
-internal import Bytes
-public import KeyspaceModel
-public import Model
+public import MartletAccess
+internal import MartletBytes
+public import MartletKeyspaceModel
+public import MartletModel
 
 /// Who may do what: etcd's rules, with those that its later releases have added.
 ///

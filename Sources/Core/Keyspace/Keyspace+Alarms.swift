@@ -1,4 +1,4 @@
-public import KeyspaceModel
+public import MartletKeyspaceModel
 
 /// Alarms: what a member has found wrong, and what that forbids everybody.
 ///

@@ -1,6 +1,6 @@
-public import Bytes
-public import KeyspaceModel
-public import Model
+public import MartletBytes
+public import MartletKeyspaceModel
+public import MartletModel
 
 /// History in the order it happened, for watches.
 extension Keyspace {

@@ -1,5 +1,5 @@
-internal import KeyspaceModel
-internal import Model
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Forgetting.
 ///

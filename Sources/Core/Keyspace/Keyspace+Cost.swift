@@ -1,5 +1,5 @@
-internal import Bytes
-public import KeyspaceModel
+internal import MartletBytes
+public import MartletKeyspaceModel
 
 /// About how many bytes a request would add, as etcd counts them for its quota.
 extension Keyspace {

@@ -1,7 +1,7 @@
-internal import Access
-internal import Bytes
-internal import KeyspaceModel
-public import Model
+internal import MartletAccess
+internal import MartletBytes
+internal import MartletKeyspaceModel
+public import MartletModel
 
 /// etcd's HashKV: equal for equal histories, whoever wrote the server.
 ///

@@ -1,7 +1,7 @@
-internal import Access
-internal import Bytes
-public import KeyspaceModel
-internal import Model
+internal import MartletAccess
+internal import MartletBytes
+public import MartletKeyspaceModel
+internal import MartletModel
 
 /// The last import into a keyspace.
 public indirect enum KeyspaceImportState: Sendable {

@@ -1,6 +1,6 @@
-internal import Bytes
-public import KeyspaceModel
-public import Model
+internal import MartletBytes
+public import MartletKeyspaceModel
+public import MartletModel
 
 /// Leases.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// A keyspace out as records in the order of its history, and back.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 extension Keyspace {
     mutating func put(_ request: PutRequest) throws(KeyspaceError) -> PutResponse {

@@ -1,6 +1,6 @@
-public import Access
-internal import KeyspaceModel
-public import Model
+public import MartletAccess
+internal import MartletKeyspaceModel
+public import MartletModel
 
 // Keyspace: etcd's data model as a pure value.
 //

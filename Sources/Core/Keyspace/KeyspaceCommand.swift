@@ -1,5 +1,5 @@
-public import KeyspaceModel
-public import Model
+public import MartletKeyspaceModel
+public import MartletModel
 
 /// What a group's log can tell a keyspace to do.
 public enum KeyspaceCommand: Sendable {

@@ -1,4 +1,4 @@
-public import Access
+public import MartletAccess
 
 /// Why a keyspace refuses; etcd's clients know each by its message.
 public enum KeyspaceError: Error, Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A digest of a keyspace's history.
 public struct KeyspaceHash: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import KeyspaceModel
+public import MartletKeyspaceModel
 
 /// What became of a command; headers hold the revision and nothing else.
 public enum KeyspaceResponse: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What a snapshot says before its records.
 public struct KeyspaceSnapshotHeader: Sendable, Equatable {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// A lease, and the keys that go with it.
 struct Lease: TreeValue {

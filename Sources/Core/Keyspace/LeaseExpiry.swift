@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Leases in the order of their deadlines; equal deadlines in that of their identifiers.
 struct LeaseExpiry: TreeKey {

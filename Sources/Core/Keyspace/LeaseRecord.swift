@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A lease in a snapshot.
 ///

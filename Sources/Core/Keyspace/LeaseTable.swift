@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// All leases, by identifier and by deadline.
 struct LeaseTable: Sendable {

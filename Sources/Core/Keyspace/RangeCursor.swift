@@ -1,6 +1,6 @@
-internal import Bytes
-public import KeyspaceModel
-internal import Model
+internal import MartletBytes
+public import MartletKeyspaceModel
+internal import MartletModel
 
 /// A range's answer, read bit by bit from the keyspace as it was when the cursor was made.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
-public import KeyspaceModel
-internal import Model
+internal import MartletBytes
+public import MartletKeyspaceModel
+internal import MartletModel
 
 /// Reading ranges.
 extension Keyspace {

@@ -1,5 +1,5 @@
-internal import Bytes
-public import KeyspaceModel
+internal import MartletBytes
+public import MartletKeyspaceModel
 
 /// What etcd refuses before a request gets anywhere: needs no keyspace.
 extension Keyspace {

@@ -1,7 +1,7 @@
-internal import Access
-internal import Bytes
-internal import KeyspaceModel
-internal import Model
+internal import MartletAccess
+internal import MartletBytes
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// What each operation of a request takes of whoever makes it.
 struct RequestRights {

@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// One version of one key in a snapshot.
 public struct SnapshotRecord: Sendable, Equatable {

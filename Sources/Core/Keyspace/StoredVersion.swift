@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// A version as etcd stores it: a revision's bytes, then protobuf.
 enum StoredVersion {

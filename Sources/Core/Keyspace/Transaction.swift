@@ -1,7 +1,7 @@
-internal import Access
-internal import Bytes
-public import KeyspaceModel
-public import Model
+internal import MartletAccess
+internal import MartletBytes
+public import MartletKeyspaceModel
+public import MartletModel
 
 /// Transactions.
 ///

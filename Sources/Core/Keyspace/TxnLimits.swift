@@ -1,4 +1,4 @@
-public import KeyspaceModel
+public import MartletKeyspaceModel
 
 /// How many operations a transaction may have.
 ///

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// One watch of a stream.
 struct Watch: Sendable {

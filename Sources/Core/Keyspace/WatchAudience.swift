@@ -1,5 +1,5 @@
-internal import KeyspaceModel
-internal import Model
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Live watches that hear exactly the same: one range, one set of options.
 ///

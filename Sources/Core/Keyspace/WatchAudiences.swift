@@ -1,6 +1,6 @@
-internal import Bytes
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// All audiences, and which of them a key concerns.
 ///

@@ -1,4 +1,4 @@
-public import KeyspaceModel
+public import MartletKeyspaceModel
 
 /// A watch stream of a client, as its front knows it; it carries any number of watches.
 public struct WatchStreamID: Sendable, Hashable {

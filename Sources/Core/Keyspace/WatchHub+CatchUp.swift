@@ -1,6 +1,6 @@
 internal import DequeModule
-internal import KeyspaceModel
-internal import Model
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// How those who lag catch up, in turns.
 ///

@@ -1,5 +1,5 @@
 internal import DequeModule
-internal import Model
+internal import MartletModel
 
 // WatchHub: who watches a keyspace on this node, and what they have been told.
 //

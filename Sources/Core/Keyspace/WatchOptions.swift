@@ -1,4 +1,4 @@
-internal import KeyspaceModel
+internal import MartletKeyspaceModel
 
 /// What a watch wants to hear of the changes in its range.
 struct WatchOptions: OptionSet, Sendable, Hashable {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// The keys that a watch is for.
 struct WatchRange: Sendable, Hashable {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Ranges of keys, and which of them hold a given key: an interval tree.
 ///

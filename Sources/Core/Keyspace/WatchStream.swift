@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// A client's stream with all its watches.
 struct WatchStream: Sendable {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 /// Finds transactions that write a key twice.
 ///

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// The revision that a command is about to write, and how many changes it has made.
 struct Writes: Sendable {

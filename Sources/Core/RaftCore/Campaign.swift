@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// A replica's run for leadership.
 struct Campaign: Sendable {

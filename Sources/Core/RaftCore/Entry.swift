@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// One entry of a group's Raft log.
 public struct Entry: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 extension Message {
     /// Whether a correct replica could have sent this.

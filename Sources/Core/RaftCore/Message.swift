@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What replicas of one group say to each other.
 public struct Message: Sendable, Equatable {

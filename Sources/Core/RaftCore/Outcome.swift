@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What became of a proposal.
 public enum ProposeOutcome: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 // Terms and timers.
 extension Raft {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 extension Raft {
     /// A leader has spoken in this term: there is no other, so this replica follows it.

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // Changes of who votes and who learns (thesis §4): by joint consensus (§4.3), one at a time. The leader
 // appends the joint configuration, which is in force at once; when both majorities have it, it appends

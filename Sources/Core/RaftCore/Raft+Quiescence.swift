@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // Quiescence: a group in which nothing happens costs neither ticks nor messages, so that a node can
 // hold thousands of them (the way of CockroachDB's quiesced ranges and TiKV's hibernated regions).

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 extension Raft {
     /// A linearizable read is asked for; it is answered through `Ready.readable`, or dropped when

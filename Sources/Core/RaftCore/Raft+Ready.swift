@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 extension Raft {
     /// Whether `takeReady` may bring something; never false if it would.

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // Who has an entry in memory: for answers that need not wait for the disks.
 extension Raft {

@@ -1,5 +1,5 @@
-internal import Bytes
-public import Model
+internal import MartletBytes
+public import MartletModel
 
 // A replica whose disk has lost something (damage, or a snapshot that is gone) does not know what it
 // has promised: which entries it acknowledged, its term, its vote. So it promises nothing more: it

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 extension Raft {
     /// This replica's own snapshot is durable: the log before it is needed no more, but for a stretch

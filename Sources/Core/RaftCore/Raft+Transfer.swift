@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // Handing leadership over (thesis §3.10; etcd-io/raft's ways): the leader takes no more proposals,
 // brings its successor up to date, and has it campaign at once. So the group is without a leader for

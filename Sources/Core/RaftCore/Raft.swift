@@ -1,5 +1,5 @@
-internal import Bytes
-public import Model
+internal import MartletBytes
+public import MartletModel
 
 /// One replica's Raft: a value that knows no clock, disk or network.
 ///

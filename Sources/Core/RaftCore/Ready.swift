@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What is to be done after a batch of steps.
 ///

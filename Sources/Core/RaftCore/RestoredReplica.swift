@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// What a replica finds on its disk when it starts.
 public struct RestoredReplica: Sendable {

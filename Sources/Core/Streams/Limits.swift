@@ -1,9 +1,5 @@
 /// The limits of this module, each with its reason.
 public enum Limits {
-    /// Bytes of a record batch, whatever the topic allows: an entry of the log must fit a frame
-    /// between nodes.
-    public static let batchBytesMax = 32 << 20
-
     /// Batches that a producer may send again and be told their first offset: Kafka's
     /// NUM_BATCHES_TO_RETAIN, which is what clients keep in flight.
     static let batchesKeptPerProducer = 5
@@ -51,28 +47,17 @@ public enum Limits {
     /// Leader epochs remembered; what is older counts to the first one kept.
     static let leaderEpochsMax = 100_000
 
-    /// Invalid records reported for one batch.
-    ///
-    /// This bounds the response to a highly compressed batch.
-    static let invalidRecordsReportedMax = 1_000
-
     /// The arrival time of records without timestamps is overestimated by at most one part in this many
     /// of the oldest one's age.
     ///
     /// A year of continuous writes then needs about 2,000 checkpoints.
     static let arrivalTimeResolution: Int64 = 100
 
-    /// Headers of a record; a bound for what a wrong count can cost.
-    static let headersPerRecordMax = 1 << 20
-
     /// Bytes of batches after which a snapshot's chunk ends; with the last batch it may be longer.
     static let snapshotChunkBytesWanted = 1 << 20
 
     /// Producers, epochs or aborted transactions in one chunk of a snapshot.
     static let snapshotItemsPerChunk = 8_192
-
-    /// The highest offset that a snapshot may carry; counting on from it cannot overflow.
-    static let offsetMax: Int64 = 1 << 60
 
     /// The latest group time that is believed, in milliseconds: sums with it cannot overflow.
     static let groupTimeMax: Int64 = 1 << 53

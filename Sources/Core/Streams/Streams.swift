@@ -1,3 +1,6 @@
+// Every user of a partition also handles its batches.
+@_exported public import MartletRecords
+
 // Streams: Kafka's topics as pure values.
 //
 // A partition is a log of record batches. Its commands come from a Raft group's log and are applied
@@ -10,7 +13,6 @@
 // (`StoredBatch`). So a payload is copied once, from the socket, and shared by the journal, the
 // peers' frames, the partition and every fetch.
 //
-//   Records/     record batch v2: checked, read, written
 //   Partition/   the state machine: offsets, producers, transactions, epochs; read, trimmed, saved
 //   Retention/   which records have expired
 //

@@ -1,8 +1,8 @@
-public import BackupService
-public import HTTPFront
 public import Hummingbird
-public import NodeClient
-public import Sessions
+public import MartletBackupService
+public import MartletHTTPFront
+public import MartletNodeClient
+public import MartletSessions
 
 /// The admin API under `/api/v1`, as `openapi.yaml` describes it.
 ///

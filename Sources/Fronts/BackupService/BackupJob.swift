@@ -1,6 +1,6 @@
-public import Backup
-internal import Client
-internal import ObjectStorage
+public import MartletBackup
+internal import MartletClientCore
+internal import MartletObjectStorage
 internal import Synchronization
 
 /// The state of a backup or restore that runs in a node, as the admin API shows it.

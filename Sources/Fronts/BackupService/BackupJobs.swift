@@ -1,12 +1,12 @@
-public import Backup
-internal import Client
-internal import Controller
+public import MartletBackup
 internal import FoundationEssentials
-internal import Model
-public import NodeClient
-public import NodeRuntime
-internal import Sessions
-public import Telemetry
+internal import MartletClientCore
+internal import MartletController
+internal import MartletModel
+public import MartletNodeClient
+public import MartletNodeRuntime
+internal import MartletSessions
+public import MartletTelemetry
 
 /// Runs a node's backups and restores, which read and write only the node's own backup store.
 ///

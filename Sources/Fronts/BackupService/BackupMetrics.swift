@@ -1,9 +1,9 @@
-internal import Backup
-internal import Groups
-internal import Model
-public import Sessions
+internal import MartletBackup
+internal import MartletGroups
+internal import MartletModel
+public import MartletSessions
+internal import MartletTelemetry
 internal import Synchronization
-internal import Telemetry
 
 /// The counters of a node's backups.
 public final class BackupMetrics: Sendable {

@@ -1,8 +1,8 @@
-internal import Backup
 internal import FoundationEssentials
-internal import Model
-internal import NodeRuntime
-internal import Telemetry
+internal import MartletBackup
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletTelemetry
 
 /// Takes scheduled backups while its node leads the control group, and deletes the expired ones.
 ///

@@ -1,13 +1,13 @@
-internal import Client
-internal import Controller
-internal import CoordinatorService
-internal import KafkaFront
-internal import KafkaWire
-internal import KeyspaceModel
-internal import Model
-internal import NodeClient
-internal import NodeRuntime
-internal import Sessions
+internal import MartletClientCore
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletKafkaFront
+internal import MartletKafkaWire
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletNodeClient
+internal import MartletNodeRuntime
+internal import MartletSessions
 
 /// The cluster as a node's backup and restore jobs reach it.
 struct ClusterAccess: Sendable {

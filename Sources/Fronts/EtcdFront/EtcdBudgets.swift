@@ -1,4 +1,4 @@
-internal import Sessions
+internal import MartletSessions
 internal import Synchronization
 
 /// The node-wide limits of the etcd front; all fronts of a node must share one instance.

@@ -1,8 +1,8 @@
-public import Groups
-internal import Keyspace
-public import Model
-public import Sessions
-public import Telemetry
+public import MartletGroups
+internal import MartletKeyspace
+public import MartletModel
+public import MartletSessions
+public import MartletTelemetry
 
 // EtcdFront serves the etcd v3 API. A node has one instance per shard, and it keeps no durable state.
 //

@@ -1,6 +1,6 @@
-internal import Credentials
-public import HTTP2Wire
-public import Model
+internal import MartletCredentials
+public import MartletHTTP2Wire
+public import MartletModel
 
 /// What an operator may tune.
 public struct EtcdFrontSettings: Sendable {

@@ -1,4 +1,4 @@
-public import Keyspace
+public import MartletKeyspace
 
 /// The size of the requests that a node admits, and the buffer limits that follow from it.
 ///

@@ -1,13 +1,13 @@
-internal import Controller
-internal import Environment
-internal import EtcdWire
-internal import Groups
-internal import HTTP2Wire
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
-internal import Telemetry
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletHTTP2Wire
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
+internal import MartletTelemetry
 
 /// The values of `Waiter.client` and `WatchStreamID.client` that belong to this front.
 enum WaiterClient {

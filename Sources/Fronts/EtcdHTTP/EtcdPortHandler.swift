@@ -1,9 +1,9 @@
-public import EtcdFront
-internal import HTTP2Wire
+public import MartletEtcdFront
+internal import MartletHTTP2Wire
 public import NIOCore
+internal import MartletSessionsNIO
+internal import MartletTransport
 internal import NIOHTTP1
-internal import SessionsNIO
-internal import Transport
 
 /// Detects from a connection's first bytes whether it speaks HTTP/2 or HTTP/1.
 ///

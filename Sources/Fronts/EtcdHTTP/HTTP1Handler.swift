@@ -1,7 +1,7 @@
-internal import EtcdFront
+internal import MartletEtcdFront
+internal import MartletTransport
 internal import NIOCore
 internal import NIOHTTP1
-internal import Transport
 
 /// Runs an `HTTP1Session` behind NIO's HTTP/1 decoder and encoder.
 final class HTTP1Handler: ChannelDuplexHandler {

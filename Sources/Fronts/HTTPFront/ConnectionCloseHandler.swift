@@ -1,5 +1,5 @@
+internal import MartletTransport
 internal import NIOCore
-internal import Transport
 
 /// Closes a connection that is silent for too long, or whose last response has been written.
 ///

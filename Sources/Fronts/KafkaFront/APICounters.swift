@@ -1,5 +1,5 @@
-internal import KafkaWire
-internal import Telemetry
+internal import MartletKafkaWire
+internal import MartletTelemetry
 
 /// The latency and errors of one shard's Kafka requests, by API.
 struct APICounters {

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import CoordinatorService
-public import Groups
-public import Model
-public import Sessions
-public import Telemetry
-public import Tiering
+internal import MartletBytes
+internal import MartletCoordinatorService
+public import MartletGroups
+public import MartletModel
+public import MartletSessions
+public import MartletTelemetry
+public import MartletTiering
 
 /// The Kafka protocol on one shard.
 ///

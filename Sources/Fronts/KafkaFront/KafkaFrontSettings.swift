@@ -1,4 +1,4 @@
-public import Coordinators
+public import MartletCoordinators
 
 /// The settings of a node's Kafka fronts; every limit applies to all its shards together.
 public struct KafkaFrontSettings: Sendable, Equatable {

@@ -1,6 +1,6 @@
-internal import Sessions
+internal import MartletSessions
 internal import Synchronization
-public import Tiering
+public import MartletTiering
 
 /// The state that the Kafka fronts of one node share across their threads.
 public final class KafkaNodeState: Sendable {

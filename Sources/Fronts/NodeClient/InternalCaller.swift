@@ -1,6 +1,6 @@
-internal import Controller
-internal import KafkaFront
-internal import Sessions
+internal import MartletController
+internal import MartletKafkaFront
+internal import MartletSessions
 
 /// The user on whose behalf an in-process client calls.
 struct InternalCaller: Sendable, Equatable {

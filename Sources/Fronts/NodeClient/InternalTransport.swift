@@ -1,15 +1,15 @@
-internal import Client
-internal import Controller
-internal import EtcdFront
-internal import Groups
-internal import KafkaFront
-internal import Model
+internal import MartletClientCore
+internal import MartletController
+internal import MartletEtcdFront
+internal import MartletGroups
+internal import MartletKafkaFront
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletSessions
+internal import MartletSessionsNIO
+internal import MartletSockets
 internal import NIOCore
 internal import NIOPosix
-internal import NodeRuntime
-internal import Sessions
-internal import SessionsNIO
-internal import Sockets
 internal import Synchronization
 
 /// Connects one client to sessions on the home shard, through socket pairs.

@@ -1,9 +1,9 @@
-public import Controller
-internal import Groups
-public import KafkaFront
+public import MartletController
+internal import MartletGroups
+public import MartletKafkaFront
+public import MartletNodeRuntime
+public import MartletSessions
 public import NIOCore
-public import NodeRuntime
-public import Sessions
 
 /// A running node, as asynchronous code in the same process sees it.
 public struct LocalNode: Sendable {

@@ -1,6 +1,6 @@
-public import Client
-public import Controller
-internal import KafkaWire
+public import MartletClientCore
+public import MartletController
+internal import MartletKafkaWire
 
 /// Calls the cluster's etcd and Kafka front ends from inside a node, on behalf of one caller.
 ///

@@ -1,7 +1,7 @@
-public import Bytes
-internal import Credentials
+public import MartletBytes
 internal import Glibc
-public import KeyspaceModel
+internal import MartletCredentials
+public import MartletKeyspaceModel
 
 /// A password hash that was imported from etcd, such as `$2a$10$…`.
 ///

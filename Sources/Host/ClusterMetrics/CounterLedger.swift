@@ -1,5 +1,5 @@
-internal import Sessions
-internal import Telemetry
+internal import MartletSessions
+internal import MartletTelemetry
 
 /// Counters that only rise.
 protocol CumulativeCounters: Sendable, Equatable {

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Model
-public import Sessions
-public import Telemetry
+internal import MartletController
+internal import MartletModel
+public import MartletSessions
+public import MartletTelemetry
 
 /// A tenant's usage of this node, and its data in the cluster.
 struct TenantSample: Sendable {

@@ -1,5 +1,5 @@
-internal import Controller
-internal import Telemetry
+internal import MartletController
+internal import MartletTelemetry
 
 /// Collects samples for several families at once, because a page must keep each family together.
 final class PageBuilder {

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Controller
-internal import Coordinators
-internal import Model
-public import Sessions
-internal import Telemetry
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletModel
+public import MartletSessions
+internal import MartletTelemetry
 
 /// What one scrape passes on to the next; its size is bounded by what exists in the cluster.
 public struct ScrapeHistory: Sendable {

@@ -1,12 +1,12 @@
-public import Controller
-internal import Coordinators
-public import Groups
-internal import Keyspace
-internal import Model
-internal import RaftCore
-public import Sessions
-internal import Streams
-public import Telemetry
+public import MartletController
+internal import MartletCoordinators
+public import MartletGroups
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletRaftCore
+public import MartletSessions
+internal import MartletStreams
+public import MartletTelemetry
 
 /// The state of one replica on this node.
 struct ReplicaSample: Sendable {

@@ -1,7 +1,7 @@
-public import Controller
-public import Model
-internal import RaftCore
-internal import Replication
+public import MartletController
+public import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// What the home shard knows of the cluster, as a value that it publishes to the other shards.
 ///

@@ -1,5 +1,5 @@
-public import Controller
-public import Replication
+public import MartletController
+public import MartletReplication
 
 /// The feature level that introduced each command kind of a node's state machines.
 public struct CommandCatalog: Sendable {

@@ -1,7 +1,7 @@
-public import Bytes
-public import Controller
-internal import Model
-public import Replication
+public import MartletBytes
+public import MartletController
+internal import MartletModel
+public import MartletReplication
 
 /// The control group's state machine, which holds the cluster's metadata.
 final class ControlMachine: ReplicatedStateMachine {

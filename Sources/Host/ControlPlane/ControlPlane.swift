@@ -1,8 +1,8 @@
-public import Bytes
-public import Controller
-public import Model
-public import RaftCore
-public import Replication
+public import MartletBytes
+public import MartletController
+public import MartletModel
+public import MartletRaftCore
+public import MartletReplication
 
 /// One shard's part in running the cluster: metadata, membership, liveness, versions and leader placement.
 ///

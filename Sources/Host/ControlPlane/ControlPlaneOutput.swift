@@ -1,7 +1,7 @@
-public import Bytes
-public import Controller
-public import Model
-public import Replication
+public import MartletBytes
+public import MartletController
+public import MartletModel
+public import MartletReplication
 
 /// Collects the control plane's effects.
 ///

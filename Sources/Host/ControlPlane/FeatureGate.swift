@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Model
-internal import Replication
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
+internal import MartletReplication
 
 /// Keeps commands out of the logs until every node can apply them (docs/design/upgrades.md).
 final class FeatureGate {

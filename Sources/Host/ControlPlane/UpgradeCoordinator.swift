@@ -1,8 +1,8 @@
-internal import Bytes
-public import Controller
-public import Model
-internal import PeerWire
-internal import Replication
+internal import MartletBytes
+public import MartletController
+public import MartletModel
+internal import MartletPeerWire
+internal import MartletReplication
 
 /// Holds this node's registered feature level during a rolling upgrade, and finalizes the upgrade.
 ///

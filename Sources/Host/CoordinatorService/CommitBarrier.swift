@@ -1,8 +1,8 @@
-public import Bytes
-public import Controller
-internal import Groups
-public import Model
-internal import Sessions
+public import MartletBytes
+public import MartletController
+internal import MartletGroups
+public import MartletModel
+internal import MartletSessions
 
 /// One coordinator's state with respect to a tenant's commits.
 ///
@@ -13,7 +13,7 @@ public struct CommitStamp: Sendable, Equatable {
     var generation: UInt64
 }
 
-/// Gives a backup a moment in which none of a tenant's transactions is partly committed (ADR 41).
+/// Gives a backup a moment in which none of a tenant's transactions is partly committed (ADR 38).
 public struct CommitBarrier {
     public enum Step: Sendable, Equatable {
         /// Starts the hold, or asks again whether the earlier commits are complete.

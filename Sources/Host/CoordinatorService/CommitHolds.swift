@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Controller
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
 
 /// The backups that pause one coordinator's EndTxn requests, and the requests that wait for them.
 ///

@@ -1,8 +1,8 @@
-public import Coordinators
-public import Groups
-public import KafkaWire
-public import Model
-public import Streams
+public import MartletCoordinators
+public import MartletGroups
+public import MartletKafkaWire
+public import MartletModel
+public import MartletStreams
 
 /// What the coordinators need from the front that hosts them on the home shard.
 public protocol CoordinatorHost: AnyObject {

@@ -1,6 +1,6 @@
-internal import Coordinators
-internal import Groups
-internal import Model
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletModel
 
 /// The Raft group of one coordinator.
 struct CoordinatorLog {

@@ -1,10 +1,10 @@
-public import Bytes
-internal import Controller
-public import Coordinators
-public import Groups
-public import KafkaWire
-public import Model
-internal import Sessions
+public import MartletBytes
+internal import MartletController
+public import MartletCoordinators
+public import MartletGroups
+public import MartletKafkaWire
+public import MartletModel
+internal import MartletSessions
 
 /// Runs the group and transaction coordinators that this node leads; it lives on the home shard.
 ///

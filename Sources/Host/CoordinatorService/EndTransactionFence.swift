@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Coordinators
-internal import Model
+internal import MartletBytes
+internal import MartletCoordinators
+internal import MartletModel
 
 /// Detects stale EndTxn requests from producers whose epoch does not increase with each transaction.
 ///

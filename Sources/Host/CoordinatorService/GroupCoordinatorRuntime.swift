@@ -1,5 +1,5 @@
-internal import Coordinators
-internal import Model
+internal import MartletCoordinators
+internal import MartletModel
 
 /// Runs a `GroupCoordinator` for one term: it feeds it time and proposal results, and executes its effects.
 ///

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Coordinators
 internal import DequeModule
-internal import Groups
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Delivers one coordinator's commit and abort markers during one term.
 ///

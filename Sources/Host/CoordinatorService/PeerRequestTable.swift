@@ -1,7 +1,7 @@
-public import Bytes
+public import MartletBytes
 internal import DequeModule
-internal import Groups
-public import Model
+internal import MartletGroups
+public import MartletModel
 
 /// The requests that this node has sent to the fronts of other nodes, until they are answered or time out.
 ///

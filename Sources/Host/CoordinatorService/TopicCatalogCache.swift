@@ -1,6 +1,6 @@
-public import Bytes
-public import Controller
-internal import Coordinators
+public import MartletBytes
+public import MartletController
+internal import MartletCoordinators
 
 /// The topics in the form that group coordinators use, updated from the changes of the metadata.
 struct TopicCatalogCache {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Controller
-public import Coordinators
+internal import MartletBytes
+internal import MartletController
+public import MartletCoordinators
 internal import DequeModule
-internal import Model
+internal import MartletModel
 
 /// A transaction coordinator's answer, or the reason why this node could not ask one.
 public typealias TransactionOutcome = Result<TransactionAnswer, CoordinatorError>

@@ -1,7 +1,7 @@
-public import Bytes
-public import Coordinators
-public import KafkaWire
-internal import Model
+public import MartletBytes
+public import MartletCoordinators
+public import MartletKafkaWire
+internal import MartletModel
 
 /// A message about a transaction between the fronts of two nodes.
 ///

@@ -1,10 +1,10 @@
-public import Bytes
-internal import Coordinators
-internal import Groups
-internal import KafkaWire
-public import Model
-internal import Sessions
-internal import Streams
+public import MartletBytes
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+public import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// Both sides of the requests between transaction coordinators, partition leaders and group coordinators.
 public struct TransactionPeers {

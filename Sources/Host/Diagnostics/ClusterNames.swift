@@ -1,5 +1,5 @@
-internal import Controller
-internal import Model
+internal import MartletController
+internal import MartletModel
 
 /// The names by which reports refer to groups and members.
 struct ClusterNames: Sendable {

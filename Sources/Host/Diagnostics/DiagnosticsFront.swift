@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Environment
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// Collects the members' diagnostic reports, and answers other members' requests; it has no clients.
 ///

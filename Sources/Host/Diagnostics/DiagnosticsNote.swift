@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Controller
-internal import DiagnosticReports
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletDiagnosticReports
+internal import MartletModel
+internal import MartletSessions
 
 /// What a node is asked to report.
 struct ReportQuery: Sendable, Equatable {

@@ -1,8 +1,8 @@
-public import Controller
-public import DiagnosticReports
-public import Environment
-public import KeyspaceModel
-public import Sessions
+public import MartletController
+public import MartletDiagnosticReports
+public import MartletEnvironment
+public import MartletKeyspaceModel
+public import MartletSessions
 internal import Synchronization
 
 /// What a node's reports need from outside its shards.

@@ -1,8 +1,8 @@
 internal import DequeModule
-internal import DiagnosticReports
-internal import Model
+internal import MartletDiagnosticReports
+internal import MartletModel
 internal import Synchronization
-public import Telemetry
+public import MartletTelemetry
 
 /// The recent records of a node's log, in memory; it can be used from any thread.
 ///

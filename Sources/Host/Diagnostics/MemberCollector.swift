@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Compression
-internal import Environment
-internal import Groups
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletCompression
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// Runs the collections that this node's clients have asked for.
 final class MemberCollector {

@@ -1,12 +1,12 @@
-internal import Bytes
-internal import Compression
-internal import Controller
-internal import DiagnosticReports
-internal import Environment
-internal import Groups
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletCompression
+internal import MartletController
+internal import MartletDiagnosticReports
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// Builds this node's reports: it gathers their inputs from the shards, and a worker does the rest.
 final class ReportBuilder {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import DiagnosticReports
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletDiagnosticReports
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// One call's wait for the reports of all members.
 struct ReportCollection {

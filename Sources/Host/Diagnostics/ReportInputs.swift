@@ -1,11 +1,11 @@
-internal import Controller
-internal import DiagnosticReports
-internal import Environment
-internal import Groups
-internal import Model
-internal import Sessions
-internal import Streams
-internal import Telemetry
+internal import MartletController
+internal import MartletDiagnosticReports
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
+internal import MartletTelemetry
 
 /// The copies from which a worker makes a node's report.
 struct ReportInputs: Sendable {

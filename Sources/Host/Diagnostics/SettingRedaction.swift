@@ -1,4 +1,4 @@
-public import DiagnosticReports
+public import MartletDiagnosticReports
 
 extension SettingReport {
     private static let placeholder = "[redacted]"

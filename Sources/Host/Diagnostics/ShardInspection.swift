@@ -1,7 +1,7 @@
-internal import DiagnosticReports
-internal import Groups
-internal import Model
-internal import Streams
+internal import MartletDiagnosticReports
+internal import MartletGroups
+internal import MartletModel
+internal import MartletStreams
 
 /// What a report needs from one shard, copied on its thread.
 struct ShardInspection: Sendable {

@@ -1,5 +1,5 @@
-public import DiagnosticReports
-public import Model
+public import MartletDiagnosticReports
+public import MartletModel
 internal import Synchronization
 
 /// The durations of one journal's syncs in the last one to two minutes; it can be used from any thread.

@@ -1,7 +1,7 @@
-internal import Controller
-internal import DiagnosticReports
-internal import Model
-internal import Telemetry
+internal import MartletController
+internal import MartletDiagnosticReports
+internal import MartletModel
+internal import MartletTelemetry
 
 extension TrafficSample {
     /// Adds a node's counters: all of them, or only those of one tenant under the names that it uses.

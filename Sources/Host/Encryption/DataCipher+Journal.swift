@@ -1,6 +1,6 @@
-public import Bytes
+public import MartletBytes
 internal import FoundationEssentials
-public import Journal
+public import MartletJournal
 
 /// A batch body is stored as one or more records, each small enough to stay in the CPU cache.
 extension DataCipher: BatchCipher {

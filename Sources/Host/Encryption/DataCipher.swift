@@ -1,6 +1,6 @@
-internal import Bytes
 internal import Crypto
-public import Environment
+internal import MartletBytes
+public import MartletEnvironment
 internal import FoundationEssentials
 
 /// Seals and opens records with AES-256-GCM under the keys of a keyring.

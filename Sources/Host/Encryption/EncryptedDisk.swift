@@ -1,5 +1,5 @@
-public import Bytes
-public import Environment
+public import MartletBytes
+public import MartletEnvironment
 
 /// A disk that encrypts the append-only files on another one: segments, indexes and snapshots (ADR 31).
 ///

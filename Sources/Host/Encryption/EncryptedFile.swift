@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Environment
 internal import FoundationEssentials
+internal import MartletBytes
+internal import MartletEnvironment
 
 /// An open append-only file whose content is stored as encrypted frames (see `Page`).
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-public import Environment
+internal import MartletBytes
+public import MartletEnvironment
 
 /// The data keys of one data directory, oldest first; the last one encrypts new data.
 ///

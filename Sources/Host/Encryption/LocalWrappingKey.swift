@@ -1,6 +1,6 @@
-internal import Bytes
 internal import Crypto
-public import Environment
+internal import MartletBytes
+public import MartletEnvironment
 internal import FoundationEssentials
 
 /// A 256-bit key from a key file, which wraps a keyring with AES-256-GCM.

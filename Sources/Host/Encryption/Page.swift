@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// One page of an encrypted file, split into frames that are not authenticated yet.
 ///

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Reads a list of slices as one sequence of bytes.
 struct SliceReader {

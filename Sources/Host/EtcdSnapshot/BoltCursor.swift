@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Visits the entries of a bbolt bucket in key order, holding one leaf page at a time.
 ///

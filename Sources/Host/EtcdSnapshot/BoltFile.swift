@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// A bbolt database, read page by page.
 ///

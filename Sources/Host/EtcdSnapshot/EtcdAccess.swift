@@ -1,7 +1,7 @@
-internal import Bcrypt
-internal import Bytes
-internal import EtcdWire
-public import KeyspaceModel
+internal import MartletBcrypt
+internal import MartletBytes
+internal import MartletEtcdWire
+public import MartletKeyspaceModel
 
 /// The users and roles in etcd's database, and whether authentication is enabled.
 public struct EtcdAccess: Sendable {

@@ -1,8 +1,8 @@
-public import Bytes
-internal import Digests
-internal import EtcdWire
-internal import KeyspaceModel
-public import KeyspaceWire
+public import MartletBytes
+internal import MartletDigests
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+public import MartletKeyspaceWire
 
 /// A snapshot of etcd 3.4 to 3.6, or a copy of its `member/snap/db`, as the items of an import.
 ///

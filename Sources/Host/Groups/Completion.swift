@@ -1,7 +1,7 @@
-public import Controller
-public import Keyspace
-public import PartitionService
-public import Replication
+public import MartletController
+public import MartletKeyspace
+public import MartletPartitionService
+public import MartletReplication
 
 /// The answer to a request.
 public struct Completion: Sendable {

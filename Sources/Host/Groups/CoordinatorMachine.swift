@@ -1,7 +1,7 @@
-internal import Bytes
-public import Coordinators
-internal import Model
-public import Replication
+internal import MartletBytes
+public import MartletCoordinators
+internal import MartletModel
+public import MartletReplication
 
 extension CommandKind {
     /// A `CoordinatorCommand`.

@@ -1,11 +1,11 @@
-internal import Bytes
-internal import ControlPlane
-internal import Controller
-internal import Keyspace
-internal import KeyspaceService
-internal import Model
-internal import PartitionService
-internal import Replication
+internal import MartletBytes
+internal import MartletControlPlane
+internal import MartletController
+internal import MartletKeyspace
+internal import MartletKeyspaceService
+internal import MartletModel
+internal import MartletPartitionService
+internal import MartletReplication
 
 /// Collects the output of all components of a shard until the end of the turn.
 final class EffectBuffer {

@@ -1,6 +1,6 @@
-public import ControlPlane
-internal import Keyspace
-public import KeyspaceService
+public import MartletControlPlane
+internal import MartletKeyspace
+public import MartletKeyspaceService
 
 extension KeyspaceMachine: SizedStateMachine {
     public var dataByteCount: Int { keyspace.byteCount }

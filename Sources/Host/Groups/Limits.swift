@@ -1,4 +1,4 @@
-internal import Replication
+internal import MartletReplication
 
 /// The defaults of `ShardSettings`, and the limits of a shard's storage threads.
 public enum Limits {

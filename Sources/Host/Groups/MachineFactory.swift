@@ -1,9 +1,9 @@
-internal import ControlPlane
-internal import Controller
-internal import KeyspaceService
-internal import Model
-internal import PartitionService
-internal import Replication
+internal import MartletControlPlane
+internal import MartletController
+internal import MartletKeyspaceService
+internal import MartletModel
+internal import MartletPartitionService
+internal import MartletReplication
 
 /// Creates the state machine for each type of group.
 struct MachineFactory {

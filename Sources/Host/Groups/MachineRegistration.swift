@@ -1,6 +1,6 @@
-public import Controller
-public import Model
-public import Replication
+public import MartletController
+public import MartletModel
+public import MartletReplication
 
 /// Adds a type of state machine to every node, as one more Raft group on the home shard.
 ///

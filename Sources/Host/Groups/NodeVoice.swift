@@ -1,5 +1,5 @@
-internal import Model
-internal import PeerWire
+internal import MartletModel
+internal import MartletPeerWire
 
 // A disk that was wiped, or put back to an older copy, has forgotten what its node promised, and
 // cannot know that by itself. Others can: they remember the incarnation of the disk and the furthest

@@ -1,5 +1,5 @@
-internal import RaftCore
-internal import Replication
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// `--heartbeat-interval` and `--election-timeout` in ticks.
 ///

@@ -1,11 +1,11 @@
-public import ControlPlane
-public import Controller
-public import Model
-public import PartitionService
-internal import RaftCore
-public import Replication
-internal import Segments
-public import Streams
+public import MartletControlPlane
+public import MartletController
+public import MartletModel
+public import MartletPartitionService
+internal import MartletRaftCore
+public import MartletReplication
+internal import MartletSegments
+public import MartletStreams
 
 /// How current a replica's data is.
 public enum ReplicaStanding: Sendable, Equatable {

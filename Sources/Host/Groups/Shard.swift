@@ -1,14 +1,14 @@
-public import Bytes
-public import ControlPlane
-public import Controller
-public import Coordinators
-internal import Journal
-public import KeyspaceService
-public import Model
-public import PartitionService
-internal import PeerWire
-internal import RaftCore
-public import Replication
+public import MartletBytes
+public import MartletControlPlane
+public import MartletController
+public import MartletCoordinators
+internal import MartletJournal
+public import MartletKeyspaceService
+public import MartletModel
+public import MartletPartitionService
+internal import MartletPeerWire
+internal import MartletRaftCore
+public import MartletReplication
 
 /// The Raft groups of one core: the replication engine, the control plane and the services, put together.
 ///

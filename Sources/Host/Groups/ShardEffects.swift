@@ -1,9 +1,9 @@
-public import Bytes
-public import ControlPlane
-public import Keyspace
-public import Model
-public import PartitionService
-public import Replication
+public import MartletBytes
+public import MartletControlPlane
+public import MartletKeyspace
+public import MartletModel
+public import MartletPartitionService
+public import MartletReplication
 
 /// What a turn of a shard wants done.
 ///

@@ -1,7 +1,7 @@
-public import Controller
-public import KeyspaceService
-public import PartitionService
-public import Replication
+public import MartletController
+public import MartletKeyspaceService
+public import MartletPartitionService
+public import MartletReplication
 
 /// What an operator or the simulator may tune.
 ///

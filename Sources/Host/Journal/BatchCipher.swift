@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// Encrypts and authenticates the bodies of journal batches (ADR 31).
 ///

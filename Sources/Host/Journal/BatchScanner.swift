@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Environment
+internal import MartletBytes
+internal import MartletEnvironment
 
 /// The last batch of the log, as far as it was read.
 struct LastBatch {

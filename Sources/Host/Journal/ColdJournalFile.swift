@@ -1,4 +1,4 @@
-internal import Environment
+internal import MartletEnvironment
 
 /// Batches that stand one behind the other, numbered without gaps.
 struct BatchStretch: Sendable {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// The head of a journal file.
 struct FileHeader {

@@ -1,5 +1,5 @@
-internal import Environment
-internal import Model
+internal import MartletEnvironment
+internal import MartletModel
 
 // Damage: where the log breaks off though more was durable, and where it goes on.
 //

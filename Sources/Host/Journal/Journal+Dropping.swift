@@ -1,5 +1,5 @@
-public import Environment
-public import Model
+public import MartletEnvironment
+public import MartletModel
 
 /// A group that the journal is to forget.
 public struct DroppedGroup: Sendable, Equatable {

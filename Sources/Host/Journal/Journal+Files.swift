@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Environment
-internal import Model
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletModel
 
 /// One file of the journal.
 struct JournalFile {

@@ -1,6 +1,6 @@
-internal import Bytes
-public import Environment
-internal import Model
+internal import MartletBytes
+public import MartletEnvironment
+internal import MartletModel
 
 extension Journal {
     /// Opens the journal in `directory`, which is created if necessary, and indexes its contents.

@@ -1,6 +1,6 @@
-internal import Bytes
-public import Environment
-public import Model
+internal import MartletBytes
+public import MartletEnvironment
+public import MartletModel
 
 // Journal: the log of all groups of a shard, and the snapshots that let it be forgotten.
 //

@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// One entry of one group's log.
 public struct JournalEntry: Sendable, Equatable {

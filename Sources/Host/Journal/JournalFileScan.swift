@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Environment
+internal import MartletBytes
+internal import MartletEnvironment
 
 /// One cold journal file that is read again, batch by batch.
 struct JournalFileScan {

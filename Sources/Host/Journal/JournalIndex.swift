@@ -1,6 +1,6 @@
-internal import Bytes
-public import Environment
-public import Model
+internal import MartletBytes
+public import MartletEnvironment
+public import MartletModel
 
 /// What a scan found in a journal: every group's state, and where its entries are.
 ///

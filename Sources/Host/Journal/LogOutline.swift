@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Identifies a record of the journal; later records compare greater.
 struct RecordPosition: Sendable, Comparable {

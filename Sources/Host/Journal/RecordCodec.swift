@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// A batch's body: slices to be written one behind the other.
 struct EncodedBatch {

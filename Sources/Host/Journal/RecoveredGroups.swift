@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Environment
-internal import Model
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletModel
 
 /// Entries are missing where batches are whole: the journal was not written by us.
 struct RecoveryGap: Error {

@@ -1,6 +1,6 @@
-internal import Bytes
-public import Environment
-public import Model
+internal import MartletBytes
+public import MartletEnvironment
+public import MartletModel
 
 // Bits rot while nobody looks. What a running node has on disk it reads only when it starts, and by
 // then a second disk may have lost the same. So cold data, journal files that are written to no more and

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Environment
-internal import Model
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletModel
 
 /// A file of snapshots that is read again: chunk by chunk, or at once if it is small.
 struct SnapshotScan {

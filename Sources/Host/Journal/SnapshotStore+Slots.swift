@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Environment
-internal import Model
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletModel
 
 // Small snapshots share files. Thousands of partitions write theirs again and again, and a new file for
 // each costs the file system more than the records that it stands for. So a file takes several of its

@@ -1,6 +1,6 @@
-public import Bytes
-public import Environment
-public import Model
+public import MartletBytes
+public import MartletEnvironment
+public import MartletModel
 
 // A snapshot file, little-endian:
 //

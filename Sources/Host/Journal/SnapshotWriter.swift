@@ -1,6 +1,6 @@
-public import Bytes
-public import Environment
-internal import Model
+public import MartletBytes
+public import MartletEnvironment
+internal import MartletModel
 
 /// Writes a snapshot chunk by chunk.
 ///

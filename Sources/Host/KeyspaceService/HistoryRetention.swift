@@ -1,5 +1,5 @@
-internal import Keyspace
-internal import Model
+internal import MartletKeyspace
+internal import MartletModel
 
 /// The history that a keyspace keeps, like etcd's `--auto-compaction-retention`.
 public enum HistoryRetention: Sendable, Equatable {

@@ -1,10 +1,10 @@
-public import Bytes
-internal import Access
-internal import EtcdWire
-public import Keyspace
-internal import KeyspaceModel
-internal import Model
-public import Replication
+public import MartletBytes
+internal import MartletAccess
+internal import MartletEtcdWire
+public import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
+public import MartletReplication
 
 extension CommandKind {
     public static let put = CommandKind(1)

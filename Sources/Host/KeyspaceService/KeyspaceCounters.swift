@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Keyspace
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
 
 /// What was applied to a keyspace here since the start; for metrics, and no part of the state.
 public struct KeyspaceCounters: Sendable, Equatable {

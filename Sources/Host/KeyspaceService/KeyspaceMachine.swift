@@ -1,10 +1,10 @@
-internal import Access
-internal import Bytes
-internal import EtcdWire
-public import Keyspace
-internal import KeyspaceModel
-public import Model
-public import Replication
+internal import MartletAccess
+internal import MartletBytes
+internal import MartletEtcdWire
+public import MartletKeyspace
+internal import MartletKeyspaceModel
+public import MartletModel
+public import MartletReplication
 
 /// A keyspace's state on this node, with the watchers that follow it here.
 public final class KeyspaceMachine: ReplicatedStateMachine {

@@ -1,6 +1,6 @@
-public import Keyspace
-public import Model
-public import Replication
+public import MartletKeyspace
+public import MartletModel
+public import MartletReplication
 
 /// Collects the effects of a shard's keyspaces.
 ///

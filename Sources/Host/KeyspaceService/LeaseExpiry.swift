@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Keyspace
-internal import Model
-internal import RaftCore
-internal import Replication
+internal import MartletBytes
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// A leader's duty to expire a keyspace's leases, one batch at a time.
 struct LeaseExpiry {

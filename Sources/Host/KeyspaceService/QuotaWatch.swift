@@ -1,6 +1,6 @@
-internal import Keyspace
-internal import Model
-internal import Replication
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletReplication
 
 /// Decides when this node proposes the `NOSPACE` alarm for a keyspace.
 ///

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
-internal import Environment
-public import Groups
-public import Model
-public import Sessions
-public import Telemetry
+internal import MartletBytes
+internal import MartletController
+internal import MartletEnvironment
+public import MartletGroups
+public import MartletModel
+public import MartletSessions
+public import MartletTelemetry
 
 /// Writes the audit and usage topics; it has no clients of its own.
 ///

@@ -1,5 +1,5 @@
-internal import Controller
-internal import Sessions
+internal import MartletController
+internal import MartletSessions
 internal import Synchronization
 
 /// What the metering fronts of one node share: usage on its way to the home shard, and the writer's state.

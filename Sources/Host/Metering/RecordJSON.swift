@@ -1,5 +1,5 @@
-internal import Bytes
 internal import FoundationEssentials
+internal import MartletBytes
 
 /// The JSON of the system topics: one line of printable ASCII, with sorted keys.
 enum RecordJSON {

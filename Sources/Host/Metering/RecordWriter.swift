@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Controller
-internal import Environment
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// Turns a node's audit events and usage into records, and keeps them until their logs have them.
 ///

@@ -1,5 +1,5 @@
-internal import Controller
-internal import Model
+internal import MartletController
+internal import MartletModel
 
 /// The names of the current tenants, and of recently deleted ones, whose last requests may be unrecorded.
 struct TenantNames {

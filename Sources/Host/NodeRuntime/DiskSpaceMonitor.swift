@@ -1,4 +1,4 @@
-internal import Groups
+internal import MartletGroups
 
 /// Measures the node's free disk space, and reports changes of its disk pressure.
 struct DiskSpaceMonitor {

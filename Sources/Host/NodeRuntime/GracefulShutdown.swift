@@ -1,5 +1,5 @@
-internal import Groups
-internal import Sessions
+internal import MartletGroups
+internal import MartletSessions
 internal import Synchronization
 
 /// One shard's progress through a graceful shutdown, advanced by its ticks.

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// Proposes this node's record to the control group until the cluster's metadata contains it.
 ///

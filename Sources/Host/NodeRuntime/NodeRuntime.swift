@@ -1,7 +1,7 @@
-public import Bytes
-public import Model
-public import PeerWire
-public import Sessions
+public import MartletBytes
+public import MartletModel
+public import MartletPeerWire
+public import MartletSessions
 internal import Synchronization
 
 /// The part of a running node that its shards share: mailboxes, fronts, peer state and shutdown.

@@ -1,8 +1,8 @@
-internal import Controller
-internal import Environment
-internal import Groups
-internal import Model
-internal import Telemetry
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletTelemetry
 
 /// On the control leader, plans the cluster's placement on a worker and proposes the moves in batches.
 ///

@@ -1,7 +1,7 @@
-public import ClusterMetrics
-public import Controller
-public import Model
-public import Sessions
+public import MartletClusterMetrics
+public import MartletController
+public import MartletModel
+public import MartletSessions
 
 /// What a node knows about itself and its cluster before it has read any metadata.
 public struct RuntimeSettings: Sendable {

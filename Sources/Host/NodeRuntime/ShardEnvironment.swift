@@ -1,7 +1,7 @@
-public import Environment
-public import Groups
-public import PeerWire
-public import Telemetry
+public import MartletEnvironment
+public import MartletGroups
+public import MartletPeerWire
+public import MartletTelemetry
 
 /// The outside world of one shard.
 ///

@@ -1,10 +1,10 @@
-internal import ClusterMetrics
-internal import Controller
-internal import Groups
-internal import Model
-internal import PeerWire
-internal import Sessions
-internal import Telemetry
+internal import MartletClusterMetrics
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletPeerWire
+internal import MartletSessions
+internal import MartletTelemetry
 
 /// The services that a shard's fronts get from the runtime.
 final class ShardFrontHost: FrontHost {

@@ -1,10 +1,10 @@
-public import Bytes
-public import Groups
-public import Model
-public import PeerWire
-public import Sessions
+public import MartletBytes
+public import MartletGroups
+public import MartletModel
+public import MartletPeerWire
+public import MartletSessions
 internal import Synchronization
-public import Telemetry
+public import MartletTelemetry
 
 /// A message for a shard from another thread.
 public enum ShardInput: Sendable {

@@ -1,11 +1,11 @@
-internal import Bytes
-internal import ClusterMetrics
-internal import Environment
-public import Groups
-internal import Model
-public import PeerWire
-public import Sessions
-internal import Telemetry
+internal import MartletBytes
+internal import MartletClusterMetrics
+internal import MartletEnvironment
+public import MartletGroups
+internal import MartletModel
+public import MartletPeerWire
+public import MartletSessions
+internal import MartletTelemetry
 
 /// Drives one shard and its fronts: gathers inputs, runs turns and executes their effects.
 ///

@@ -1,11 +1,11 @@
 internal import AsyncHTTPClient
 internal import FoundationEssentials
 internal import Glibc
+internal import MartletNodeSettings
+internal import MartletTransport
 internal import NIOCore
 internal import NIOHTTP1
 internal import NIOSSL
-internal import NodeSettings
-internal import Transport
 
 /// Reads the text of a key set from a file or a URL.
 struct KeySetSource: Sendable {

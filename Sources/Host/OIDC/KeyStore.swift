@@ -1,4 +1,4 @@
-internal import Telemetry
+internal import MartletTelemetry
 
 /// The issuer's current keys; a failed load keeps the previous ones.
 actor KeyStore {

@@ -1,10 +1,10 @@
 internal import FoundationEssentials
 internal import JWTKit
+public import MartletNodeSettings
+public import MartletSessions
 public import NIOSSL
-public import NodeSettings
-public import Sessions
 internal import Synchronization
-public import Telemetry
+public import MartletTelemetry
 
 /// Verifies the JWTs of one OpenID Connect provider against its published keys.
 public final class OIDCVerifier: TokenVerifier {

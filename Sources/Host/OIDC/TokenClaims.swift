@@ -1,7 +1,7 @@
 internal import FoundationEssentials
 internal import JWTKit
-internal import NodeSettings
-internal import Sessions
+internal import MartletNodeSettings
+internal import MartletSessions
 
 /// The header of a token, which is read before its signature has been checked.
 ///

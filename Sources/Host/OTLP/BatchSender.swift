@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Compression
 internal import Glibc
-internal import Sessions
-internal import Streams
-internal import Telemetry
-internal import TraceWire
+internal import MartletBytes
+internal import MartletCompression
+internal import MartletSessions
+internal import MartletStreams
+internal import MartletTelemetry
+internal import MartletTraceWire
 
 /// Encodes batches of spans and sends them one at a time, retrying as OTLP prescribes.
 struct BatchSender {

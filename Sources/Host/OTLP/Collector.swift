@@ -1,10 +1,10 @@
 internal import AsyncHTTPClient
-internal import Bytes
+internal import MartletBytes
+internal import MartletTraceWire
+internal import MartletTransport
 internal import NIOCore
 internal import NIOHTTP1
 internal import NIOSSL
-internal import TraceWire
-internal import Transport
 
 /// The outcome of one request to the collector; a reason contains nothing that the collector sent.
 enum ExportOutcome: Sendable, Equatable {

@@ -1,8 +1,8 @@
+public import MartletSessions
 public import NIOSSL
-public import Sessions
 internal import Synchronization
-public import Telemetry
-internal import TraceWire
+public import MartletTelemetry
+internal import MartletTraceWire
 
 /// Sends a node's spans to a collector from a task of its own.
 ///

@@ -1,6 +1,6 @@
 internal import FoundationEssentials
-public import Sessions
-internal import TraceWire
+public import MartletSessions
+internal import MartletTraceWire
 
 /// The tracing settings in a process's `OTEL_*` variables.
 ///

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 extension ObjectStore {
     /// Passes the object, or `range` of it, to `body` in order and in bounded memory.

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// A flat namespace of immutable objects: a local directory, or a prefix of an S3 bucket.
 ///

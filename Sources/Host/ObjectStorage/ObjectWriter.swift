@@ -1,5 +1,5 @@
-public import Bytes
-internal import Digests
+public import MartletBytes
+internal import MartletDigests
 
 /// What `ObjectStore.upload` wrote.
 public struct UploadedObject: Sendable, Equatable {

@@ -1,5 +1,5 @@
-internal import Model
-internal import Replication
+internal import MartletModel
+internal import MartletReplication
 
 /// Compacts a shard's partitions one after the other, because a key map takes memory and disk time.
 ///

@@ -1,4 +1,4 @@
-internal import ControlPlane
+internal import MartletControlPlane
 
 /// Tracks how many more records fit on a disk before they would take the space reserved for other data.
 ///

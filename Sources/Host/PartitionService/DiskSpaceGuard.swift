@@ -1,10 +1,10 @@
-internal import Bytes
-internal import ControlPlane
-public import Model
-internal import RaftCore
-internal import Replication
-internal import Segments
-internal import Streams
+internal import MartletBytes
+internal import MartletControlPlane
+public import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
+internal import MartletSegments
+internal import MartletStreams
 
 /// Applies the node's `DiskReserve` to a shard's groups; docs/operations/disk-full.md describes the policy.
 ///

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Model
-internal import RaftCore
-internal import Replication
-internal import Streams
+internal import MartletBytes
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
+internal import MartletStreams
 
 /// Keeps a new producer's second batch from reaching the log before its first (KAFKA-15591, ADR 20).
 ///

@@ -1,5 +1,5 @@
-public import ControlPlane
-public import Model
+public import MartletControlPlane
+public import MartletModel
 internal import Synchronization
 
 /// The budgets that all shards of a node share: record memory, disk space and snapshot bandwidth.

@@ -1,6 +1,6 @@
-public import Bytes
-public import Replication
-internal import Streams
+public import MartletBytes
+public import MartletReplication
+internal import MartletStreams
 
 extension CommandKind {
     /// A record batch, as its producer sent it.

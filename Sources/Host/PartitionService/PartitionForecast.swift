@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Model
-internal import RaftCore
-internal import Replication
-internal import Streams
+internal import MartletBytes
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
+internal import MartletStreams
 
 /// What a partition will be once the entries that are under way are committed.
 ///

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import ControlPlane
-internal import Model
-internal import RaftCore
-internal import Replication
-internal import Segments
-internal import Streams
+internal import MartletBytes
+internal import MartletControlPlane
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
+internal import MartletSegments
+internal import MartletStreams
 
 /// A partition's state on this node.
 final class PartitionMachine: BulkStateMachine {

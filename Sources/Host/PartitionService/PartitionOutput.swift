@@ -1,8 +1,8 @@
-public import Model
-public import RaftCore
-public import Replication
-public import Segments
-public import Streams
+public import MartletModel
+public import MartletRaftCore
+public import MartletReplication
+public import MartletSegments
+public import MartletStreams
 
 /// Collects the effects of a shard's partitions.
 ///

@@ -1,8 +1,8 @@
-public import Bytes
-public import Model
-public import Replication
-public import Segments
-public import Streams
+public import MartletBytes
+public import MartletModel
+public import MartletReplication
+public import MartletSegments
+public import MartletStreams
 
 /// A partition's state as a value, for snapshots and flushes.
 public struct PartitionReplica: MachineSnapshot {

@@ -1,6 +1,6 @@
-internal import Model
-internal import Segments
-internal import Streams
+internal import MartletModel
+internal import MartletSegments
+internal import MartletStreams
 
 /// A replica's local knowledge of the age of its records, from which a leader decides what to delete.
 struct PartitionRetention {

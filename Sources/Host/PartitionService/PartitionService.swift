@@ -1,11 +1,11 @@
-internal import Bytes
-public import ControlPlane
-internal import Environment
-public import Model
-public import RaftCore
-public import Replication
-public import Segments
-public import Streams
+internal import MartletBytes
+public import MartletControlPlane
+internal import MartletEnvironment
+public import MartletModel
+public import MartletRaftCore
+public import MartletReplication
+public import MartletSegments
+public import MartletStreams
 
 public struct PartitionSettings: Sendable {
     /// The memory for the records of all partitions of the node.

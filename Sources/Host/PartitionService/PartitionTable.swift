@@ -1,5 +1,5 @@
-internal import Model
-internal import Replication
+internal import MartletModel
+internal import MartletReplication
 
 /// Finds the partitions among a shard's replicas.
 final class PartitionTable {

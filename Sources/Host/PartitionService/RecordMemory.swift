@@ -1,8 +1,8 @@
-internal import ControlPlane
-internal import Model
-internal import RaftCore
-internal import Replication
-internal import Streams
+internal import MartletControlPlane
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
+internal import MartletStreams
 
 /// Keeps the records in memory within the budget that all partitions of a node share.
 ///

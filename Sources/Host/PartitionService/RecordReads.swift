@@ -1,9 +1,9 @@
-public import Bytes
-public import Environment
-public import Model
-public import Replication
-public import Segments
-public import Streams
+public import MartletBytes
+public import MartletEnvironment
+public import MartletModel
+public import MartletReplication
+public import MartletSegments
+public import MartletStreams
 
 // Records that are in segments only. A shard never waits for a disk, so whoever needs them asks it for
 // a `RecordRead`; the driver runs that beside the shard, and the waiter hears what was found.

@@ -1,4 +1,4 @@
-public import RaftCore
+public import MartletRaftCore
 
 /// A machine that keeps most of its data in files of its own, which its snapshots only name.
 ///

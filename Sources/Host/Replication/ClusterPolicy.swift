@@ -1,6 +1,6 @@
-public import Bytes
-public import Model
-public import RaftCore
+public import MartletBytes
+public import MartletModel
+public import MartletRaftCore
 
 /// What the engine needs to know about the cluster, and what it reports about its replicas.
 public protocol ClusterPolicy: AnyObject {

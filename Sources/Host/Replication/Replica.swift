@@ -1,5 +1,5 @@
-public import Model
-public import RaftCore
+public import MartletModel
+public import MartletRaftCore
 
 /// One Raft group's replica on this shard: its Raft state, its state machine and its pending requests.
 public final class Replica {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A shard's replicas, and which of them need a step or ticks.
 ///

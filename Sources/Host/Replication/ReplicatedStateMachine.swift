@@ -1,6 +1,6 @@
-public import Bytes
-public import Model
-public import RaftCore
+public import MartletBytes
+public import MartletModel
+public import MartletRaftCore
 
 /// The state that a Raft group's log drives, on one replica.
 ///

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// The state that all components of one shard's engine share: identity, time, replicas and output.
 public final class ReplicationContext {

@@ -1,7 +1,7 @@
-internal import Bytes
-public import Model
-public import PeerWire
-public import RaftCore
+internal import MartletBytes
+public import MartletModel
+public import MartletPeerWire
+public import MartletRaftCore
 
 /// Replicates all Raft groups of one shard, whatever their state machines are.
 ///

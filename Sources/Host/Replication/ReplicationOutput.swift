@@ -1,7 +1,7 @@
-public import Bytes
-public import Journal
-public import Model
-public import RaftCore
+public import MartletBytes
+public import MartletJournal
+public import MartletModel
+public import MartletRaftCore
 
 /// Collects the engine's effects, which the shard's driver carries out after the turn.
 ///

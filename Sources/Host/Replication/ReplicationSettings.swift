@@ -1,5 +1,5 @@
-public import Bytes
-public import RaftCore
+public import MartletBytes
+public import MartletRaftCore
 
 /// The engine's timing and thresholds.
 public struct ReplicationSettings: Sendable {

@@ -1,12 +1,12 @@
 internal import AsyncHTTPClient
-internal import Bytes
+internal import MartletBytes
+internal import MartletObjectStorage
+internal import MartletTransport
+internal import MartletXML
 internal import NIOCore
 internal import NIOHTTP1
 internal import NIOSSL
-internal import ObjectStorage
 internal import Synchronization
-internal import Transport
-internal import XML
 
 struct HTTPResponse: Sendable {
     var status: Int

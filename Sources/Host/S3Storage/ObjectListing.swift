@@ -1,6 +1,6 @@
 internal import FoundationEssentials
-internal import ObjectStorage
-internal import XML
+internal import MartletObjectStorage
+internal import MartletXML
 
 /// A ListObjectsV2 response.
 struct ObjectListing {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Digests
 internal import FoundationEssentials
-internal import ObjectStorage
+internal import MartletBytes
+internal import MartletDigests
+internal import MartletObjectStorage
 
 /// Signs S3 requests with AWS Signature Version 4, in the Authorization header.
 struct RequestSigner {

@@ -1,9 +1,9 @@
-internal import Bytes
 internal import Crypto
 internal import FoundationEssentials
+internal import MartletBytes
+internal import MartletObjectStorage
+internal import MartletXML
 internal import NIOHTTP1
-internal import ObjectStorage
-internal import XML
 
 /// One S3 API call.
 struct S3Request {

@@ -1,5 +1,5 @@
-internal import NodeSettings
-internal import ObjectStorage
+internal import MartletNodeSettings
+internal import MartletObjectStorage
 
 /// A bucket's settings, completed from the `AWS_*` variables and AWS's defaults.
 struct S3Configuration: Sendable {

@@ -1,9 +1,9 @@
-public import Bytes
+public import MartletBytes
 internal import FoundationEssentials
 internal import NIOHTTP1
+public import MartletNodeSettings
+public import MartletObjectStorage
 public import NIOSSL
-public import NodeSettings
-public import ObjectStorage
 
 /// An `ObjectStore` below a prefix of a bucket on Amazon S3 or a compatible server.
 public struct S3Store: ObjectStore {

@@ -1,8 +1,8 @@
-internal import Bytes
+internal import MartletBytes
+internal import MartletObjectStorage
+internal import MartletXML
 internal import NIOHTTP1
-internal import ObjectStorage
 internal import Synchronization
-internal import XML
 
 /// An S3 multipart upload.
 final class S3Upload: MultipartUpload {

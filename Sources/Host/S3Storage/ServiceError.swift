@@ -1,6 +1,6 @@
+internal import MartletObjectStorage
+internal import MartletXML
 internal import NIOHTTP1
-internal import ObjectStorage
-internal import XML
 
 /// An error response from S3 or STS.
 struct ServiceError {

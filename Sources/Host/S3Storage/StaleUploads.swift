@@ -1,7 +1,7 @@
 internal import FoundationEssentials
+internal import MartletObjectStorage
+internal import MartletXML
 internal import NIOHTTP1
-internal import ObjectStorage
-internal import XML
 
 /// Finds and aborts the multipart uploads that began before a cutoff.
 struct StaleUploads {

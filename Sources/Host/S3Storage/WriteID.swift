@@ -1,5 +1,5 @@
+internal import MartletObjectStorage
 internal import NIOHTTP1
-internal import ObjectStorage
 
 /// A random value in an object's metadata, by which a write recognizes its own result.
 ///

@@ -1,5 +1,5 @@
 internal import FoundationEssentials
-internal import XML
+internal import MartletXML
 
 extension XMLTree {
     /// The element's text as an ISO 8601 time, with or without fractional seconds.

@@ -1,5 +1,5 @@
-internal import Environment
-public import Model
+internal import MartletEnvironment
+public import MartletModel
 
 /// What a partition's segments are called, below the data directory.
 public struct SegmentFiles: Sendable, Equatable {

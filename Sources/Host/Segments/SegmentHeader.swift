@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// The first bytes of a segment's file.
 struct SegmentHeader: Equatable {

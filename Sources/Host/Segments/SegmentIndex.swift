@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletModel
+internal import MartletStreams
 
 /// Where in a segment its batches lie, block by block: offsets, times and checksums.
 ///

@@ -1,7 +1,7 @@
-public import Bytes
-public import Environment
-public import Model
-internal import Streams
+public import MartletBytes
+public import MartletEnvironment
+public import MartletModel
+internal import MartletStreams
 
 /// Takes a partition's segments from a peer, byte for byte, and only those that this disk lacks.
 ///

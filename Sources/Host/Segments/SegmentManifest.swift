@@ -1,6 +1,6 @@
-public import Bytes
-public import Model
-public import Streams
+public import MartletBytes
+public import MartletModel
+public import MartletStreams
 
 /// One segment as far as it is known to be on disk.
 public struct SegmentState: Sendable, Equatable {

@@ -1,7 +1,7 @@
-public import Bytes
-public import Environment
-public import Model
-public import Streams
+public import MartletBytes
+public import MartletEnvironment
+public import MartletModel
+public import MartletStreams
 
 /// Whole batches in a segment's file, to be sent as they lie there.
 public struct SegmentRange: Sendable, Equatable {

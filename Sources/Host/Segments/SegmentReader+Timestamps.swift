@@ -1,7 +1,7 @@
-internal import Compression
-public import Environment
-public import Model
-public import Streams
+internal import MartletCompression
+public import MartletEnvironment
+public import MartletModel
+public import MartletStreams
 
 // Manifests and indexes hold the largest `maxTimestamp` of the batch headers, so they miss batches that
 // were stored with that field unset. Lookups therefore also read the places where such batches can match

@@ -1,7 +1,7 @@
-internal import Bytes
-public import Environment
-public import Model
-internal import Streams
+internal import MartletBytes
+public import MartletEnvironment
+public import MartletModel
+internal import MartletStreams
 
 /// Reads batches where a manifest says that they lie; for one thread.
 ///

@@ -1,6 +1,6 @@
-public import Environment
-public import Model
-public import Streams
+public import MartletEnvironment
+public import MartletModel
+public import MartletStreams
 
 /// Part of one segment file, divided by a topic's roll policy from the batch headers in it.
 public struct SegmentScan: Sendable, Equatable {

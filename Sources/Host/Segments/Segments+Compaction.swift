@@ -1,7 +1,7 @@
-internal import Compression
-public import Environment
-internal import Model
-public import Streams
+internal import MartletCompression
+public import MartletEnvironment
+internal import MartletModel
+public import MartletStreams
 
 extension Segments {
     /// Writes a piece of the segments anew in which records are to stay no more; what the next snapshot

@@ -1,6 +1,6 @@
-public import Environment
-internal import Model
-public import Streams
+public import MartletEnvironment
+internal import MartletModel
+public import MartletStreams
 
 extension Segments {
     /// Writes what a partition has in memory and the segments have not, and makes it durable.

@@ -1,6 +1,6 @@
-internal import Bytes
-public import Environment
-public import Model
+internal import MartletBytes
+public import MartletEnvironment
+public import MartletModel
 
 extension Segments {
     /// Opens what a snapshot says of the segments; without one, `SegmentManifest()`.

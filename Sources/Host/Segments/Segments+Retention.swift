@@ -1,5 +1,5 @@
-public import Environment
-public import Model
+public import MartletEnvironment
+public import MartletModel
 
 extension Segments {
     /// Takes the segments that end at or before `offset` out of the manifest.

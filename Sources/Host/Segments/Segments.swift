@@ -1,7 +1,7 @@
-internal import Bytes
-public import Environment
-public import Model
-public import Streams
+internal import MartletBytes
+public import MartletEnvironment
+public import MartletModel
+public import MartletStreams
 
 // Segments: the part of a partition that is not in memory.
 //

@@ -1,5 +1,5 @@
-public import Controller
-public import Model
+public import MartletController
+public import MartletModel
 
 /// The protocol-independent attributes of a request, which travel with it to the owning shard.
 public struct RequestContext: Sendable, Equatable {

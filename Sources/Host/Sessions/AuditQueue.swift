@@ -1,4 +1,4 @@
-public import Controller
+public import MartletController
 internal import Synchronization
 
 /// An administrative change or a denial; no field may contain a secret or user data.

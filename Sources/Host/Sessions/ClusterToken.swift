@@ -1,8 +1,8 @@
-public import Bytes
-public import Controller
-internal import Credentials
-internal import Digests
-internal import Model
+public import MartletBytes
+public import MartletController
+internal import MartletCredentials
+internal import MartletDigests
+internal import MartletModel
 
 /// The token of a cluster user that has logged in with its password.
 ///

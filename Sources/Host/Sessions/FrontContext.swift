@@ -1,7 +1,7 @@
-public import Environment
-public import Groups
-public import Model
-public import Telemetry
+public import MartletEnvironment
+public import MartletGroups
+public import MartletModel
+public import MartletTelemetry
 
 /// Everything that a front gets from the node that hosts it.
 public struct FrontContext {

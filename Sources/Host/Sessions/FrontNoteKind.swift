@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// The first byte of a peer note that belongs to a front other than Kafka's.
 ///

@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 internal import Synchronization
 
 /// Limits the failed logins per second for each user and client address, across all shards of a node.

@@ -1,5 +1,5 @@
-internal import Bytes
-public import Environment
+internal import MartletBytes
+public import MartletEnvironment
 internal import Glibc
 
 /// A ``SessionChannel`` without a socket, for tunnels, tests and the simulator.

@@ -1,6 +1,6 @@
-public import Groups
-public import Model
-public import Telemetry
+public import MartletGroups
+public import MartletModel
+public import MartletTelemetry
 
 /// One client protocol on one shard: its sessions, and the requests that it runs on the shard's groups.
 ///

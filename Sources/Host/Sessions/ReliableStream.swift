@@ -1,6 +1,6 @@
-public import Bytes
+public import MartletBytes
 internal import DequeModule
-public import Model
+public import MartletModel
 
 /// One end of a two-way message stream over notes that may be lost, duplicated or reordered.
 ///

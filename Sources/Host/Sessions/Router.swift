@@ -1,5 +1,5 @@
-public import Environment
-public import Model
+public import MartletEnvironment
+public import MartletModel
 
 /// Runs closures on the instances of one front type, wherever their shards are.
 ///

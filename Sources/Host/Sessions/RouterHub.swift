@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A batch of closures for the front of one type on one shard.
 public struct FrontWork: Sendable {

@@ -1,5 +1,5 @@
-public import Bytes
-public import Environment
+public import MartletBytes
+public import MartletEnvironment
 
 /// The byte stream beneath a ``ProtocolSession``: a socket in production, memory in tests.
 ///

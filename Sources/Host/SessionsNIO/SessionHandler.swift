@@ -1,8 +1,8 @@
-internal import Bytes
-public import Environment
+internal import MartletBytes
+public import MartletEnvironment
+public import MartletSessions
 public import NIOCore
-public import Sessions
-internal import Transport
+internal import MartletTransport
 
 /// Runs a `ProtocolSession` on a NIO channel; it is the last handler of the pipeline.
 ///

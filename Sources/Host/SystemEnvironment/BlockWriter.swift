@@ -1,6 +1,6 @@
-internal import Bytes
-internal import CPosix
 internal import Glibc
+internal import MartletBytes
+internal import MartletCPosix
 
 /// Writes a log's file in whole blocks, and long pieces past the system's cache (ADR 21).
 ///

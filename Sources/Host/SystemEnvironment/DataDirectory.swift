@@ -1,6 +1,6 @@
-internal import CPosix
 internal import Glibc
-public import Model
+internal import MartletCPosix
+public import MartletModel
 internal import Synchronization
 
 /// A node's data directory: locked, and known to be this node's.

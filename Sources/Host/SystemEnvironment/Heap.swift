@@ -1,4 +1,4 @@
-internal import CPosix
+internal import MartletCPosix
 
 /// The memory that the process has from the system.
 public enum Heap {

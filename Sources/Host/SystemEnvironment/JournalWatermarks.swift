@@ -1,7 +1,7 @@
-internal import Bytes
-internal import CPosix
 internal import Glibc
-public import Model
+internal import MartletBytes
+internal import MartletCPosix
+public import MartletModel
 internal import Synchronization
 
 /// The file `watermarks`: for each shard, a batch number that its journal is known to have made durable.

@@ -1,5 +1,5 @@
-internal import CPosix
 internal import Glibc
+internal import MartletCPosix
 
 /// The exclusive right to replace a data directory's keyring.
 ///

@@ -1,6 +1,6 @@
-internal import CPosix
 internal import Glibc
-public import Model
+internal import MartletCPosix
+public import MartletModel
 
 /// A data directory that is filled before a node starts on it.
 ///

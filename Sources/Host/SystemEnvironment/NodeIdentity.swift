@@ -1,5 +1,5 @@
 internal import FoundationEssentials
-internal import Model
+internal import MartletModel
 
 /// What `node.json` says: a flat object of strings and whole numbers, and nothing else.
 struct NodeIdentity: Equatable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What `node.json` records of a node's place in its cluster.
 ///

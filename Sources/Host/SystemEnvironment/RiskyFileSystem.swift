@@ -1,5 +1,5 @@
-internal import CPosix
 internal import Glibc
+internal import MartletCPosix
 
 /// A kind of file system on which a node runs, but cannot promise to keep acknowledged writes.
 public enum RiskyFileSystem: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import CPosix
+internal import MartletCPosix
 
 /// The system's scheduler, as far as a thread may ask it for something.
 public enum Scheduler {

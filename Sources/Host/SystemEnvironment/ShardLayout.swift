@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// The history of a data directory's shard count, which determines where each group is stored.
 ///

@@ -1,4 +1,4 @@
-internal import CPosix
+internal import MartletCPosix
 
 /// Decides whether `syncfs` can replace an `fsync` of each file without hiding write errors.
 ///

@@ -1,6 +1,6 @@
-public import Environment
+public import MartletEnvironment
 internal import Glibc
-public import Model
+public import MartletModel
 
 /// The kernel's monotonic clock.
 public final class SystemClock: Clock, Sendable {

@@ -1,6 +1,6 @@
-public import Bytes
-internal import CPosix
-public import Environment
+public import MartletBytes
+internal import MartletCPosix
+public import MartletEnvironment
 internal import Glibc
 internal import Synchronization
 

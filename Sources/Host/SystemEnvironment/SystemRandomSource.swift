@@ -1,4 +1,4 @@
-public import Environment
+public import MartletEnvironment
 
 /// The kernel's randomness.
 public final class SystemRandomSource: RandomSource, Sendable {

@@ -1,5 +1,5 @@
-internal import CPosix
 internal import Glibc
+internal import MartletCPosix
 
 /// A thread of the system, for what may block or take long.
 struct SystemThread: Sendable {

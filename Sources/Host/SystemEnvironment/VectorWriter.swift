@@ -1,5 +1,5 @@
-internal import Bytes
 internal import Glibc
+internal import MartletBytes
 
 /// Writes many slices with few calls: `pwritev` in portions, going on after short writes.
 struct VectorWriter {

@@ -1,4 +1,4 @@
-public import Environment
+public import MartletEnvironment
 internal import Synchronization
 
 /// A few threads of low priority that share one bounded queue of jobs.

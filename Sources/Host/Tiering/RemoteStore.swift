@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// The object store as shards use it: a request is an effect, and its result a later input.
 ///

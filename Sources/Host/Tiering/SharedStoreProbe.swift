@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// Finds out whether the cluster's nodes all use the same store.
 ///

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
-internal import Environment
-public import Groups
-public import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletController
+internal import MartletEnvironment
+public import MartletGroups
+public import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// What tiering needs from the front that hosts it.
 public protocol TieringHost: AnyObject {

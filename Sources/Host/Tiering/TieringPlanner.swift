@@ -1,6 +1,6 @@
-internal import Model
-internal import Segments
-internal import Streams
+internal import MartletModel
+internal import MartletSegments
+internal import MartletStreams
 
 /// The records of a partition that have not been uploaded.
 struct Backlog: Equatable {

@@ -1,11 +1,11 @@
-internal import Controller
-internal import Environment
-public import Groups
-public import Model
-internal import Segments
-public import Sessions
-internal import Streams
-public import Telemetry
+internal import MartletController
+internal import MartletEnvironment
+public import MartletGroups
+public import MartletModel
+internal import MartletSegments
+public import MartletSessions
+internal import MartletStreams
+public import MartletTelemetry
 
 /// Tiered storage on one shard: it runs the jobs of the partitions that the shard leads, and serves
 /// reads of records that are only in the object store.

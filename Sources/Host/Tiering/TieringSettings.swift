@@ -1,4 +1,4 @@
-public import Streams
+public import MartletStreams
 
 /// A node's object store and its limits for tiering.
 public struct TieringSettings: Sendable {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 internal import NIOCore
 
 // What `FrameAssembler` takes apart at the other end.

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 internal import NIOCore
 internal import NIOSSL
 

@@ -1,5 +1,5 @@
-internal import Bytes
 internal import DequeModule
+internal import MartletBytes
 
 /// Frames that wait for one peer, bounded; filled by any thread, emptied by the link's loop.
 struct FrameQueue {

@@ -1,10 +1,10 @@
-internal import Bytes
-public import Model
+internal import MartletBytes
+public import MartletModel
 public import NIOCore
 internal import NIOPosix
 internal import NIOSSL
-public import PeerWire
-internal import Sockets
+public import MartletPeerWire
+internal import MartletSockets
 
 /// Asks a node's peer port for the cluster's ID and members, on behalf of a node that is joining.
 public enum MemberQuery {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 internal import NIOCore
 
 /// A peer, and where it listens.

@@ -1,6 +1,6 @@
-internal import Bytes
+internal import MartletBytes
+internal import MartletPeerWire
 internal import NIOCore
-internal import PeerWire
 
 /// The dialled connection's handler: says hello, checks the answer, then pings.
 ///

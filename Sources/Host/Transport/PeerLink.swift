@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
+internal import MartletPeerWire
+internal import MartletSockets
 internal import NIOCore
 internal import NIOPosix
 internal import NIOSSL
-internal import PeerWire
-internal import Sockets
 internal import Synchronization
 
 /// The dialling side: keeps a connection to one peer and sends this node's frames on it.

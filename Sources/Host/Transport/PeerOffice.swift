@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
+internal import MartletPeerWire
 internal import NIOCore
-internal import PeerWire
 internal import Synchronization
 
 /// What all accepted connections of a transport share.

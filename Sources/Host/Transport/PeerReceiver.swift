@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
+internal import MartletPeerWire
 internal import NIOCore
 internal import NIOSSL
-internal import PeerWire
 
 /// The accepted connection's handler: answers a hello, delivers frames, answers pings.
 final class PeerReceiver: ChannelInboundHandler {

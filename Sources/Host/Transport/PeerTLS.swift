@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 public import NIOSSL
 internal import Synchronization
 

@@ -1,10 +1,10 @@
-public import Bytes
-public import Environment
-public import Model
+public import MartletBytes
+public import MartletEnvironment
+public import MartletModel
 public import NIOCore
 internal import NIOPosix
 internal import NIOSSL
-public import PeerWire
+public import MartletPeerWire
 internal import Synchronization
 
 /// Connections between nodes.

@@ -1,6 +1,6 @@
-public import Model
+public import MartletModel
+public import MartletPeerWire
 public import NIOCore
-public import PeerWire
 
 /// A node's identity, listen address and initial peers.
 public struct PeerTransportSettings: Sendable {

@@ -1,6 +1,6 @@
 public import NIOCore
 public import NIOPosix
-internal import Sockets
+internal import MartletSockets
 
 extension ServerBootstrap {
     /// Listens for connections whose answers leave at once, and of which as much is read at a time as has

@@ -1,5 +1,5 @@
-internal import Bytes
 internal import Glibc
+internal import MartletBytes
 public import NIOSSL
 
 /// The certificate rules shared by listeners, peer connections and the CLI; they follow Go's, as etcd does.

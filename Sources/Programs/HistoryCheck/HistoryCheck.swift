@@ -1,6 +1,6 @@
 internal import ArgumentParser
-internal import Checkers
 internal import Glibc
+internal import MartletCheckers
 
 /// Judges what clients of real processes saw, by the checkers of the simulation.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
 internal import Glibc
+internal import MartletBytes
 
 /// Reads files of records, a line each.
 struct HistoryFile {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Checkers
-internal import EtcdWire
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
 
 // A call of etcd's API, as the checkers want it.
 extension Record {

@@ -1,5 +1,5 @@
-internal import Bytes
 internal import FoundationEssentials
+internal import MartletBytes
 
 /// One line of a history, as the rig writes it.
 ///

@@ -1,4 +1,4 @@
-internal import Checkers
+internal import MartletCheckers
 
 /// Whether the checker can fail: a sound history passes, the same with one answer's time moved not.
 enum SelfTest {

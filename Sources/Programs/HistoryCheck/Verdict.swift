@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Checkers
+internal import MartletBytes
+internal import MartletCheckers
 
 /// What the checkers say of one workload.
 struct Verdict {

@@ -1,5 +1,5 @@
 import ArgumentParser
-import NodeSettings
+import MartletNodeSettings
 
 #if canImport(Glibc)
 import Glibc

@@ -1,5 +1,5 @@
 internal import Glibc
-internal import Simulation
+internal import MartletSimulation
 
 extension Campaign {
     /// Prints a line `seed hash` for each seed, one after the other: `make audit` compares what

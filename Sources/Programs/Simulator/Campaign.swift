@@ -1,5 +1,5 @@
 internal import Glibc
-internal import Simulation
+internal import MartletSimulation
 
 /// A number of seeds, as many at once as there are processors.
 struct Campaign: Sendable {

@@ -1,5 +1,5 @@
-import Controller
-import Model
+import MartletController
+import MartletModel
 
 /// Measures the planner's time, and the size and evenness of its plans, at the cluster's partition limit.
 struct PlannerBenchmark {

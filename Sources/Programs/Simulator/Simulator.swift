@@ -1,5 +1,5 @@
 internal import ArgumentParser
-internal import Simulation
+internal import MartletSimulation
 
 /// Runs seeds of the cluster simulation, and says which failed.
 ///

@@ -1,4 +1,4 @@
-internal import Simulation
+internal import MartletSimulation
 
 /// What the runs of a campaign add up to.
 struct Tally {

@@ -1,4 +1,4 @@
-internal import KeyspaceModel
+internal import MartletKeyspaceModel
 
 /// Who may do what: nobody is served who may not, and nobody is refused who may.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 /// Numbers that follow from a seed (splitmix64).
 public struct SeededNumbers: RandomNumberGenerator {

@@ -1,4 +1,4 @@
-internal import KeyspaceModel
+internal import MartletKeyspaceModel
 
 /// What is compacted stays compacted, and nothing else is said to be.
 struct CompactionChecker {

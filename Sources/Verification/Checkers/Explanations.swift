@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 /// Who made the revisions that no answer claims: a call without an answer, or a lease that ended.
 ///

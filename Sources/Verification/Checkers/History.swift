@@ -1,4 +1,4 @@
-public import KeyspaceModel
+public import MartletKeyspaceModel
 
 /// All that clients did, and the revisions that came of it.
 public struct History: Sendable {

@@ -1,4 +1,4 @@
-internal import KeyspaceModel
+internal import MartletKeyspaceModel
 
 /// Strict serializability of a keyspace, with its revisions as witness, in O(n log n).
 ///

@@ -1,4 +1,4 @@
-internal import KeyspaceModel
+internal import MartletKeyspaceModel
 
 /// Leases end in time: never early, never twice, never halfway.
 ///

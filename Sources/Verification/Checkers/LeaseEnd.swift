@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 /// A revision that deleted all keys of some leases, as their expiry or revocation does.
 public struct LeaseEnd: Sendable, Equatable {

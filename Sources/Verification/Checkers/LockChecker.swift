@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 /// Locks as etcd's recipe has them, and what they guard: no stale holder's write is accepted.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-public import KeyspaceModel
+internal import MartletBytes
+public import MartletKeyspaceModel
 
 // Requests, answers and events in few words, for violations and for the simulator's story.
 

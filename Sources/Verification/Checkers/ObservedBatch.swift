@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A batch of a partition's log, as whoever looks at a replica sees it.
 public struct ObservedBatch: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// The terms of a replica's log, from behind a snapshot to its end.
 struct ObservedLog: Sendable, Equatable {

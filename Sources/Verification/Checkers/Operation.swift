@@ -1,4 +1,4 @@
-public import KeyspaceModel
+public import MartletKeyspaceModel
 
 /// One call of a client, from invocation to answer.
 public struct Operation: Sendable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// How far a partition may have been compacted by now, as those say who asked for it.
 public struct CompactionBounds: Sendable, Equatable {

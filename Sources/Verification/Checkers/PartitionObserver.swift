@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Sees one partition's log through all of its replicas, and what clients are told of it.
 ///

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // Disks that lose what they had. A replica that has lost something has no voice until it has all back
 // that it may have promised by it.

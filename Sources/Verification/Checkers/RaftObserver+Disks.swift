@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // What replicas hand to their journals, what is on their disks, and what they read back.
 extension RaftObserver {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Who votes, who did before a change that is not concluded, and who only learns.
 public struct ObservedConfiguration: Sendable, Equatable {

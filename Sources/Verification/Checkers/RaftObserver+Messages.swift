@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // What replicas promise each other must be on their disks by then (§5.1, thesis §3.8).
 extension RaftObserver {

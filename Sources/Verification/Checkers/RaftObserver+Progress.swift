@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // Who leads, and what is applied.
 extension RaftObserver {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Sees all replicas at once and throws when Raft's safety is broken (thesis §3.6.3, figure 3.2).
 ///

@@ -1,4 +1,4 @@
-internal import KeyspaceModel
+internal import MartletKeyspaceModel
 
 /// What each operation must have seen, by when it was called: strictness's half of the check.
 ///

@@ -1,5 +1,5 @@
-public import Bytes
-public import KeyspaceModel
+public import MartletBytes
+public import MartletKeyspaceModel
 
 /// A keyspace as simple as it can be: sorted keys, no history, no leases of its own.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 /// Keys in order, in chunks: a change moves one chunk, and so does a change of a copy.
 struct SortedKeyValues: Sendable {

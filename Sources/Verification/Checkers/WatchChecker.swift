@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 /// Holds each watcher against the keyspace's history: ordered, complete, atomic, and right.
 ///

@@ -1,5 +1,5 @@
-public import Bytes
-public import KeyspaceModel
+public import MartletBytes
+public import MartletKeyspaceModel
 
 /// All that one watcher asked and heard, over its resumptions.
 public struct WatchHistory: Sendable {

@@ -1,4 +1,4 @@
-internal import Checkers
+internal import MartletCheckers
 
 /// Runs a whole cluster on one thread, from one seed.
 ///

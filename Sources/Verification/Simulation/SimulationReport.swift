@@ -1,4 +1,4 @@
-public import Checkers
+public import MartletCheckers
 
 /// What came of one seed.
 public struct SimulationReport: Sendable {

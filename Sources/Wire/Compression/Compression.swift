@@ -1,5 +1,5 @@
-public import Bytes
-public import Streams
+public import MartletBytes
+public import MartletRecords
 
 // Compression: what Kafka's clients compress records with, for whoever must look into a batch.
 //

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Streams
+internal import MartletBytes
+internal import MartletRecords
 
 /// What one step of a decoder has done.
 enum DecoderStep {

@@ -1,5 +1,5 @@
-internal import Bytes
-public import Streams
+internal import MartletBytes
+public import MartletRecords
 
 extension Limits {
     /// Decompressed bytes after which no further batch of one import write is validated.

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import CCodecs
-internal import Streams
+internal import MartletBytes
+internal import MartletCCodecs
+internal import MartletRecords
 
 /// The LZ4 frame format, by liblz4.
 enum LZ4 {

@@ -1,5 +1,5 @@
-internal import Bytes
-public import Streams
+internal import MartletBytes
+public import MartletRecords
 
 extension RecordBatch {
     /// Whether `normalized` runs a codec, which is too slow for an event loop.

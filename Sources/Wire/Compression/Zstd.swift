@@ -1,6 +1,6 @@
-internal import Bytes
-internal import CCodecs
-internal import Streams
+internal import MartletBytes
+internal import MartletCCodecs
+internal import MartletRecords
 
 /// RFC 8878, by libzstd.
 enum Zstd {

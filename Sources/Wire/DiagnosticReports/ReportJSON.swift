@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 internal import FoundationEssentials
 
 /// The JSON form of reports, and of what is derived from them: field names are in snake case.

@@ -1,5 +1,5 @@
-public import Bytes
-public import KeyspaceModel
+public import MartletBytes
+public import MartletKeyspaceModel
 
 extension TxnRequest {
     /// Like `init(decoding:)`, but any transaction of up to `operations` operations decodes.

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 /// How many bytes a field takes, its tag included; nothing for a field with its default value.
 enum WireLength {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// One pass over a message's bytes; nested messages narrow its end for as long as they last.
 struct WireReader {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// The paths that a server knows, each with a number: its place in the list.
 ///

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// What a request begins with.
 public struct KafkaRequestHeader: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// Reads a message's fields, bounds checked; big-endian, as all of Kafka.
 ///

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// The identity of a topic, or of a log directory.
 public struct KafkaUUID: Hashable, Comparable, Sendable {

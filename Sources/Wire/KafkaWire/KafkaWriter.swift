@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// Writes frames, big-endian; one serves a connection for all its life.
 ///

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// Record batches as they lie in a request or go into a response.
 ///

@@ -1,7 +1,7 @@
-public import Bytes
-public import Keyspace
-public import KeyspaceModel
-internal import Model
+public import MartletBytes
+public import MartletKeyspace
+public import MartletKeyspaceModel
+internal import MartletModel
 
 /// The bytes of a keyspace's snapshot values.
 ///

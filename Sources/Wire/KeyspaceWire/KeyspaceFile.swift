@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 // A keyspace in a file of its own: what `Maintenance.Snapshot` streams, and `martlet snapshot
 // restore` reads.

@@ -1,9 +1,9 @@
-public import Bytes
-internal import Digests
-internal import EtcdWire
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+public import MartletBytes
+internal import MartletDigests
+internal import MartletEtcdWire
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Decodes a saved keyspace from pieces of any size, holding one of its chunks at a time.
 ///

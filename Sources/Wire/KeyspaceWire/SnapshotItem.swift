@@ -1,4 +1,4 @@
-public import KeyspaceModel
+public import MartletKeyspaceModel
 
 /// One part of a keyspace's snapshot, whether Martlet or etcd saved it.
 ///

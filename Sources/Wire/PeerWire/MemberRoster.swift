@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// The members that a node knows of: its answer to `PeerHello.memberQuery`.
 ///

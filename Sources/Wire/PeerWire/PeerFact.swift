@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Something about a connection between nodes that people may want to know.
 public enum PeerFact: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// What the writer and the reader of a frame agree on.
 ///

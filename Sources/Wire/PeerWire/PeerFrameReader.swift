@@ -1,6 +1,6 @@
-public import Bytes
-public import Model
-internal import RaftCore
+public import MartletBytes
+public import MartletModel
+internal import MartletRaftCore
 
 /// Reads a frame's items one by one.
 ///

@@ -1,6 +1,6 @@
-public import Bytes
-public import Model
-internal import RaftCore
+public import MartletBytes
+public import MartletModel
+internal import MartletRaftCore
 
 /// Gathers what one node has to say to another into a frame.
 ///

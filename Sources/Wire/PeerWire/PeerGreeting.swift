@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What a node says of itself, once for all its groups, and what it has heard of whom it says it to.
 public struct PeerGreeting: Sendable, Equatable {

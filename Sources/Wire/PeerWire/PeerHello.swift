@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// What each side of a connection between nodes says first: who it is, and whom it wants.
 ///

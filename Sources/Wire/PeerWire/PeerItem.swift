@@ -1,6 +1,6 @@
-public import Bytes
-public import Model
-public import RaftCore
+public import MartletBytes
+public import MartletModel
+public import MartletRaftCore
 
 /// One thing that a node says to another, mostly about one of its groups.
 ///

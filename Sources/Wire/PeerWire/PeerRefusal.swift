@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Why two nodes do not talk to each other.
 public enum PeerRefusal: Error, Sendable, Equatable {

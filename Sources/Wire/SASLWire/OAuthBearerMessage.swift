@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// The client's initial response in OAUTHBEARER (RFC 7628, section 3.1; KIP-255).
 ///

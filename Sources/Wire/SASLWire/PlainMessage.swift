@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// The one message of PLAIN (RFC 4616): for whom, who, and the password itself.
 public struct PlainMessage: Sendable, Equatable {

@@ -1,5 +1,5 @@
-public import Bytes
-public import Credentials
+public import MartletBytes
+public import MartletCredentials
 
 /// The client's side of SCRAM: says who it is, then shows that it knows the password.
 public struct SCRAMClient: Sendable {

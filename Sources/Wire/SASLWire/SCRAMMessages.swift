@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// SCRAM's messages are attributes with a letter each, `n=alice,r=…` (RFC 5802, section 7).
 enum SCRAMAttribute {

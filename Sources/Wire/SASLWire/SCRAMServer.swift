@@ -1,5 +1,5 @@
-public import Bytes
-public import Credentials
+public import MartletBytes
+public import MartletCredentials
 
 // SASLWire: what a client and a server say to each other until they know that both know a password.
 //

@@ -1,6 +1,6 @@
-public import Bytes
+public import MartletBytes
 internal import FoundationEssentials
-internal import Model
+internal import MartletModel
 
 /// OTLP's `ExportTraceServiceRequest` with the spans of one resource and one instrumentation scope.
 public struct ExportRequest: Sendable {

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 internal import FoundationEssentials
 
 /// The part of OTLP's `ExportTraceServiceResponse` that an exporter acts on.

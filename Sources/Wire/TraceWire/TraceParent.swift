@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// The value of a `traceparent` header (W3C Trace Context, section 3.2).
 public struct TraceParent: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A finished span.
 public struct TraceSpan: Sendable, Equatable {

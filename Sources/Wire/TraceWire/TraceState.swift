@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// The value of a `tracestate` header (W3C Trace Context, section 3.3), which spans carry unchanged.
 public struct TraceState: Sendable, Equatable {

@@ -1,5 +1,5 @@
-public import Bytes
-internal import CExpat
+public import MartletBytes
+internal import MartletCExpat
 
 /// An XML element with its text and children, parsed by Expat.
 ///

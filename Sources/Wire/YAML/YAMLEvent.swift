@@ -1,4 +1,4 @@
-internal import CYAML
+internal import MartletCYAML
 
 /// One of libyaml's parser events, copied out of C memory.
 struct YAMLEvent {

@@ -1,5 +1,5 @@
-import Bytes
-import FuzzTargets
+import MartletBytes
+import MartletFuzzTargets
 
 /// libFuzzer's main function, but for the name.
 @_extern(c, "LLVMFuzzerRunDriver")

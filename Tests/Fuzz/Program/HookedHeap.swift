@@ -1,4 +1,4 @@
-import FuzzTargets
+import MartletFuzzTargets
 
 @_extern(c, "__sanitizer_install_malloc_and_free_hooks")
 private func installHooks(

@@ -1,4 +1,4 @@
-import FuzzTargets
+import MartletFuzzTargets
 
 // The program Fuzz: one target in libFuzzer's hands.
 //

@@ -1,6 +1,6 @@
-import Bytes
 import Foundation
-import FuzzTargets
+import MartletBytes
+import MartletFuzzTargets
 import Testing
 
 /// Every input of the corpus through its target, without libFuzzer.

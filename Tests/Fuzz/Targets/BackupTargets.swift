@@ -1,9 +1,9 @@
-import Bytes
-import Controller
-import Model
+import MartletBytes
+import MartletController
+import MartletModel
 
-@testable import Backup
-@testable import CoordinatorService
+@testable import MartletBackup
+@testable import MartletCoordinatorService
 
 extension FuzzTarget {
     static let backupTargets: [FuzzTarget] = [

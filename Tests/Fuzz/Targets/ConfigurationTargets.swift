@@ -1,9 +1,9 @@
-import NodeSettings
-import Bytes
-import Controller
-import Model
+import MartletNodeSettings
+import MartletBytes
+import MartletController
+import MartletModel
 
-@testable import SystemEnvironment
+@testable import MartletSystemEnvironment
 
 /// What a person wrote, or a node wrote for itself.
 extension FuzzTarget {

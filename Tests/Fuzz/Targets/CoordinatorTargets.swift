@@ -1,9 +1,9 @@
-import Bytes
-import KafkaWire
-import Model
+import MartletBytes
+import MartletKafkaWire
+import MartletModel
 
-@testable import CoordinatorService
-@testable import Coordinators
+@testable import MartletCoordinatorService
+@testable import MartletCoordinators
 
 /// What consumers tell a coordinator, what its log and snapshots hold, and what fronts say to each other
 /// about transactions.

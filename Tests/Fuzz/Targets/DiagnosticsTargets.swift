@@ -1,7 +1,7 @@
-import Bytes
-import Controller
+import MartletBytes
+import MartletController
 
-@testable import Diagnostics
+@testable import MartletDiagnostics
 
 /// The notes by which nodes exchange diagnostic reports.
 extension FuzzTarget {

@@ -1,6 +1,6 @@
-import Bytes
-import Encryption
-import Environment
+import MartletBytes
+import MartletEncryption
+import MartletEnvironment
 
 /// The frames of encrypted files, and keyrings.
 extension FuzzTarget {

@@ -1,9 +1,9 @@
-import Bytes
-import Controller
-import Model
-import Sessions
+import MartletBytes
+import MartletController
+import MartletModel
+import MartletSessions
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// The peer notes by which nodes forward etcd calls, and the messages of their streams.
 ///

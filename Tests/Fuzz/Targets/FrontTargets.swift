@@ -1,13 +1,13 @@
-import Bytes
-import Environment
-import EtcdHTTP
-import EtcdWire
-import Model
+import MartletBytes
+import MartletEnvironment
+import MartletEtcdHTTP
+import MartletEtcdWire
+import MartletModel
+import MartletNodeRuntime
 import NIOCore
 import NIOEmbedded
-import NodeRuntime
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// HTTP/1.1 as probes and the JSON gateway get it, and the keys of the recipes.
 extension FuzzTarget {

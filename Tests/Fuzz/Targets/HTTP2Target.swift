@@ -1,6 +1,6 @@
-import Bytes
+import MartletBytes
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 /// A whole connection of HTTP/2, fed in fragments.
 extension FuzzTarget {

@@ -1,11 +1,11 @@
-import Bytes
-import EtcdWire
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletEtcdWire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 
-@testable import EtcdSnapshot
-@testable import Groups
+@testable import MartletEtcdSnapshot
+@testable import MartletGroups
 
 /// Snapshots that a user imports, and the steps that a client sends of them.
 ///

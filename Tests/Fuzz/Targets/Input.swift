@@ -1,4 +1,4 @@
-import Bytes
+import MartletBytes
 
 /// Reads a fuzzer's bytes as choices; at their end every choice is zero.
 struct Choices {

@@ -1,7 +1,7 @@
-import Bytes
-import Environment
-import Journal
-import Model
+import MartletBytes
+import MartletEnvironment
+import MartletJournal
+import MartletModel
 
 /// Journals as the real code writes them, damaged as the input says, and opened again.
 extension FuzzTarget {

@@ -1,5 +1,5 @@
-import Bytes
-import KafkaWire
+import MartletBytes
+import MartletKafkaWire
 
 // The folder Kafka holds links to what the unit tests of KafkaWire make random messages with.
 

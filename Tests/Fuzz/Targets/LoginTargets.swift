@@ -1,6 +1,6 @@
-import Bytes
-import Credentials
-import SASLWire
+import MartletBytes
+import MartletCredentials
+import MartletSASLWire
 
 /// What anybody may say on Kafka's port before a login.
 ///

@@ -1,8 +1,8 @@
-import Bytes
-import Model
-import Streams
+import MartletBytes
+import MartletModel
+import MartletStreams
 
-@testable import Metering
+@testable import MartletMetering
 
 /// The notes that carry audit and usage records to their leader, and the audit records themselves.
 extension FuzzTarget {

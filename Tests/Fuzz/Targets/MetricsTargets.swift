@@ -1,7 +1,7 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 
-@testable import ClusterMetrics
+@testable import MartletClusterMetrics
 
 /// The notes with which a scrape asks other nodes for end offsets.
 extension FuzzTarget {

@@ -1,10 +1,10 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
+import MartletPeerWire
+import MartletRaftCore
 import NIOCore
-import PeerWire
-import RaftCore
 
-@testable import Transport
+@testable import MartletTransport
 
 /// What another node of the cluster, or whoever reaches its port, may send.
 extension FuzzTarget {

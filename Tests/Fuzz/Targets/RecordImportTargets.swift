@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import Streams
+import MartletBytes
+import MartletModel
+import MartletStreams
 
 /// What an importer sends to a partition.
 extension FuzzTarget {

@@ -1,15 +1,15 @@
-import Bytes
-import Controller
-import Credentials
-import Digests
-import Keyspace
-import KeyspaceModel
-import Model
-import RaftCore
+import MartletBytes
+import MartletController
+import MartletCredentials
+import MartletDigests
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletRaftCore
 
-@testable import ControlPlane
-@testable import Groups
-@testable import Journal
+@testable import MartletControlPlane
+@testable import MartletGroups
+@testable import MartletJournal
 
 /// What a node reads from its own disk, which may be damaged, and what its log holds.
 extension FuzzTarget {

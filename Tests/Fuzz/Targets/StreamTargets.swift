@@ -1,8 +1,8 @@
-import Bytes
-import Compression
-import Model
-import Segments
-import Streams
+import MartletBytes
+import MartletCompression
+import MartletModel
+import MartletSegments
+import MartletStreams
 
 /// What Kafka's clients send as records, and what a partition's log and snapshots hold.
 extension FuzzTarget {

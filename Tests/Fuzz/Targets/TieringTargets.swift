@@ -1,7 +1,7 @@
-import Bytes
-import Model
-import Streams
-import Tiering
+import MartletBytes
+import MartletModel
+import MartletStreams
+import MartletTiering
 
 /// The commands and index objects of tiered storage.
 extension FuzzTarget {

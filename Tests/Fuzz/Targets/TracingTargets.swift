@@ -1,5 +1,5 @@
-import Bytes
-import TraceWire
+import MartletBytes
+import MartletTraceWire
 
 /// The trace context that callers send, and the responses of a collector.
 extension FuzzTarget {

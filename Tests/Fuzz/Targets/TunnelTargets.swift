@@ -1,9 +1,9 @@
-import Bytes
-import Controller
-import KafkaFront
-import Sessions
+import MartletBytes
+import MartletController
+import MartletKafkaFront
+import MartletSessions
 
-@testable import NodeClient
+@testable import MartletNodeClient
 
 /// The peer notes of the tunnels that carry in-process clients' Kafka connections.
 extension FuzzTarget {

@@ -1,6 +1,6 @@
-import Bytes
+import MartletBytes
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 /// HTTP/2 and gRPC, below the messages.
 extension FuzzTarget {

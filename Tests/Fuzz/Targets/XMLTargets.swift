@@ -1,5 +1,5 @@
-import Bytes
-import XML
+import MartletBytes
+import MartletXML
 
 /// The responses of an S3 server.
 extension FuzzTarget {

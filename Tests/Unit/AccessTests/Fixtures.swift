@@ -1,6 +1,6 @@
-import Access
-import Bytes
-import KeyspaceModel
+import MartletAccess
+import MartletBytes
+import MartletKeyspaceModel
 
 extension AccessTable {
     /// Enabled, with its root.

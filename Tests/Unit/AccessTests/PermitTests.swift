@@ -1,7 +1,7 @@
-import Access
-import Bytes
-import KeyspaceModel
-import Model
+import MartletAccess
+import MartletBytes
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @Suite struct PermitTests {

@@ -1,13 +1,13 @@
-import Bytes
 import FoundationEssentials
-import HTTPFront
 import HTTPTypes
+import MartletBytes
+import MartletHTTPFront
+import MartletNodeClient
+import MartletSessions
 import NIOPosix
-import NodeClient
-import Sessions
 import Testing
 
-@testable import AdminAPI
+@testable import MartletAdminAPI
 
 @Suite struct ContractTests {
     private let document: JSONValue

@@ -1,10 +1,11 @@
-import Bytes
-import Client
-import Model
+import MartletBytes
+import MartletClientCore
+import MartletModel
 import Testing
 
-@testable import AdminAPI
-@testable import Streams
+@testable import MartletAdminAPI
+@testable import MartletRecords
+@testable import MartletStreams
 
 @Suite struct RecordScanTests {
     private struct Generator: RandomNumberGenerator {

@@ -1,7 +1,7 @@
-import Bytes
+import MartletBytes
 import Testing
 
-@testable import AdminAPI
+@testable import MartletAdminAPI
 
 @Suite struct TextSearchTests {
     @Test func itAgreesWithASubstringSearchForAllShortTexts() {

@@ -1,8 +1,8 @@
-import Bytes
-import ObjectStorage
+import MartletBytes
+import MartletObjectStorage
 import Synchronization
 
-@testable import Backup
+@testable import MartletBackup
 
 /// An object store whose clock advances a millisecond with each write.
 final class MemoryStore: ObjectStore {

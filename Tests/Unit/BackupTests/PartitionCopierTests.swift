@@ -1,10 +1,10 @@
-import Bytes
-import KafkaWire
-import Model
-import Streams
+import MartletBytes
+import MartletKafkaWire
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import Backup
+@testable import MartletBackup
 
 /// A partition with interleaved transactions, which serves fetches as a broker does.
 private struct ModelLog: PartitionSource {

@@ -1,9 +1,9 @@
-import Bytes
-import ObjectStorage
+import MartletBytes
+import MartletObjectStorage
 import Synchronization
 import Testing
 
-@testable import Backup
+@testable import MartletBackup
 
 @Suite struct RepositoryTests {
     let store = MemoryStore()

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import Testing
 
-@testable import Backup
+@testable import MartletBackup
 
 @Suite struct RestorePlanTests {
     private var catalog: BackupCatalog {

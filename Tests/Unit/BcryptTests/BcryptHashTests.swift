@@ -1,5 +1,5 @@
-import Bcrypt
-import Bytes
+import MartletBcrypt
+import MartletBytes
 import Testing
 
 @Suite struct BcryptHashTests {

@@ -1,5 +1,5 @@
-import Bytes
-import CChecksum
+import MartletBytes
+import MartletCChecksum
 import Testing
 
 @Suite struct ByteSliceTests {

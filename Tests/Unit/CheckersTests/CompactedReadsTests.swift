@@ -1,5 +1,5 @@
-import Checkers
-import Model
+import MartletCheckers
+import MartletModel
 import Testing
 
 /// What may be missing for who reads a compacted topic.

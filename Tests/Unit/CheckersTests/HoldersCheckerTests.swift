@@ -1,4 +1,4 @@
-import Checkers
+import MartletCheckers
 import Testing
 
 @Suite struct HoldersCheckerTests {

@@ -1,6 +1,6 @@
-import Bytes
-import Checkers
-import KeyspaceModel
+import MartletBytes
+import MartletCheckers
+import MartletKeyspaceModel
 import Testing
 
 @Suite struct KeyspaceCheckerTests {

@@ -1,5 +1,5 @@
-import Checkers
-import Model
+import MartletCheckers
+import MartletModel
 import Testing
 
 @Suite struct PartitionObserverTests {

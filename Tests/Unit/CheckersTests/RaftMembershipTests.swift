@@ -1,5 +1,5 @@
-import Checkers
-import Model
+import MartletCheckers
+import MartletModel
 import Testing
 
 /// R7: configurations that follow one another cannot decide apart.

@@ -1,12 +1,12 @@
-import Bytes
-import Controller
-import Coordinators
-import Model
-import Sessions
-import Telemetry
+import MartletBytes
+import MartletController
+import MartletCoordinators
+import MartletModel
+import MartletSessions
+import MartletTelemetry
 import Testing
 
-@testable import ClusterMetrics
+@testable import MartletClusterMetrics
 
 /// Scrapes node 1 of four, whose sample a test edits between scrapes.
 private struct Scraper {

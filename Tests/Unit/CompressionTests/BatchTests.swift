@@ -1,8 +1,8 @@
-import Bytes
-import Compression
 import Foundation
-import Model
-import Streams
+import MartletBytes
+import MartletCompression
+import MartletModel
+import MartletStreams
 import Testing
 
 /// A batch that a client compressed; `Tests/Conformance/kafka/batch_vectors.py` writes them.
@@ -126,9 +126,9 @@ struct ClientsBatch: CustomTestStringConvertible {
                 now: 0
             )
         }
-        let zeros = ByteSlice([UInt8](repeating: 0, count: Compression.Limits.payloadBytesMax + 1))
+        let zeros = ByteSlice([UInt8](repeating: 0, count: MartletCompression.Limits.payloadBytesMax + 1))
         let bomb = try #require(CompressionCodec.zstd.compressed(zeros))
-        let error = BatchError.recordsTooLarge(limit: Compression.Limits.payloadBytesMax)
+        let error = BatchError.recordsTooLarge(limit: MartletCompression.Limits.payloadBytesMax)
         #expect(throws: error) {
             try Self.batch(.zstd, payload: bomb).normalized(under: Self.compacted, now: 0)
         }

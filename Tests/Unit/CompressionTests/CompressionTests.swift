@@ -1,7 +1,7 @@
-import Bytes
-import Compression
-import Model
-import Streams
+import MartletBytes
+import MartletCompression
+import MartletModel
+import MartletStreams
 import Testing
 
 private let codecs = CompressionCodec.allCases.filter { $0 != .none }

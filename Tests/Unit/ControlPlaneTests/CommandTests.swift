@@ -1,11 +1,11 @@
-import Bytes
-import Controller
-import Credentials
-import Model
-import Replication
+import MartletBytes
+import MartletController
+import MartletCredentials
+import MartletModel
+import MartletReplication
 import Testing
 
-@testable import ControlPlane
+@testable import MartletControlPlane
 
 @Suite struct CommandTests {
     private let header = CommandHeader(

@@ -1,5 +1,5 @@
-import ControlPlane
-import Model
+import MartletControlPlane
+import MartletModel
 import Testing
 
 @Suite struct ShardMapTests {

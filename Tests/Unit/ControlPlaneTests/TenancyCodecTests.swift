@@ -1,7 +1,7 @@
-import Bytes
-import ControlPlane
-import Controller
-import Model
+import MartletBytes
+import MartletControlPlane
+import MartletController
+import MartletModel
 import Testing
 
 struct TenancyCodecTests {

@@ -1,5 +1,5 @@
-import Controller
-import Model
+import MartletController
+import MartletModel
 import Testing
 
 @Suite struct ControllerTests {

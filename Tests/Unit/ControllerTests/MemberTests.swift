@@ -1,5 +1,5 @@
-import Controller
-import Model
+import MartletController
+import MartletModel
 import Testing
 
 /// Who belongs to the cluster, and etcd's rules for changing it.

@@ -1,5 +1,5 @@
-import Controller
-import Model
+import MartletController
+import MartletModel
 import Testing
 
 /// A controller with placement enabled, whose moves finish as soon as the test says so.

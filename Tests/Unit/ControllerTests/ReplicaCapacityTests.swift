@@ -1,5 +1,5 @@
-import Controller
-import Model
+import MartletController
+import MartletModel
 import Testing
 
 /// Three nodes, of which n1 has room for 4 replicas and the others for 10.

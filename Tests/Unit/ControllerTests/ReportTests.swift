@@ -1,5 +1,5 @@
-import Controller
-import Model
+import MartletController
+import MartletModel
 import Testing
 
 /// A cluster with placement enabled, for the health and drain reports.

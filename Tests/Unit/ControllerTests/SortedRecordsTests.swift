@@ -1,8 +1,8 @@
-import Model
+import MartletModel
 import Synchronization
 import Testing
 
-@testable import Controller
+@testable import MartletController
 
 @Suite struct SortedRecordsTests {
     private struct Pair: KeyedRecord {

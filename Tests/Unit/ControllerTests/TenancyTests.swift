@@ -1,7 +1,7 @@
-import Bytes
-import Controller
-import Credentials
-import Model
+import MartletBytes
+import MartletController
+import MartletCredentials
+import MartletModel
 import Testing
 
 struct TenancyTests {

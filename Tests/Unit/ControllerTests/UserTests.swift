@@ -1,6 +1,6 @@
-import Bytes
-import Controller
-import Credentials
+import MartletBytes
+import MartletController
+import MartletCredentials
 import Testing
 
 @Suite struct UserTests {

@@ -1,9 +1,9 @@
-import Bytes
-import Controller
-import Model
+import MartletBytes
+import MartletController
+import MartletModel
 import Testing
 
-@testable import CoordinatorService
+@testable import MartletCoordinatorService
 
 @Suite struct CommitHoldsTests {
     private let acme = TenantID(3)

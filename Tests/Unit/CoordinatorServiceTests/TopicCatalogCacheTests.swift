@@ -1,10 +1,10 @@
-import Bytes
-import Controller
-import Coordinators
-import Model
+import MartletBytes
+import MartletController
+import MartletCoordinators
+import MartletModel
 import Testing
 
-@testable import CoordinatorService
+@testable import MartletCoordinatorService
 
 @Suite struct TopicCatalogCacheTests {
     private func topic(_ name: String, id: UInt64, partitions: Int = 1) -> TopicRecord {

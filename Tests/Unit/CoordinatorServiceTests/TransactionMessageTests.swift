@@ -1,10 +1,10 @@
-import Bytes
-import Coordinators
-import KafkaWire
-import Model
+import MartletBytes
+import MartletCoordinators
+import MartletKafkaWire
+import MartletModel
 import Testing
 
-@testable import CoordinatorService
+@testable import MartletCoordinatorService
 
 @Suite struct TransactionMessageTests {
     private static let messages: [TransactionMessage] = [

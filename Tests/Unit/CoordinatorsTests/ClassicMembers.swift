@@ -1,7 +1,7 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 /// What a member of the classic protocol does next.
 enum ClassicStep {

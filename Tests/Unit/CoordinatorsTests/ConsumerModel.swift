@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 /// Members of one group of the consumer protocol that come, go, are slow and die; chance decides.
 struct ConsumerModel {

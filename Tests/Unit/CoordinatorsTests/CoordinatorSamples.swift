@@ -1,7 +1,7 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 /// A command of each kind, with all its fields; the fuzzer begins with them, too.
 enum CoordinatorSamples {

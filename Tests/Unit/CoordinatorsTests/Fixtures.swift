@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 /// A coordinator with its state and a log, in one place; what is proposed waits until it is applied.
 final class TestCoordinator {

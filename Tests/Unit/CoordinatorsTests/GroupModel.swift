@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 /// Clients of one group that do what clients do, and die, come back, and are slow; chance decides.
 struct GroupModel {

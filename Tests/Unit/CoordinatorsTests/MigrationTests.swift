@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 /// Groups whose clients are replaced by newer ones, or by older ones again (KIP-848).
 @Suite struct MigrationTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 /// What holds whatever clients, nodes and the log do.
 @Suite struct ModelTests {

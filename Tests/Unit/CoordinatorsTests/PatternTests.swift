@@ -1,7 +1,7 @@
-import Bytes
+import MartletBytes
 import Testing
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 /// Regular expressions for topics, in RE2's syntax.
 @Suite struct PatternTests {

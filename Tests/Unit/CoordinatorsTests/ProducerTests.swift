@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 @Suite struct ProducerTests {
     private func plain(_ test: TestTransactions) -> CoordinatorWaiter {

@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 @Suite struct CoordinatorStateTests {
     /// As each step was written before one could leave the topics out.

@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 /// Producers, some of them zombies, that write to partitions in transactions; chance decides.
 struct TransactionModel {

@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Coordinators
+@testable import MartletCoordinators
 
 @Suite struct TransactionTests {
     @Test func aCommitIsAnsweredOnceItIsDecided() throws {

@@ -1,5 +1,5 @@
-import Bytes
-import Credentials
+import MartletBytes
+import MartletCredentials
 import Testing
 
 @Suite struct SCRAMCredentialTests {

@@ -1,16 +1,16 @@
-import Bytes
-import Controller
-import DiagnosticReports
-import Groups
-import KeyspaceModel
-import Model
-import NodeRuntime
-import PeerWire
+import MartletBytes
+import MartletController
+import MartletDiagnosticReports
+import MartletGroups
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeRuntime
+import MartletPeerWire
+import MartletSystemEnvironment
 import Synchronization
-import SystemEnvironment
 import Testing
 
-@testable import Diagnostics
+@testable import MartletDiagnostics
 
 /// Three in-memory nodes, of which the third has no diagnostics front, like a node of the last release.
 @Suite final class CollectionTests {

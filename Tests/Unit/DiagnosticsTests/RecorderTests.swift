@@ -1,10 +1,10 @@
-import Controller
-import DiagnosticReports
-import Model
-import Telemetry
+import MartletController
+import MartletDiagnosticReports
+import MartletModel
+import MartletTelemetry
 import Testing
 
-@testable import Diagnostics
+@testable import MartletDiagnostics
 
 @Suite struct RecorderTests {
     private let names = ClusterNames(image: MetadataImage())

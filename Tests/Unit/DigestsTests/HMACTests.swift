@@ -1,5 +1,5 @@
-import Bytes
-import Digests
+import MartletBytes
+import MartletDigests
 import Testing
 
 /// SHA-512, HMAC and PBKDF2 by the examples of their standards.

@@ -1,5 +1,5 @@
-import Bytes
-import Digests
+import MartletBytes
+import MartletDigests
 import Testing
 
 @Suite struct SHA256Tests {

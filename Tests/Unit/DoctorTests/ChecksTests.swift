@@ -1,8 +1,8 @@
-import DiagnosticReports
-import KeyspaceModel
+import MartletDiagnosticReports
+import MartletKeyspaceModel
 import Testing
 
-@testable import Doctor
+@testable import MartletDoctor
 
 /// The boundaries of the checks, and the cases that nodes on loopback cannot show.
 @Suite struct ChecksTests {

@@ -1,8 +1,8 @@
-import Bytes
-import DiagnosticReports
+import MartletBytes
+import MartletDiagnosticReports
 import Testing
 
-@testable import Doctor
+@testable import MartletDoctor
 
 @Suite struct TrafficTests {
     /// A member with one tenant, and a partition of `orders` for each of `written`.

@@ -1,9 +1,9 @@
-import Bytes
-import Environment
+import MartletBytes
+import MartletEnvironment
 import Testing
 
-@testable import Encryption
-@testable import Simulation
+@testable import MartletEncryption
+@testable import MartletSimulation
 
 struct EncryptedDiskTests {
     private func content(_ rig: Rig, _ path: String = "f") throws -> [UInt8] {

@@ -1,13 +1,13 @@
-import Bytes
-import Encryption
-import Environment
-import Journal
-import Model
-import Segments
-import Streams
+import MartletBytes
+import MartletEncryption
+import MartletEnvironment
+import MartletJournal
+import MartletModel
+import MartletSegments
+import MartletStreams
 import Testing
 
-@testable import Simulation
+@testable import MartletSimulation
 
 /// Segments and snapshots on an encrypted disk.
 struct EncryptedGroupFilesTests {

@@ -1,11 +1,11 @@
-import Bytes
-import Encryption
-import Environment
-import Journal
-import Model
+import MartletBytes
+import MartletEncryption
+import MartletEnvironment
+import MartletJournal
+import MartletModel
 import Testing
 
-@testable import Simulation
+@testable import MartletSimulation
 
 struct EncryptedJournalTests {
     private let group = GroupID(1)

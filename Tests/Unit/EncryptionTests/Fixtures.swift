@@ -1,10 +1,10 @@
-import Bytes
-import Encryption
-import Environment
 import Foundation
+import MartletBytes
+import MartletEncryption
+import MartletEnvironment
 import Synchronization
 
-@testable import Simulation
+@testable import MartletSimulation
 
 /// Reproducible randomness for keys and nonces.
 final class SeededRandom: RandomSource, Sendable {

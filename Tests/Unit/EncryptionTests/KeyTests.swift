@@ -1,5 +1,5 @@
-import Encryption
 import Foundation
+import MartletEncryption
 import Testing
 
 struct KeyTests {

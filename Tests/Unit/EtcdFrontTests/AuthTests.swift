@@ -1,14 +1,14 @@
-import Access
-import Bytes
-import EtcdWire
-import HTTP2Wire
-import Keyspace
-import KeyspaceModel
-import Model
-import NodeRuntime
+import MartletAccess
+import MartletBytes
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeRuntime
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// Users, roles and logins, from the client's side.
 @Suite struct AuthTests {

@@ -1,11 +1,11 @@
-import Bytes
-import EtcdWire
-import HTTP2Wire
-import Keyspace
-import KeyspaceModel
+import MartletBytes
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// How calls and connections end when there is no room, or no time.
 @Suite struct EndingTests {

@@ -1,15 +1,15 @@
-import Bytes
-import Controller
-import EtcdWire
-import Groups
-import HTTP2Wire
-import Keyspace
-import KeyspaceModel
-import Model
-import NodeRuntime
+import MartletBytes
+import MartletController
+import MartletEtcdWire
+import MartletGroups
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeRuntime
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// Calls through a node that has no replica of their keyspace.
 @Suite struct ForwardingTests {

@@ -1,6 +1,6 @@
-import Bytes
-import EtcdFront
-import Keyspace
+import MartletBytes
+import MartletEtcdFront
+import MartletKeyspace
 import Testing
 
 /// Calls in JSON over HTTP/1.1.

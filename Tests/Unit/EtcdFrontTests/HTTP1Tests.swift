@@ -1,4 +1,4 @@
-import EtcdFront
+import MartletEtcdFront
 import NIOCore
 import NIOEmbedded
 import Testing

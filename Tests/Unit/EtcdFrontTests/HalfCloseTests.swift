@@ -1,12 +1,12 @@
-import Bytes
-import EtcdFront
-import EtcdWire
-import HTTP2Wire
-import Keyspace
-import KeyspaceModel
+import MartletBytes
+import MartletEtcdFront
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletSessions
 import NIOCore
 import NIOEmbedded
-import Sessions
 import Testing
 
 /// Clients that shut down their sending side before they have read their responses.

@@ -1,9 +1,9 @@
-import Bytes
-import EtcdFront
-import EtcdWire
-import HTTP2Wire
-import Keyspace
-import KeyspaceModel
+import MartletBytes
+import MartletEtcdFront
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
 import Testing
 
 /// What clients send that no client should; nothing of it may trap or stay behind.

@@ -1,8 +1,8 @@
-import Bytes
-import EtcdWire
-import HTTP2Wire
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @Suite struct KeysTests {

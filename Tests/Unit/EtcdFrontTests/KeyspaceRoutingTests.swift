@@ -1,13 +1,13 @@
-import Bytes
-import EtcdWire
-import HTTP2Wire
-import Keyspace
-import KeyspaceModel
-import Model
-import Sessions
+import MartletBytes
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletSessions
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// A request that names a keyspace reaches that keyspace or fails.
 @Suite struct KeyspaceRoutingTests {

@@ -1,10 +1,10 @@
-import Bytes
-import EtcdFront
-import EtcdWire
-import HTTP2Wire
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletEtcdFront
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 /// Keyspaces by gRPC: how they come and go, and how calls name them.

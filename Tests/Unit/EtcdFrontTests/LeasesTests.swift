@@ -1,9 +1,9 @@
-import Bytes
-import EtcdFront
-import EtcdWire
-import HTTP2Wire
-import KeyspaceModel
-import NodeRuntime
+import MartletBytes
+import MartletEtcdFront
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspaceModel
+import MartletNodeRuntime
 import Testing
 
 @Suite struct LeasesTests {

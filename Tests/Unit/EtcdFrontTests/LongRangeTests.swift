@@ -1,14 +1,14 @@
-import Bytes
-import EtcdWire
-import HTTP2Wire
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeRuntime
 import NIOEmbedded
-import NodeRuntime
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// Ranges of more keys than are read on the loop.
 @Suite struct LongRangeTests {

@@ -1,7 +1,7 @@
-import Bytes
-import EtcdWire
-import HTTP2Wire
-import KeyspaceModel
+import MartletBytes
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspaceModel
 import Testing
 
 @Suite struct MaintenanceTests {

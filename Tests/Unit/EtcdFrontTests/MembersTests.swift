@@ -1,11 +1,11 @@
-import Bytes
-import Controller
-import EtcdFront
-import EtcdWire
-import Groups
-import HTTP2Wire
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletController
+import MartletEtcdFront
+import MartletEtcdWire
+import MartletGroups
+import MartletHTTP2Wire
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 /// The Cluster service's changes of members, with etcd's answers.

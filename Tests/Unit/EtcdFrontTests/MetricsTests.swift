@@ -1,10 +1,10 @@
-import Bytes
-import EtcdFront
-import EtcdWire
-import Groups
-import KeyspaceModel
-import Model
-import Telemetry
+import MartletBytes
+import MartletEtcdFront
+import MartletEtcdWire
+import MartletGroups
+import MartletKeyspaceModel
+import MartletModel
+import MartletTelemetry
 import Testing
 
 @Suite struct MetricsTests {

@@ -1,20 +1,20 @@
-import Bytes
-import Controller
-import Environment
-import EtcdWire
 import Glibc
-import Groups
-import Keyspace
-import KeyspaceModel
-import Model
-import NodeRuntime
-import PeerWire
-import RaftCore
-import Sessions
+import MartletBytes
+import MartletController
+import MartletEnvironment
+import MartletEtcdWire
+import MartletGroups
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeRuntime
+import MartletPeerWire
+import MartletRaftCore
+import MartletSessions
+import MartletTelemetry
 import Synchronization
-import Telemetry
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// A node with the etcd front on the real runtime, in memory and on a manual clock.
 final class Node {

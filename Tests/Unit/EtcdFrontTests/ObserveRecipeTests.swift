@@ -1,9 +1,9 @@
-import Bytes
-import HTTP2Wire
-import KeyspaceModel
+import MartletBytes
+import MartletHTTP2Wire
+import MartletKeyspaceModel
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 @Suite struct ObserveRecipeTests {
     private let look = RecipeEffect.lookForFirst(prefix: "e/")

@@ -1,11 +1,11 @@
-import Bytes
-import Controller
-import EtcdWire
-import HTTP2Wire
-import KeyspaceModel
+import MartletBytes
+import MartletController
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspaceModel
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// Every RPC and route against every kind of caller, in a cluster that requires authentication.
 ///

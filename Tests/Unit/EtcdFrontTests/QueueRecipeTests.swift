@@ -1,9 +1,9 @@
-import Bytes
-import HTTP2Wire
-import KeyspaceModel
+import MartletBytes
+import MartletHTTP2Wire
+import MartletKeyspaceModel
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// Conversations with the recipe of Lock and Campaign: what comes in, what it asks for.
 @Suite struct QueueRecipeTests {

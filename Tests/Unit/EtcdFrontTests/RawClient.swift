@@ -1,5 +1,5 @@
-import EtcdFront
-import EtcdHTTP
+import MartletEtcdFront
+import MartletEtcdHTTP
 import NIOCore
 import NIOEmbedded
 

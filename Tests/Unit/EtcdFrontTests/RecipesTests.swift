@@ -1,12 +1,12 @@
-import Bytes
-import EtcdWire
-import HTTP2Wire
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// The Lock and Election services, from the client's side.
 @Suite struct RecipesTests {

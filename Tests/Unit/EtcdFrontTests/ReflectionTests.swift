@@ -1,8 +1,8 @@
-import Bytes
-import EtcdFront
-import EtcdWire
-import HTTP2Wire
-import KeyspaceModel
+import MartletBytes
+import MartletEtcdFront
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspaceModel
 import Testing
 
 @Suite struct ReflectionTests {

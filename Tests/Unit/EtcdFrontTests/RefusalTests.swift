@@ -1,9 +1,9 @@
-import Bytes
-import EtcdFront
-import EtcdWire
-import HTTP2Wire
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletEtcdFront
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @Suite struct RefusalTests {

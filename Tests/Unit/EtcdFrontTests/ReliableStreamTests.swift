@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import Sessions
+import MartletBytes
+import MartletModel
+import MartletSessions
 import Testing
 
 @Suite struct ReliableStreamTests {

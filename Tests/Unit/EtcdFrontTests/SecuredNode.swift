@@ -1,16 +1,16 @@
-import Bytes
-import Controller
-import Credentials
-import EtcdWire
-import Groups
-import HTTP2Wire
-import KeyspaceModel
-import Model
-import NodeRuntime
-import Sessions
+import MartletBytes
+import MartletController
+import MartletCredentials
+import MartletEtcdWire
+import MartletGroups
+import MartletHTTP2Wire
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// A node that requires authentication, with the tenants `acme` and `globex`.
 ///

@@ -1,16 +1,16 @@
-import Bytes
-import EtcdWire
-import Groups
-import HTTP2Wire
-import Keyspace
-import KeyspaceModel
-import Model
-import NodeRuntime
-import Sessions
-import Telemetry
+import MartletBytes
+import MartletEtcdWire
+import MartletGroups
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
+import MartletTelemetry
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// Calls whose connection and keyspace are on different shards of a node.
 @Suite struct ShardsTests {

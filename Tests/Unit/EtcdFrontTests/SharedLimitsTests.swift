@@ -1,10 +1,10 @@
-import Bytes
-import EtcdWire
-import HTTP2Wire
-import KeyspaceModel
+import MartletBytes
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspaceModel
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// What all clients of a node may hold together, whatever each may alone.
 @Suite struct SharedLimitsTests {

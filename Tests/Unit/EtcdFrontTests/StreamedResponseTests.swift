@@ -1,14 +1,14 @@
-import Bytes
-import Digests
-import EtcdWire
-import Groups
-import HTTP2Wire
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletDigests
+import MartletEtcdWire
+import MartletGroups
+import MartletHTTP2Wire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 @Suite struct StreamedResponseTests {
     private static func keyspace(keys: Int, valueBytes: Int) -> Keyspace {

@@ -1,16 +1,16 @@
-import Bytes
-import Controller
-import Environment
-import EtcdWire
-import Groups
-import HTTP2Wire
-import KeyspaceModel
-import Model
-import NodeRuntime
-import Sessions
+import MartletBytes
+import MartletController
+import MartletEnvironment
+import MartletEtcdWire
+import MartletGroups
+import MartletHTTP2Wire
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// Identities, isolation and revocation in a cluster that requires authentication.
 @Suite struct TenantAccessTests {
@@ -67,7 +67,7 @@ import Testing
         let callers: [(String?, [(String, String)])] =
             [(nil, []), ("initech/admin", [])] + tokens.map { (nil, [("token", $0)]) }
         for (certificate, fields) in callers {
-            for method in [EtcdMethod.range, .watch, .lock, .memberList, .authenticate] {
+            for method in [EtcdMethod.range, .watch, .lock, .memberList] {
                 let replies = try ["orders", "missing"].map {
                     try secured.client(certificate)
                         .call(method, StatusRequest(), fields: fields + [("martlet-keyspace", $0)])
@@ -76,6 +76,21 @@ import Testing
                 #expect(replies[0].messages == replies[1].messages)
             }
         }
+    }
+
+    @Test(arguments: [nil, "initech/admin"])
+    func failedLoginsAreThrottledAlikeInEveryKeyspace(certificate: String?) throws {
+        let secured = try SecuredNode()
+        let client = try secured.client(certificate)
+        let endings = try ["orders", "missing"].map { keyspace in
+            let guess = AuthenticateRequest(name: "user-of-\(keyspace)", password: "guess")
+            return try (0..<7).map { _ in
+                try client.call(.authenticate, guess, fields: [("martlet-keyspace", keyspace)])
+                    .ending
+            }
+        }
+        #expect(endings[0] == endings[1])
+        #expect(endings[0].first != endings[0].last)
     }
 
     @Test(arguments: [1, 3]) func aTokenEndsWithItsPasswordUserOrTenant(shardCount: Int) throws {

@@ -1,12 +1,12 @@
-import Bytes
-import Controller
-import EtcdWire
-import HTTP2Wire
-import KeyspaceModel
-import Sessions
+import MartletBytes
+import MartletController
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspaceModel
+import MartletSessions
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// The quotas of a tenant, as its etcd clients see them.
 @Suite struct TenantQuotaTests {

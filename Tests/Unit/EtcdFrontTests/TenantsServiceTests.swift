@@ -1,15 +1,15 @@
-import Bytes
-import Controller
-import EtcdWire
-import Groups
-import HTTP2Wire
-import KeyspaceModel
-import Model
-import NodeRuntime
-import Sessions
+import MartletBytes
+import MartletController
+import MartletEtcdWire
+import MartletGroups
+import MartletHTTP2Wire
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// The Tenants service's validation, lockout guards and audit events.
 @Suite struct TenantsServiceTests {

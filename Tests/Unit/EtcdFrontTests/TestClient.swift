@@ -1,8 +1,8 @@
-import Bytes
-import EtcdFront
-import EtcdWire
-import HTTP2Wire
-import Sessions
+import MartletBytes
+import MartletEtcdFront
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletSessions
 
 /// A gRPC client on the other end of a connection, with HTTP/2 of its own.
 final class TestClient: HTTP2EventSink {

@@ -1,15 +1,15 @@
-import Bytes
-import Controller
-import EtcdWire
-import Groups
-import HTTP2Wire
-import Model
-import NodeRuntime
-import PeerWire
-import Sessions
+import MartletBytes
+import MartletController
+import MartletEtcdWire
+import MartletGroups
+import MartletHTTP2Wire
+import MartletModel
+import MartletNodeRuntime
+import MartletPeerWire
+import MartletSessions
 import Testing
 
-@testable import EtcdFront
+@testable import MartletEtcdFront
 
 /// Four nodes in memory, three of which hold the keyspace `orders`.
 ///

@@ -1,8 +1,8 @@
-import Bytes
-import EtcdWire
-import HTTP2Wire
-import KeyspaceModel
-import NodeRuntime
+import MartletBytes
+import MartletEtcdWire
+import MartletHTTP2Wire
+import MartletKeyspaceModel
+import MartletNodeRuntime
 import Testing
 
 /// Answers that take too long for the loop, as a hash of several megabytes does.

@@ -1,6 +1,6 @@
-import Bytes
+import MartletBytes
 
-@testable import EtcdSnapshot
+@testable import MartletEtcdSnapshot
 
 /// Writes bbolt files with pages of 512 bytes, including ones that bbolt would never write.
 struct BoltBuilder {

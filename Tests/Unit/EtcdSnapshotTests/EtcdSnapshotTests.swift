@@ -1,11 +1,11 @@
-import Bytes
-import Digests
-import EtcdSnapshot
-import EtcdWire
-import Keyspace
-import KeyspaceModel
-import KeyspaceWire
-import Model
+import MartletBytes
+import MartletDigests
+import MartletEtcdSnapshot
+import MartletEtcdWire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletKeyspaceWire
+import MartletModel
 import Testing
 
 /// What real etcd does not write on demand; test_etcd_migration.py reads real snapshots.

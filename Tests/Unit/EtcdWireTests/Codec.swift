@@ -1,6 +1,6 @@
-import Bytes
-import EtcdWire
-import KeyspaceModel
+import MartletBytes
+import MartletEtcdWire
+import MartletKeyspaceModel
 
 /// Decodes and encodes a message by its name.
 struct Codec: Sendable {

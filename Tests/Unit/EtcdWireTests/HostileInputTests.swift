@@ -1,6 +1,6 @@
-import Bytes
-import EtcdWire
-import KeyspaceModel
+import MartletBytes
+import MartletEtcdWire
+import MartletKeyspaceModel
 import Testing
 
 @Suite struct HostileInputTests {

@@ -1,4 +1,4 @@
-import EtcdWire
+import MartletEtcdWire
 import Testing
 
 @Suite struct MethodTests {

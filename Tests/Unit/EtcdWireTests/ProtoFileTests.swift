@@ -1,5 +1,5 @@
-import Bytes
-import EtcdWire
+import MartletBytes
+import MartletEtcdWire
 import Testing
 
 /// Whether the descriptors are right, protobuf's own library says in `make conformance`.

@@ -1,4 +1,4 @@
-import Bytes
+import MartletBytes
 
 /// The reference text, read: a second, slow and simple codec to hold the generated one against.
 struct ReferenceSchema {

@@ -1,15 +1,15 @@
-import Bytes
 import Foundation
-import Journal
-import Model
-import RaftCore
-import Segments
-import Streams
-import SystemEnvironment
+import MartletBytes
+import MartletJournal
+import MartletModel
+import MartletRaftCore
+import MartletSegments
+import MartletStreams
+import MartletSystemEnvironment
 import Testing
 
-@testable import Groups
-@testable import PartitionService
+@testable import MartletGroups
+@testable import MartletPartitionService
 
 /// Partitions that are to be compacted, one after the other.
 @Suite final class CompactionQueueTests {

@@ -1,8 +1,8 @@
-import Bytes
-import Coordinators
-import Groups
-import Model
-import RaftCore
+import MartletBytes
+import MartletCoordinators
+import MartletGroups
+import MartletModel
+import MartletRaftCore
 import Testing
 
 /// What a coordinator's leader has decided is no other leader's to propose.

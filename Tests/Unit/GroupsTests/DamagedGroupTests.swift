@@ -1,8 +1,8 @@
-import Bytes
-import Groups
-import Journal
-import Model
-import RaftCore
+import MartletBytes
+import MartletGroups
+import MartletJournal
+import MartletModel
+import MartletRaftCore
 import Testing
 
 /// What no replica has any more stops its group, with a word, and no other.

@@ -1,10 +1,10 @@
-import Bytes
-import Controller
-import Groups
-import Journal
-import Model
-import PeerWire
-import RaftCore
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletJournal
+import MartletModel
+import MartletPeerWire
+import MartletRaftCore
 import Testing
 
 /// What a node whose journal has lost something makes of groups that it does not find on its disk.

@@ -1,12 +1,12 @@
-import Bytes
-import Controller
-import Model
-import PeerWire
-import RaftCore
+import MartletBytes
+import MartletController
+import MartletModel
+import MartletPeerWire
+import MartletRaftCore
 import Testing
 
-@testable import ControlPlane
-@testable import Groups
+@testable import MartletControlPlane
+@testable import MartletGroups
 
 /// A node whose disk has forgotten promises is told so by the others before it can make new ones.
 @Suite struct DiskRecognitionTests {

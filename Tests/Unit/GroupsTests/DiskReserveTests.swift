@@ -1,9 +1,9 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Groups
-@testable import PartitionService
+@testable import MartletGroups
+@testable import MartletPartitionService
 
 @Suite struct DiskReserveTests {
     @Test func recordsCountTwiceUntilAMeasurementReflectsThem() {

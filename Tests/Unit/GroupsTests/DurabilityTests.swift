@@ -1,11 +1,11 @@
-import Bytes
-import Controller
-import Model
-import Streams
+import MartletBytes
+import MartletController
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import Groups
-@testable import PartitionService
+@testable import MartletGroups
+@testable import MartletPartitionService
 
 /// Producers that do not wait for the disks.
 @Suite struct DurabilityTests {

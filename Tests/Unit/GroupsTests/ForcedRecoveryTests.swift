@@ -1,14 +1,14 @@
-import Bytes
-import Controller
-import Coordinators
 import Foundation
-import Journal
-import Model
-import RaftCore
-import SystemEnvironment
+import MartletBytes
+import MartletController
+import MartletCoordinators
+import MartletJournal
+import MartletModel
+import MartletRaftCore
+import MartletSystemEnvironment
 import Testing
 
-@testable import Groups
+@testable import MartletGroups
 
 /// Node 1 of five survives, with a journal on a real disk in which nothing is known to be committed.
 @Suite final class ForcedRecoveryTests {

@@ -1,6 +1,6 @@
-import Controller
-import Groups
-import Model
+import MartletController
+import MartletGroups
+import MartletModel
 import Testing
 
 /// A partition on nodes 1 to 3, led by node 1; node 4 has no replica.

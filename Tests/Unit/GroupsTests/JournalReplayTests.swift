@@ -1,14 +1,14 @@
-import Bytes
 import Foundation
-import Journal
-import Model
-import RaftCore
-import Segments
-import Streams
-import SystemEnvironment
+import MartletBytes
+import MartletJournal
+import MartletModel
+import MartletRaftCore
+import MartletSegments
+import MartletStreams
+import MartletSystemEnvironment
 import Testing
 
-@testable import Groups
+@testable import MartletGroups
 
 /// A restart with three partitions whose snapshots are at index 1 and whose logs end at index 101.
 @Suite final class JournalReplayTests {

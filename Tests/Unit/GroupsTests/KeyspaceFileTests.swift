@@ -1,9 +1,9 @@
-import Bytes
-import Digests
-import Groups
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletDigests
+import MartletGroups
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @Suite struct KeyspaceFileTests {

@@ -1,12 +1,12 @@
-import Bytes
-import Controller
-import EtcdWire
-import Groups
-import Journal
-import Keyspace
-import KeyspaceModel
-import Model
-import RaftCore
+import MartletBytes
+import MartletController
+import MartletEtcdWire
+import MartletGroups
+import MartletJournal
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletRaftCore
 import Testing
 
 /// Groups that come and go by the control group's log.

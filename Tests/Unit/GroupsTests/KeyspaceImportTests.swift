@@ -1,13 +1,13 @@
-import Access
-import Bytes
-import Controller
-import EtcdWire
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletAccess
+import MartletBytes
+import MartletController
+import MartletEtcdWire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
-@testable import Groups
+@testable import MartletGroups
 
 @Suite struct KeyspaceImportTests {
     private struct Random: RandomNumberGenerator {

@@ -1,8 +1,8 @@
-import Bytes
-import Groups
-import Keyspace
-import Model
-import RaftCore
+import MartletBytes
+import MartletGroups
+import MartletKeyspace
+import MartletModel
+import MartletRaftCore
 import Testing
 
 /// Leases expire at their TTL, whatever the load.

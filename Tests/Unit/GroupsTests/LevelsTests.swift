@@ -1,12 +1,12 @@
-import Bytes
-import Controller
-import EtcdWire
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletController
+import MartletEtcdWire
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
-@testable import ControlPlane
-@testable import Groups
+@testable import MartletControlPlane
+@testable import MartletGroups
 
 /// Nodes of two versions in one cluster.
 @Suite struct LevelsTests {

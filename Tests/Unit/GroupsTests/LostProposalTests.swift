@@ -1,7 +1,7 @@
-import Bytes
-import Groups
-import Model
-import RaftCore
+import MartletBytes
+import MartletGroups
+import MartletModel
+import MartletRaftCore
 import Testing
 
 @Suite struct LostProposalTests {

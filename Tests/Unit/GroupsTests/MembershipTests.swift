@@ -1,11 +1,11 @@
-import Bytes
-import Controller
-import Groups
-import Model
-import RaftCore
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletModel
+import MartletRaftCore
 import Testing
 
-@testable import Groups
+@testable import MartletGroups
 
 /// Members that come and go: the control group says who is wanted, each group's leader follows.
 @Suite struct MembershipTests {

@@ -1,9 +1,9 @@
-import Bytes
-import Controller
-import Groups
-import Journal
-import Model
-import Streams
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletJournal
+import MartletModel
+import MartletStreams
 import Testing
 
 /// Partitions that go from some nodes to others.

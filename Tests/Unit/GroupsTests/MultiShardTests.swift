@@ -1,8 +1,8 @@
-import Bytes
-import Controller
-import Groups
-import Model
-import Streams
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletModel
+import MartletStreams
 import Testing
 
 /// Nodes with three, one and two shards in one cluster.

@@ -1,8 +1,8 @@
-import Model
-import RaftCore
+import MartletModel
+import MartletRaftCore
 import Testing
 
-@testable import Groups
+@testable import MartletGroups
 
 /// A partition's folders are made by a snapshot, before it has records.
 @Suite struct NewPartitionTests {

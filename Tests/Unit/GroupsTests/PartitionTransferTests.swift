@@ -1,17 +1,17 @@
-import Bytes
-import Controller
-import Environment
-import Journal
-import Model
-import PeerWire
-import RaftCore
-import Segments
-import Streams
+import MartletBytes
+import MartletController
+import MartletEnvironment
+import MartletJournal
+import MartletModel
+import MartletPeerWire
+import MartletRaftCore
+import MartletSegments
+import MartletStreams
 import Testing
 
-@testable import Groups
-@testable import PartitionService
-@testable import Replication
+@testable import MartletGroups
+@testable import MartletPartitionService
+@testable import MartletReplication
 
 /// A partition that is sent to a follower that lacks it, while producers go on.
 @Suite struct PartitionTransferTests {

@@ -1,6 +1,6 @@
-import Controller
-import Groups
-import Model
+import MartletController
+import MartletGroups
+import MartletModel
 import Testing
 
 /// A leader that was paused, and does not know that it was replaced.

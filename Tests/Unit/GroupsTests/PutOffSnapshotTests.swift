@@ -1,14 +1,14 @@
-import Bytes
-import Model
-import PeerWire
-import RaftCore
-import Segments
-import Streams
+import MartletBytes
+import MartletModel
+import MartletPeerWire
+import MartletRaftCore
+import MartletSegments
+import MartletStreams
 import Testing
 
-@testable import Groups
-@testable import PartitionService
-@testable import Replication
+@testable import MartletGroups
+@testable import MartletPartitionService
+@testable import MartletReplication
 
 /// Flushes without snapshots, and what makes a partition take the one that it owes.
 @Suite struct PutOffSnapshotTests {

@@ -1,7 +1,7 @@
-import Bytes
-import Groups
-import Model
-import PeerWire
+import MartletBytes
+import MartletGroups
+import MartletModel
+import MartletPeerWire
 import Testing
 
 @Suite struct QuiescenceTests {

@@ -1,10 +1,10 @@
-import Bytes
-import EtcdWire
-import Groups
-import Keyspace
-import KeyspaceModel
-import Model
-import RaftCore
+import MartletBytes
+import MartletEtcdWire
+import MartletGroups
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletRaftCore
 import Testing
 
 @Suite struct QuotaTests {

@@ -1,8 +1,8 @@
-import Model
+import MartletModel
 import Testing
 
-@testable import Groups
-@testable import PartitionService
+@testable import MartletGroups
+@testable import MartletPartitionService
 
 /// From when on partitions are flushed for the memory's sake.
 @Suite struct RecordMemoryTests {

@@ -1,8 +1,8 @@
-import Bytes
-import Controller
-import Groups
-import Journal
-import Model
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletJournal
+import MartletModel
 import Testing
 
 @Suite struct RestartWithoutQuorumTests {

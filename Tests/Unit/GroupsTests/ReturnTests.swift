@@ -1,7 +1,7 @@
-import Bytes
-import Controller
-import Groups
-import Model
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletModel
 import Testing
 
 /// Leaderships go back to whom they were planned for.

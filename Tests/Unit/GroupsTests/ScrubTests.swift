@@ -1,8 +1,8 @@
-import Bytes
-import Environment
-import Groups
-import Journal
-import Model
+import MartletBytes
+import MartletEnvironment
+import MartletGroups
+import MartletJournal
+import MartletModel
 import Testing
 
 /// A shard reads its cold data again, and writes anew what has rotted.

@@ -1,5 +1,5 @@
-import Bytes
-import Segments
+import MartletBytes
+import MartletSegments
 
 extension SegmentManifest {
     /// One segment of 900 bytes with all records up to `end`.

@@ -1,8 +1,8 @@
-import Bytes
-import Controller
-import Groups
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
 @Suite struct ShardTests {
@@ -19,7 +19,7 @@ import Testing
     @Test func aCommandThatFitsNoFrameIsRefused() {
         let cluster = TestCluster(nodes: 1)
         let leader = cluster.electLeader()
-        let value = ByteSlice([UInt8](repeating: 0, count: Groups.Limits.commandBytesMax))
+        let value = ByteSlice([UInt8](repeating: 0, count: MartletGroups.Limits.commandBytesMax))
         cluster.put("a", value, at: leader, as: 1)
         cluster.settle()
         #expect(cluster.answer(at: leader, to: 1) == "commandTooLarge")

@@ -1,9 +1,9 @@
-import Bytes
-import Controller
-import Groups
-import Journal
-import Model
-import RaftCore
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletJournal
+import MartletModel
+import MartletRaftCore
 
 /// Nodes with several shards each, whose messages arrive at once and whose journals sync at once.
 final class ShardedCluster {

@@ -1,11 +1,11 @@
-import Bytes
-import Model
-import PeerWire
-import RaftCore
+import MartletBytes
+import MartletModel
+import MartletPeerWire
+import MartletRaftCore
 import Testing
 
-@testable import Groups
-@testable import Replication
+@testable import MartletGroups
+@testable import MartletReplication
 
 /// A node that comes back and lacks the snapshots of many partitions.
 @Suite struct SnapshotQueueTests {

@@ -1,9 +1,9 @@
-import Bytes
-import Groups
-import Journal
-import Model
-import PeerWire
-import RaftCore
+import MartletBytes
+import MartletGroups
+import MartletJournal
+import MartletModel
+import MartletPeerWire
+import MartletRaftCore
 import Testing
 
 @Suite struct SnapshotTests {

@@ -1,19 +1,19 @@
-import Bytes
-import Controller
-import Environment
 import Foundation
-import Journal
-import Keyspace
-import KeyspaceModel
-import Model
-import RaftCore
-import Segments
-import Streams
-import SystemEnvironment
+import MartletBytes
+import MartletController
+import MartletEnvironment
+import MartletJournal
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletRaftCore
+import MartletSegments
+import MartletStreams
+import MartletSystemEnvironment
 import Testing
 
-@testable import Groups
-@testable import PartitionService
+@testable import MartletGroups
+@testable import MartletPartitionService
 
 /// The storage threads on a real disk.
 @Suite final class StorageThreadTests {

@@ -1,13 +1,13 @@
-import Bytes
-import Controller
-import EtcdWire
-import Groups
-import Journal
-import Keyspace
-import KeyspaceModel
-import Model
-import RaftCore
-import Streams
+import MartletBytes
+import MartletController
+import MartletEtcdWire
+import MartletGroups
+import MartletJournal
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletRaftCore
+import MartletStreams
 
 /// Shards that talk to each other at once and whose journals are always durable, unless told
 /// otherwise.

@@ -1,6 +1,6 @@
-import Bytes
-import Groups
-import Model
+import MartletBytes
+import MartletGroups
+import MartletModel
 import Testing
 
 @Suite struct TransferTests {

@@ -1,7 +1,7 @@
-import Bytes
+import MartletBytes
 import Testing
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 /// Our client and our server, with what lies between them cut at random.
 @Suite struct BothSidesTests {

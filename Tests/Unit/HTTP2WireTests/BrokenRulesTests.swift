@@ -1,7 +1,7 @@
-import Bytes
+import MartletBytes
 import Testing
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 /// What RFC 9113 calls an error, and whose end it is.
 @Suite struct BrokenRulesTests {

@@ -1,6 +1,6 @@
-import Bytes
+import MartletBytes
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 /// Bytes as RFC 7541 writes them: hexadecimal, with spaces.
 func hex(_ text: String) -> [UInt8] {

@@ -1,7 +1,7 @@
-import Bytes
+import MartletBytes
 import Testing
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 /// What a peer may do a few times but not for ever; each ends with ENHANCE_YOUR_CALM.
 @Suite struct FloodTests {

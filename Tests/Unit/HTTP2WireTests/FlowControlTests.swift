@@ -1,7 +1,7 @@
-import Bytes
+import MartletBytes
 import Testing
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 @Suite struct FlowControlTests {
     private func body(_ frames: [WrittenFrame], of stream: UInt32) -> [UInt8] {

@@ -1,7 +1,7 @@
-import Bytes
+import MartletBytes
 import Testing
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 @Suite struct GRPCTests {
     private func messages(

@@ -1,7 +1,7 @@
-import Bytes
+import MartletBytes
 import Testing
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 /// Nothing that comes may trap, and what we hold of it stays bounded.
 @Suite struct GarbageTests {

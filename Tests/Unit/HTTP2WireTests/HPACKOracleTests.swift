@@ -1,9 +1,9 @@
-import Bytes
+import MartletBytes
 import NIOCore
 import NIOHPACK
 import Testing
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 /// Our HPACK against swift-nio-http2's, in both directions, over long conversations.
 @Suite struct HPACKOracleTests {
@@ -32,7 +32,7 @@ import Testing
             allocator: ByteBufferAllocator(),
             useHuffmanEncoding: seed % 2 == 0
         )
-        let decoder = HTTP2Wire.HPACKDecoder(listBytesMax: 1 << 20)
+        let decoder = MartletHTTP2Wire.HPACKDecoder(listBytesMax: 1 << 20)
         for _ in 0..<300 {
             let fields = randomFields(&random)
             var headers = HPACKHeaders()
@@ -52,7 +52,7 @@ import Testing
     @Test(arguments: 1...8)
     func whatWeEncodeNIODecodes(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
-        var encoder = HTTP2Wire.HPACKEncoder()
+        var encoder = MartletHTTP2Wire.HPACKEncoder()
         var decoder = NIOHPACK.HPACKDecoder(allocator: ByteBufferAllocator())
         decoder.maxHeaderListSize = 1 << 20
         for round in 0..<300 {
@@ -63,7 +63,7 @@ import Testing
             var block: [UInt8] = []
             encoder.begin(into: &block)
             for (name, value) in fields {
-                let indexing: HTTP2Wire.HPACKEncoder.Indexing =
+                let indexing: MartletHTTP2Wire.HPACKEncoder.Indexing =
                     [.incremental, .incremental, .none, .never].randomElement(using: &random)
                     ?? .none
                 let field = HeaderField(ByteSlice(name), ByteSlice(value))
@@ -84,7 +84,7 @@ import Testing
         for _ in 0..<3_000 {
             let count = Int.random(in: 1...40, using: &random)
             let block = (0..<count).map { _ in UInt8.random(in: 0...255, using: &random) }
-            let ours = HTTP2Wire.HPACKDecoder()
+            let ours = MartletHTTP2Wire.HPACKDecoder()
             var theirs = NIOHPACK.HPACKDecoder(allocator: ByteBufferAllocator())
             var buffer = ByteBuffer(bytes: block)
             guard (try? ours.decode(block)) != nil else { continue }

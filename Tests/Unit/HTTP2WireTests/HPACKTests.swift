@@ -1,7 +1,7 @@
-import Bytes
+import MartletBytes
 import Testing
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 /// RFC 7541, appendix C.
 @Suite struct HPACKTests {
@@ -232,7 +232,7 @@ private func field(_ text: String) -> HeaderField {
     return HeaderField(ByteSlice(String(parts[0])), ByteSlice(String(parts[1])))
 }
 
-extension HTTP2Wire.HPACKDecoder {
+extension MartletHTTP2Wire.HPACKDecoder {
     func decode(_ block: [UInt8]) throws(HPACKError) {
         try block.withUnsafeBufferPointer { bytes throws(HPACKError) in
             try decode(UnsafeRawBufferPointer(bytes))

@@ -1,11 +1,11 @@
-import Bytes
+import MartletBytes
 import NIOCore
 import NIOEmbedded
 import NIOHPACK
 import NIOHTTP2
 import Testing
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 /// Conversations with swift-nio-http2, as client and as server.
 @Suite struct NIOOracleTests {

@@ -1,6 +1,6 @@
-import Bytes
+import MartletBytes
 
-@testable import HTTP2Wire
+@testable import MartletHTTP2Wire
 
 /// Frames written byte by byte, so that rules can be broken.
 enum RawFrame {

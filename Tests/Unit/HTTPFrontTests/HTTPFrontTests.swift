@@ -1,5 +1,5 @@
 import Glibc
-import HTTPFront
+import MartletHTTPFront
 import NIOCore
 import Testing
 

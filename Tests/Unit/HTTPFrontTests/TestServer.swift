@@ -1,7 +1,7 @@
-import HTTPFront
 import HTTPTypes
 import Hummingbird
 import Logging
+import MartletHTTPFront
 import NIOCore
 import NIOPosix
 

@@ -1,10 +1,10 @@
-import Bytes
-import Checkers
-import EtcdWire
-import KeyspaceModel
+import MartletBytes
+import MartletCheckers
+import MartletEtcdWire
+import MartletKeyspaceModel
 import Testing
 
-@testable import HistoryCheck
+@testable import MartletHistoryCheck
 
 @Suite struct RecordTests {
     private func record(_ line: String) throws(DecodeError) -> Record {

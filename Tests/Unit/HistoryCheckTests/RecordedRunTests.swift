@@ -1,10 +1,10 @@
-import Bytes
-import Checkers
-import EtcdWire
-import KeyspaceModel
+import MartletBytes
+import MartletCheckers
+import MartletEtcdWire
+import MartletKeyspaceModel
 import Testing
 
-@testable import HistoryCheck
+@testable import MartletHistoryCheck
 
 /// Whole histories, as the rig would write them.
 @Suite struct RecordedRunTests {

@@ -1,7 +1,7 @@
-import Bytes
-import Environment
-import Journal
-import Model
+import MartletBytes
+import MartletEnvironment
+import MartletJournal
+import MartletModel
 import Testing
 
 /// What damage has not touched goes on: each group's links say whether a lost batch held something of

@@ -1,7 +1,7 @@
-import Bytes
-import Environment
-import Journal
-import Model
+import MartletBytes
+import MartletEnvironment
+import MartletJournal
+import MartletModel
 import Testing
 
 /// A journal whose groups have peers goes on over damage, and says what it no longer vouches for.

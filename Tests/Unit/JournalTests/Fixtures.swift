@@ -1,6 +1,6 @@
-import Bytes
-import Journal
-import Model
+import MartletBytes
+import MartletJournal
+import MartletModel
 import Testing
 
 /// SplitMix64: the same numbers for the same seed, on every machine.

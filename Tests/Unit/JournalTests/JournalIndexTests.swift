@@ -1,7 +1,7 @@
-import Bytes
-import Environment
-import Journal
-import Model
+import MartletBytes
+import MartletEnvironment
+import MartletJournal
+import MartletModel
 import Testing
 
 @Suite struct JournalIndexTests {

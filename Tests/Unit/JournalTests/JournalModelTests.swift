@@ -1,7 +1,7 @@
-import Environment
 import Foundation
-import Journal
-import SystemEnvironment
+import MartletEnvironment
+import MartletJournal
+import MartletSystemEnvironment
 import Testing
 
 /// Random batches, rolls, releases, full disks, crashes and reopenings against plain values.

@@ -1,7 +1,7 @@
-import Bytes
-import Environment
-import Journal
-import Model
+import MartletBytes
+import MartletEnvironment
+import MartletJournal
+import MartletModel
 
 /// What may happen to a journal, at random from a seed; throws once it goes wrong.
 enum JournalStory {

@@ -1,5 +1,5 @@
-import Bytes
-import Environment
+import MartletBytes
+import MartletEnvironment
 
 /// A disk in memory that forgets what was not synced when the power goes.
 ///

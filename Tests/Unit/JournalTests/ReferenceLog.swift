@@ -1,6 +1,6 @@
-import Bytes
-import Journal
-import Model
+import MartletBytes
+import MartletJournal
+import MartletModel
 
 /// What a journal should remember, as plain values.
 struct ReferenceLog: Equatable {

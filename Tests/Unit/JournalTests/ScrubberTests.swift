@@ -1,7 +1,7 @@
-import Bytes
-import Environment
-import Journal
-import Model
+import MartletBytes
+import MartletEnvironment
+import MartletJournal
+import MartletModel
 import Testing
 
 /// Cold data is read again, and what has rotted is found, and nothing else.

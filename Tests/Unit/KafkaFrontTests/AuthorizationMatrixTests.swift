@@ -1,11 +1,11 @@
-import Bytes
-import Controller
-import Groups
-import KafkaWire
-import Model
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Every API, in its oldest and newest version, against every kind of caller.
 struct AuthorizationMatrixTests {

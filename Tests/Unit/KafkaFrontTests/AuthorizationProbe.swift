@@ -1,9 +1,9 @@
-import Bytes
-import Controller
-import KafkaWire
+import MartletBytes
+import MartletController
+import MartletKafkaWire
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// One API's request about some resources, and the permissions that Kafka requires for it.
 struct Probe {

@@ -1,14 +1,14 @@
-import Bytes
-import Controller
-import Environment
-import Groups
-import KafkaWire
-import Model
-import NodeRuntime
-import Sessions
+import MartletBytes
+import MartletController
+import MartletEnvironment
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// A node with a Kafka front on each shard, and a disk that completes every write at once.
 ///

@@ -1,12 +1,12 @@
-import Bytes
-import Controller
-import CoordinatorService
-import Groups
-import KafkaWire
-import Model
+import MartletBytes
+import MartletController
+import MartletCoordinatorService
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 // The topic that transactions over several nodes write to.
 extension BrokerCluster {

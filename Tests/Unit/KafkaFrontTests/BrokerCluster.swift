@@ -1,12 +1,12 @@
-import Bytes
-import Controller
-import KafkaFront
-import KafkaWire
-import Model
-import NodeRuntime
+import MartletBytes
+import MartletController
+import MartletKafkaFront
+import MartletKafkaWire
+import MartletModel
+import MartletNodeRuntime
 import Testing
 
-@testable import Groups
+@testable import MartletGroups
 
 /// Three brokers that hear each other at once, unless one is cut off or a link is clogged.
 final class BrokerCluster {

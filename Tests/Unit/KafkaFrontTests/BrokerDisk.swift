@@ -1,9 +1,9 @@
-import Environment
 import Foundation
-import Groups
-import Journal
-import NodeRuntime
-import SystemEnvironment
+import MartletEnvironment
+import MartletGroups
+import MartletJournal
+import MartletNodeRuntime
+import MartletSystemEnvironment
 
 /// A folder for a broker's snapshots and segments.
 final class BrokerDisk {

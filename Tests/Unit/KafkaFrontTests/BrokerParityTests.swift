@@ -1,12 +1,12 @@
-import Bytes
-import Controller
-import CoordinatorService
-import Groups
-import KafkaWire
-import Model
+import MartletBytes
+import MartletController
+import MartletCoordinatorService
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Responses to requests that the Java client does not send; the values are those of Kafka's broker.
 @Suite struct BrokerParityTests {

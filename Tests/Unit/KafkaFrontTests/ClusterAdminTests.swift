@@ -1,8 +1,8 @@
-import Bytes
-import KafkaWire
+import MartletBytes
+import MartletKafkaWire
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 @Suite(.shards(1, 3)) struct ClusterAdminTests {
     private let broker: Broker

@@ -1,12 +1,12 @@
-import Bytes
-import Controller
-import Groups
-import KafkaWire
-import Model
-import Streams
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 @Suite struct ClusterSettingTests {
     private let broker = Broker()

@@ -1,13 +1,13 @@
-import Bytes
 import Foundation
-import Groups
-import KafkaWire
-import Model
-import Sessions
-import Streams
+import MartletBytes
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
+import MartletSessions
+import MartletStreams
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Records that memory has no room for, as a client sees them.
 @Suite struct ColdRecordsTests {

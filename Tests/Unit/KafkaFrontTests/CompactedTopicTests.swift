@@ -1,11 +1,11 @@
-import Bytes
-import Compression
-import KafkaWire
-import Model
-import Streams
+import MartletBytes
+import MartletCompression
+import MartletKafkaWire
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// A topic that keeps the last record of each key, as a client sees it.
 @Suite struct CompactedTopicTests {

@@ -1,9 +1,9 @@
-import Bytes
-import Groups
-import KafkaWire
+import MartletBytes
+import MartletGroups
+import MartletKafkaWire
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Settings as ordinary clients send them.
 @Suite struct ConfigTests {

@@ -1,11 +1,11 @@
-import Bytes
-import Controller
-import Groups
-import KafkaWire
-import Model
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Groups of the consumer protocol (KIP-848), as members and administrators see them.
 @Suite struct ConsumerGroupTests {

@@ -1,12 +1,12 @@
-import Bytes
-import Controller
-import Coordinators
-import Groups
-import KafkaWire
-import Model
+import MartletBytes
+import MartletController
+import MartletCoordinators
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// The parts of a transaction are led by different nodes, some of which fail.
 @Suite struct DistributedTransactionTests {

@@ -1,9 +1,9 @@
-import Bytes
-import Controller
-import Groups
-import KafkaFront
-import KafkaWire
-import Model
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletKafkaFront
+import MartletKafkaWire
+import MartletModel
 import Testing
 
 @Suite struct EndpointRecoveryTests {

@@ -1,11 +1,11 @@
-import Bytes
-import Controller
-import KafkaWire
-import Model
-import Sessions
+import MartletBytes
+import MartletController
+import MartletKafkaWire
+import MartletModel
+import MartletSessions
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Requests that are small and would have large answers, or long work.
 @Suite struct ExcessTests {

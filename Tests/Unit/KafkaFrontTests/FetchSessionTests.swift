@@ -1,14 +1,14 @@
-import Bytes
-import Controller
-import Credentials
-import Groups
-import KafkaWire
-import Model
-import Sessions
-import Streams
+import MartletBytes
+import MartletController
+import MartletCredentials
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
+import MartletSessions
+import MartletStreams
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Consumers that say once what they read, and hear only what is new (KIP-227).
 @Suite(.shards(1, 3)) struct FetchSessionTests {

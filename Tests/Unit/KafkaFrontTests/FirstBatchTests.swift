@@ -1,7 +1,7 @@
-import Bytes
-import KafkaWire
-import Model
-import Streams
+import MartletBytes
+import MartletKafkaWire
+import MartletModel
+import MartletStreams
 import Testing
 
 /// What an idempotent producer sends before the partition knows it.

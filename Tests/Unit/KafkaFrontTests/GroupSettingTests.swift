@@ -1,6 +1,6 @@
-import Bytes
-import Controller
-import KafkaWire
+import MartletBytes
+import MartletController
+import MartletKafkaWire
 import Testing
 
 @Suite struct GroupSettingTests {

@@ -1,15 +1,15 @@
-import Bytes
-import Controller
-import Credentials
-import Groups
-import KafkaWire
-import Model
-import NodeRuntime
-import SASLWire
-import Sessions
+import MartletBytes
+import MartletController
+import MartletCredentials
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
+import MartletNodeRuntime
+import MartletSASLWire
+import MartletSessions
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Tokens, client certificates and the users of tenants.
 @Suite(.shards(1, 3)) struct IdentityTests {

@@ -1,12 +1,12 @@
-import Bytes
-import Controller
-import Credentials
-import Groups
-import KafkaFront
-import KafkaWire
-import NodeRuntime
-import SASLWire
-import Sessions
+import MartletBytes
+import MartletController
+import MartletCredentials
+import MartletGroups
+import MartletKafkaFront
+import MartletKafkaWire
+import MartletNodeRuntime
+import MartletSASLWire
+import MartletSessions
 import Testing
 
 /// Who may ask what, and how a client shows who it is.

@@ -1,8 +1,8 @@
-import Bytes
-import Controller
-import Groups
-import KafkaFront
-import KafkaWire
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletKafkaFront
+import MartletKafkaWire
 import Testing
 
 /// Moves and elections by Kafka's calls, as far as a broker alone shows them.

@@ -1,13 +1,13 @@
-import Bytes
-import Compression
-import Groups
-import KafkaWire
-import Model
-import NodeRuntime
-import Streams
+import MartletBytes
+import MartletCompression
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
+import MartletNodeRuntime
+import MartletStreams
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Records that are looked for by their times in compressed batches, which workers do.
 @Suite struct OffsetSearchTests {

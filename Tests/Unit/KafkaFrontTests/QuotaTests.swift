@@ -1,11 +1,11 @@
-import Bytes
-import Controller
-import Groups
-import KafkaWire
-import Model
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 @Suite(.shards(1, 3)) struct QuotaTests {
     private static let kilobyte = ByteSlice([UInt8](repeating: 1, count: 1_000))

@@ -1,10 +1,10 @@
-import Bytes
-import KafkaWire
-import Model
-import Streams
+import MartletBytes
+import MartletKafkaWire
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Records in and out, as a client sees it.
 @Suite(.shards(1, 3)) struct RecordsTests {

@@ -1,10 +1,10 @@
-import Bytes
-import Controller
-import Groups
-import KafkaFront
-import KafkaWire
-import Model
-import Streams
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletKafkaFront
+import MartletKafkaWire
+import MartletModel
+import MartletStreams
 import Testing
 
 /// Whom consumers read from: the leader, even one that has just been elected, or a replica in their own rack

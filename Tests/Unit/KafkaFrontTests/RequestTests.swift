@@ -1,10 +1,10 @@
-import Bytes
-import KafkaWire
-import Telemetry
-import Sessions
+import MartletBytes
+import MartletKafkaWire
+import MartletTelemetry
+import MartletSessions
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 @Suite struct RequestFramesTests {
     @Test func requestsAreCutAtWhateverPlaceTheyArrive() throws {

@@ -1,16 +1,16 @@
-import Bytes
-import Compression
-import Controller
-import Credentials
-import Groups
-import KafkaWire
-import Model
-import NodeRuntime
-import Sessions
-import Streams
+import MartletBytes
+import MartletCompression
+import MartletController
+import MartletCredentials
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
+import MartletStreams
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Requests whose partitions, connection and coordinator are on different shards.
 @Suite(.shards(1, 3)) struct ShardTests {

@@ -1,10 +1,10 @@
-import Bytes
-import KafkaWire
-import Sessions
-import Streams
+import MartletBytes
+import MartletKafkaWire
+import MartletSessions
+import MartletStreams
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Clients that ask for much and do not read it.
 @Suite struct SlowReaderTests {

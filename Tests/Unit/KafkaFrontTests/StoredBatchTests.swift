@@ -1,13 +1,13 @@
-import Bytes
-import Compression
-import Controller
-import Groups
-import KafkaWire
-import Model
-import Streams
+import MartletBytes
+import MartletCompression
+import MartletController
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// Retention and time lookup over batches that bypass validation, as those of older nodes did.
 @Suite struct StoredBatchTests {

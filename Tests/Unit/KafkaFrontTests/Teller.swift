@@ -1,8 +1,8 @@
-import Bytes
-import Checkers
-import Groups
-import KafkaWire
-import Model
+import MartletBytes
+import MartletCheckers
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
 import Testing
 
 /// A producer whose transactions have a record in each partition and an offset; it aborts every third.

@@ -1,13 +1,13 @@
-import Bytes
-import Controller
-import Groups
-import KafkaWire
-import Model
-import NodeRuntime
-import Sessions
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletKafkaWire
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 @Suite(.shards(1, 3)) struct TenantTests {
     private static let logins = ["acme/admin", "rival/admin", "root"]

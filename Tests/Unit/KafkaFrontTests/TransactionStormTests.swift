@@ -1,8 +1,8 @@
-import Checkers
 import Foundation
-import Groups
-import Model
-import Streams
+import MartletCheckers
+import MartletGroups
+import MartletModel
+import MartletStreams
 import Testing
 
 /// Transactions through three real fronts, while links clog and leaders change by chance.

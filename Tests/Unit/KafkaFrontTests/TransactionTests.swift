@@ -1,10 +1,10 @@
-import Bytes
-import Controller
-import KafkaWire
-import Model
+import MartletBytes
+import MartletController
+import MartletKafkaWire
+import MartletModel
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 @Suite(.shards(1, 3)) struct TransactionTests {
     private let broker: Broker

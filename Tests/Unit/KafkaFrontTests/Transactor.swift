@@ -1,10 +1,10 @@
-import Bytes
-import KafkaWire
-import Model
-import Streams
+import MartletBytes
+import MartletKafkaWire
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import KafkaFront
+@testable import MartletKafkaFront
 
 /// A transactional producer by hand: it says what a client would, in the versions that it is told.
 struct Transactor {

@@ -1,6 +1,6 @@
-import Bytes
-import KafkaFront
-import KafkaWire
+import MartletBytes
+import MartletKafkaFront
+import MartletKafkaWire
 import Testing
 
 /// Users by Kafka's own calls.

@@ -1,7 +1,7 @@
-import Bytes
+import MartletBytes
 import Testing
 
-@testable import KafkaWire
+@testable import MartletKafkaWire
 
 /// What is copied, what is refused, and how writers and tags behave.
 @Suite struct FrameTests {

@@ -1,5 +1,5 @@
-import Bytes
-import KafkaWire
+import MartletBytes
+import MartletKafkaWire
 import Testing
 
 /// Bytes worked out by hand from the schema.

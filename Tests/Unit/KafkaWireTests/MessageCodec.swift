@@ -1,5 +1,5 @@
-import Bytes
-import KafkaWire
+import MartletBytes
+import MartletKafkaWire
 
 /// A message as tests of all messages need it.
 struct MessageCodec: Sendable, CustomStringConvertible {

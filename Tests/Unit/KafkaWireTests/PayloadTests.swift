@@ -1,5 +1,5 @@
-import Bytes
-import KafkaWire
+import MartletBytes
+import MartletKafkaWire
 import Testing
 
 /// What consumers of classic groups tell each other through the coordinator.

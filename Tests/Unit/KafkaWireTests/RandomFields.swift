@@ -1,5 +1,5 @@
-import Bytes
-import KafkaWire
+import MartletBytes
+import MartletKafkaWire
 
 /// A structure that can be filled with random values, for the fields that a version has.
 protocol RandomlyMade: KafkaStructure {

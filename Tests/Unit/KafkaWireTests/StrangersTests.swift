@@ -1,6 +1,6 @@
-import Bytes
 import Foundation
-import KafkaWire
+import MartletBytes
+import MartletKafkaWire
 import Testing
 
 /// What kafka-python encodes from Kafka's own schema files; `Tests/Conformance/kafka` writes it.

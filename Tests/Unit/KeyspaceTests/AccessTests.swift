@@ -1,10 +1,10 @@
-import Access
-import Bytes
-import KeyspaceModel
-import Model
+import MartletAccess
+import MartletBytes
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
-@testable import Keyspace
+@testable import MartletKeyspace
 
 /// Commands are allowed or refused when they are applied, by the users as of then.
 @Suite struct AccessTests {

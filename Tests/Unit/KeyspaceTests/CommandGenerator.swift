@@ -1,7 +1,7 @@
-import Bytes
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 
 /// Random commands that meet each other: few keys, few leases, revisions near the present.
 struct CommandGenerator {

@@ -1,7 +1,7 @@
-import Bytes
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 
 /// SplitMix64: the same numbers for the same seed, everywhere.
 struct SeededGenerator: RandomNumberGenerator {

@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Keyspace
+@testable import MartletKeyspace
 
 /// A key's versions know the way to those before them; reads of the past depend on it.
 struct KeyAncestryTests {

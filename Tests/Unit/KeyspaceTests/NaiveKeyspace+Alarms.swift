@@ -1,5 +1,5 @@
-import Keyspace
-import KeyspaceModel
+import MartletKeyspace
+import MartletKeyspaceModel
 
 /// Alarms, as a list and nothing else.
 extension NaiveKeyspace {

@@ -1,7 +1,7 @@
-import Bytes
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 
 /// The model: every version in one array, everything found by looking at all of it.
 struct NaiveKeyspace {

@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Keyspace
+@testable import MartletKeyspace
 
 /// A value that counts or not.
 struct Mark: TreeValue, Equatable {

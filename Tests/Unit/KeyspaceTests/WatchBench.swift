@@ -1,7 +1,7 @@
-import Bytes
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 
 /// A keyspace, its watches, and what was delivered.
 struct WatchBench {

@@ -1,4 +1,4 @@
-import Keyspace
+import MartletKeyspace
 import Testing
 
 @Suite struct WatchModelTests {

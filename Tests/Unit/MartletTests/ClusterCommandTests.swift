@@ -1,5 +1,5 @@
 import ArgumentParser
-import KeyspaceModel
+import MartletKeyspaceModel
 import Testing
 
 @testable import Martlet

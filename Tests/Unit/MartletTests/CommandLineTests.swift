@@ -1,5 +1,5 @@
 import ArgumentParser
-import NodeSettings
+import MartletNodeSettings
 import Testing
 
 @testable import Martlet

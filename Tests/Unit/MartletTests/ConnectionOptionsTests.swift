@@ -1,6 +1,6 @@
 import ArgumentParser
-import Client
-import NodeSettings
+import MartletClientCore
+import MartletNodeSettings
 import Foundation
 import Testing
 

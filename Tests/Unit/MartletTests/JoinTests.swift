@@ -1,13 +1,13 @@
-import NodeSettings
-import Controller
-import KeyspaceModel
-import Model
-import PeerWire
-import SystemEnvironment
+import MartletNodeSettings
+import MartletController
+import MartletKeyspaceModel
+import MartletModel
+import MartletPeerWire
+import MartletSystemEnvironment
 import Testing
 
 @testable import Martlet
-@testable import Transport
+@testable import MartletTransport
 
 /// How a node enters a running cluster.
 @Suite struct JoinTests {

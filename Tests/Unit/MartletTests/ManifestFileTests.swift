@@ -1,5 +1,5 @@
-import NodeSettings
-import Resources
+import MartletNodeSettings
+import MartletResources
 import Testing
 
 @testable import Martlet

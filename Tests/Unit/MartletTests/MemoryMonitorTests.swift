@@ -1,5 +1,5 @@
-import NodeSettings
-import Telemetry
+import MartletNodeSettings
+import MartletTelemetry
 import Testing
 
 @testable import Martlet

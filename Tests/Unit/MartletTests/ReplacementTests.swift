@@ -1,5 +1,5 @@
-import NodeSettings
-import KeyspaceModel
+import MartletNodeSettings
+import MartletKeyspaceModel
 import Testing
 
 @testable import Martlet

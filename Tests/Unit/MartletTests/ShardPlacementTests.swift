@@ -1,6 +1,6 @@
-import Model
-import NodeSettings
-import SystemEnvironment
+import MartletModel
+import MartletNodeSettings
+import MartletSystemEnvironment
 import Testing
 
 @testable import Martlet

@@ -1,6 +1,6 @@
 import ArgumentParser
-import KeyspaceModel
-import NodeSettings
+import MartletKeyspaceModel
+import MartletNodeSettings
 import Testing
 
 @testable import Martlet

@@ -1,16 +1,16 @@
-import Bytes
-import Controller
 import Foundation
-import Groups
-import Journal
-import Model
-import NodeRuntime
-import Sessions
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletJournal
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
+import MartletSystemEnvironment
 import Synchronization
-import SystemEnvironment
 import Testing
 
-@testable import Metering
+@testable import MartletMetering
 
 @Suite struct AuditLogTests {
     @Test func nothingIsWrittenUntilAuthenticationHasBeenRequired() throws {

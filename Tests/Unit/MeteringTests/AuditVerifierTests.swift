@@ -1,7 +1,7 @@
-import Bytes
+import MartletBytes
 import Testing
 
-@testable import Metering
+@testable import MartletMetering
 
 @Suite struct AuditVerifierTests {
     private let log = Self.chain(["a", "b", "c", "d"])

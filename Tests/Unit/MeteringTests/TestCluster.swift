@@ -1,15 +1,15 @@
-import Bytes
-import Controller
-import Environment
-import Groups
-import Model
-import NodeRuntime
-import Sessions
-import Streams
-import SystemEnvironment
+import MartletBytes
+import MartletController
+import MartletEnvironment
+import MartletGroups
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
+import MartletStreams
+import MartletSystemEnvironment
 import Testing
 
-@testable import Metering
+@testable import MartletMetering
 
 /// Gives a test a shard's context, and copies the shard's records as they are applied.
 final class ObserverFront: ProtocolFront {

@@ -1,11 +1,11 @@
-import Controller
-import Groups
-import Model
-import NodeRuntime
-import Sessions
+import MartletController
+import MartletGroups
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
 import Testing
 
-@testable import Metering
+@testable import MartletMetering
 
 @Suite struct UsageTests {
     private func makeTenant(in cluster: TestCluster) throws -> Identity {

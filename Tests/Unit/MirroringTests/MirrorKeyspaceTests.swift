@@ -1,10 +1,10 @@
-import Bytes
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 import Testing
 
-@testable import Groups
+@testable import MartletGroups
 
 struct MirrorKeyspaceTests {
     private let key: ByteSlice = "__martlet_mirror/checkpoint"

@@ -1,10 +1,10 @@
-import Bytes
-import Client
-import KafkaWire
-import KeyspaceModel
+import MartletBytes
+import MartletClientCore
+import MartletKafkaWire
+import MartletKeyspaceModel
 import Testing
 
-@testable import Mirroring
+@testable import MartletMirroring
 
 struct OffsetMapTests {
     /// A linear congruential generator, so that each seed gives the same copy.

@@ -1,8 +1,8 @@
-import Bytes
-import Controller
-import Groups
-import Model
-import Sessions
+import MartletBytes
+import MartletController
+import MartletGroups
+import MartletModel
+import MartletSessions
 
 extension CommandKind {
     fileprivate static let increment = CommandKind(100)

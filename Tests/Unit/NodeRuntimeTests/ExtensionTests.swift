@@ -1,13 +1,13 @@
-import Bytes
-import Environment
 import Foundation
-import Groups
-import Journal
-import Model
-import NodeRuntime
-import RaftCore
-import Sessions
-import SystemEnvironment
+import MartletBytes
+import MartletEnvironment
+import MartletGroups
+import MartletJournal
+import MartletModel
+import MartletNodeRuntime
+import MartletRaftCore
+import MartletSessions
+import MartletSystemEnvironment
 import Testing
 
 /// A state machine and a front that no source module knows of, on three nodes with two shards each.

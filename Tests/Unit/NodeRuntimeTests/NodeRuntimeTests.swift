@@ -1,13 +1,13 @@
-import Controller
-import Groups
-import Model
-import PeerWire
-import Sessions
+import MartletController
+import MartletGroups
+import MartletModel
+import MartletPeerWire
+import MartletSessions
+import MartletTelemetry
 import Synchronization
-import Telemetry
 import Testing
 
-@testable import NodeRuntime
+@testable import MartletNodeRuntime
 
 struct NodeRuntimeTests {
     private static let shardCounts = [1, 3]

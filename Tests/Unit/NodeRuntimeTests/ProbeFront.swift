@@ -1,9 +1,9 @@
-import Environment
-import Groups
-import Model
-import NodeRuntime
-import Sessions
-import Telemetry
+import MartletEnvironment
+import MartletGroups
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
+import MartletTelemetry
 
 /// A front that records what the runtime does to it.
 final class ProbeFront: ProtocolFront {

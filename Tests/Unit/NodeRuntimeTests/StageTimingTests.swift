@@ -1,10 +1,10 @@
-import Bytes
-import Groups
-import Model
-import NodeRuntime
-import Sessions
+import MartletBytes
+import MartletGroups
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
+import MartletTraceWire
 import Testing
-import TraceWire
 
 /// The spans of a command's stages, on three nodes whose disks and network a test can stall.
 final class StageTimingTests {

@@ -1,4 +1,4 @@
-import NodeSettings
+import MartletNodeSettings
 import Testing
 
 @Suite struct EtcdSettingsTests {

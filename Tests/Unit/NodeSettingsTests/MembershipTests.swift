@@ -1,5 +1,5 @@
-import NodeSettings
-import Model
+import MartletNodeSettings
+import MartletModel
 import Testing
 
 @Suite struct MembershipTests {

@@ -1,6 +1,6 @@
-import NodeSettings
-import Groups
-import Telemetry
+import MartletNodeSettings
+import MartletGroups
+import MartletTelemetry
 import Testing
 
 @Suite struct ValueTests {

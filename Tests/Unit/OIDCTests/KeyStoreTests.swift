@@ -1,8 +1,8 @@
+import MartletTelemetry
 import Synchronization
-import Telemetry
 import Testing
 
-@testable import OIDC
+@testable import MartletOIDC
 
 @Suite(.timeLimit(.minutes(1))) struct KeyStoreTests {
     /// A key server whose document can be changed; nil makes it fail.

@@ -1,12 +1,12 @@
-import Bytes
-import Model
-import Sessions
+import MartletBytes
+import MartletModel
+import MartletSessions
+import MartletTelemetry
+import MartletTraceWire
 import Synchronization
-import Telemetry
 import Testing
-import TraceWire
 
-@testable import OTLP
+@testable import MartletOTLP
 
 struct ExporterTests {
     /// Gives the scripted outcomes in order, and then accepts everything.

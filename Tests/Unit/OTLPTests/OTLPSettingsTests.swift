@@ -1,8 +1,8 @@
-import Sessions
+import MartletSessions
+import MartletTraceWire
 import Testing
-import TraceWire
 
-@testable import OTLP
+@testable import MartletOTLP
 
 struct OTLPSettingsTests {
     private static let endpoint = "OTEL_EXPORTER_OTLP_ENDPOINT"

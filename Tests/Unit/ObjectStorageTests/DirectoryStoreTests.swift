@@ -1,7 +1,7 @@
-import Bytes
-import Digests
 import Foundation
-import ObjectStorage
+import MartletBytes
+import MartletDigests
+import MartletObjectStorage
 import Testing
 
 @Suite(.timeLimit(.minutes(2))) final class DirectoryStoreTests: Sendable {

@@ -1,5 +1,5 @@
-import Bytes
-import PeerWire
+import MartletBytes
+import MartletPeerWire
 import Testing
 
 @Suite struct FrameAssemblerTests {

@@ -1,7 +1,7 @@
-import Bytes
-import Model
-import PeerWire
-import RaftCore
+import MartletBytes
+import MartletModel
+import MartletPeerWire
+import MartletRaftCore
 import Testing
 
 @Suite struct PeerFrameTests {

@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import PeerWire
+import MartletBytes
+import MartletModel
+import MartletPeerWire
 import Testing
 
 @Suite struct PeerHelloTests {

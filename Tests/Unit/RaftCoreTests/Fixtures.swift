@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import RaftCore
+import MartletBytes
+import MartletModel
+import MartletRaftCore
 
 let one = ReplicaID(1)
 let two = ReplicaID(2)

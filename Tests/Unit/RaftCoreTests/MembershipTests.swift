@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import RaftCore
+import MartletBytes
+import MartletModel
+import MartletRaftCore
 import Testing
 
 /// Changes of who votes and who learns (thesis §4).

@@ -1,5 +1,5 @@
-import Model
-import RaftCore
+import MartletModel
+import MartletRaftCore
 
 /// Sees all replicas at once, and notes where Raft's promises (Raft figure 3) are broken.
 struct Observer {

@@ -1,5 +1,5 @@
-import Model
-import RaftCore
+import MartletModel
+import MartletRaftCore
 import Testing
 
 /// Raft's promises on a network that loses, delays, repeats and reorders, and on replicas that crash.

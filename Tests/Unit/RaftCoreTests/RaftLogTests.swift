@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import RaftCore
+@testable import MartletRaftCore
 
 @Suite struct RaftLogTests {
     @Test func writesWithoutEntriesTakeNoMemoryHoweverManyWait() {

@@ -1,5 +1,5 @@
-import Model
-import RaftCore
+import MartletModel
+import MartletRaftCore
 import Testing
 
 @Suite struct ReadTests {

@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import RaftCore
+import MartletBytes
+import MartletModel
+import MartletRaftCore
 import Testing
 
 /// Entries whose proposers do not wait for the disks.

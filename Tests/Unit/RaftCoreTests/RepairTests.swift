@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import RaftCore
+import MartletBytes
+import MartletModel
+import MartletRaftCore
 import Testing
 
 /// A replica whose disk has lost something, and the leader that makes it whole again.

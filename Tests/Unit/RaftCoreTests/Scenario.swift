@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import RaftCore
+import MartletBytes
+import MartletModel
+import MartletRaftCore
 
 /// A conversation with a group, as text: commands in, what happens out.
 ///

@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import RaftCore
+import MartletBytes
+import MartletModel
+import MartletRaftCore
 
 // How messages and writes look in scenarios.
 

@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import RaftCore
+import MartletBytes
+import MartletModel
+import MartletRaftCore
 
 /// Random events from one seed, then a fair time in which the group must recover.
 struct Storm {

@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import RaftCore
+import MartletBytes
+import MartletModel
+import MartletRaftCore
 
 /// A group on a network and disks that do only what they are told, watched by an observer who sees
 /// everything at once.

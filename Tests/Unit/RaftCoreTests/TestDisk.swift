@@ -1,5 +1,5 @@
-import Model
-import RaftCore
+import MartletModel
+import MartletRaftCore
 
 /// What a replica's disk holds, and the writes on their way to it: a crash loses those.
 struct TestDisk {

@@ -1,7 +1,7 @@
-import Model
+import MartletModel
 import Testing
 
-@testable import Replication
+@testable import MartletReplication
 
 struct DiskLagTests {
     private var lag = DiskLag()

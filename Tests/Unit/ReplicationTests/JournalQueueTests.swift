@@ -1,9 +1,9 @@
-import Journal
-import Model
-import RaftCore
+import MartletJournal
+import MartletModel
+import MartletRaftCore
 import Testing
 
-@testable import Replication
+@testable import MartletReplication
 
 @Suite struct JournalQueueTests {
     private let groups = [GroupID.control, .defaultKeyspace]

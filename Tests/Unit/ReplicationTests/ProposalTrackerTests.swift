@@ -1,8 +1,8 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
 import Testing
 
-@testable import Replication
+@testable import MartletReplication
 
 @Suite struct ProposalTrackerTests {
     private func waiter(_ number: UInt64) -> Waiter { Waiter(client: 1, request: number) }

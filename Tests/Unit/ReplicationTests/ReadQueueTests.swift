@@ -1,7 +1,7 @@
-import Model
+import MartletModel
 import Testing
 
-@testable import Replication
+@testable import MartletReplication
 
 @Suite struct ReadQueueTests {
     private func waiter(_ number: UInt64) -> Waiter { Waiter(client: 1, request: number) }

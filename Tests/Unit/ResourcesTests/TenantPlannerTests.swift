@@ -1,4 +1,4 @@
-import Resources
+import MartletResources
 import Testing
 
 @Suite struct TenantPlannerTests {

@@ -1,11 +1,11 @@
 import Foundation
+import MartletNodeSettings
+import MartletObjectStorage
 import NIOHTTP1
-import NodeSettings
-import ObjectStorage
 import Synchronization
 import Testing
 
-@testable import S3Storage
+@testable import MartletS3Storage
 
 @Suite(.timeLimit(.minutes(1))) final class CredentialTests: Sendable {
     private let file = FileManager.default.temporaryDirectory.appending(path: "secret-\(UUID())")

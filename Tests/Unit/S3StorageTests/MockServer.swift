@@ -1,13 +1,13 @@
 import Foundation
+import MartletNodeSettings
+import MartletObjectStorage
 import NIOCore
 import NIOHTTP1
 import NIOPosix
-import NodeSettings
-import ObjectStorage
 import Synchronization
 import Testing
 
-@testable import S3Storage
+@testable import MartletS3Storage
 
 /// Parses a location and further flags, each without its `--object-store`.
 func bucket(_ location: String, _ flags: String...) throws -> ObjectStoreSettings.Bucket {

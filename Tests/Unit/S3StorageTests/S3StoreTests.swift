@@ -1,10 +1,10 @@
-import Bytes
+import MartletBytes
+import MartletObjectStorage
+import MartletXML
 import NIOHTTP1
-import ObjectStorage
 import Testing
-import XML
 
-@testable import S3Storage
+@testable import MartletS3Storage
 
 @Suite(.timeLimit(.minutes(1))) struct S3StoreTests {
     private typealias Reply = MockServer.Reply

@@ -1,8 +1,8 @@
-import Bytes
 import Foundation
+import MartletBytes
 import Testing
 
-@testable import S3Storage
+@testable import MartletS3Storage
 
 @Suite struct SigningTests {
     private static func date(_ text: String) throws -> Date {

@@ -1,5 +1,5 @@
-import Bytes
-import SASLWire
+import MartletBytes
+import MartletSASLWire
 import Testing
 
 @Suite struct OAuthBearerTests {

@@ -1,6 +1,6 @@
-import Bytes
-import Credentials
-import SASLWire
+import MartletBytes
+import MartletCredentials
+import MartletSASLWire
 import Testing
 
 @Suite struct SCRAMTests {

@@ -1,9 +1,9 @@
-import Bytes
-import Environment
-import Compression
-import Model
-import Segments
-import Streams
+import MartletBytes
+import MartletEnvironment
+import MartletCompression
+import MartletModel
+import MartletSegments
+import MartletStreams
 import Testing
 
 /// Segments written anew, whenever the power goes.

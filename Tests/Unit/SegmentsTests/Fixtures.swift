@@ -1,8 +1,8 @@
-import Bytes
-import Environment
-import Model
-import Segments
-import Streams
+import MartletBytes
+import MartletEnvironment
+import MartletModel
+import MartletSegments
+import MartletStreams
 
 /// A partition's batches, as they come to be flushed.
 struct BatchSource {

@@ -1,9 +1,9 @@
-import Bytes
-import Compression
-import Environment
-import Model
-import Segments
-import Streams
+import MartletBytes
+import MartletCompression
+import MartletEnvironment
+import MartletModel
+import MartletSegments
+import MartletStreams
 import Testing
 
 /// Imports into a partition and its segments, compared with the list of the source's records.

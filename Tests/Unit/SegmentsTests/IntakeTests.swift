@@ -1,10 +1,10 @@
-import Bytes
-import Environment
-import Model
-import Streams
+import MartletBytes
+import MartletEnvironment
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import Segments
+@testable import MartletSegments
 
 /// Segments that come from a peer.
 struct IntakeTests {

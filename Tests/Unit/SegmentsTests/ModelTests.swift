@@ -1,10 +1,10 @@
-import Bytes
-import Environment
 import Foundation
-import Model
-import Segments
-import Streams
-import SystemEnvironment
+import MartletBytes
+import MartletEnvironment
+import MartletModel
+import MartletSegments
+import MartletStreams
+import MartletSystemEnvironment
 import Testing
 
 /// Segments against an array, while the power goes and files are read.

@@ -1,8 +1,8 @@
-import Bytes
-import Environment
-import Model
-import Segments
-import Streams
+import MartletBytes
+import MartletEnvironment
+import MartletModel
+import MartletSegments
+import MartletStreams
 import Testing
 
 /// Batches written and found again.

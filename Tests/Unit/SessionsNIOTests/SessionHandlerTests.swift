@@ -1,9 +1,9 @@
-import Bytes
-import Environment
+import MartletBytes
+import MartletEnvironment
+import MartletSessions
+import MartletSessionsNIO
 import NIOCore
 import NIOEmbedded
-import Sessions
-import SessionsNIO
 import Synchronization
 import Testing
 

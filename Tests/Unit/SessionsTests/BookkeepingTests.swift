@@ -1,7 +1,7 @@
-import Bytes
-import Controller
-import Model
-import Sessions
+import MartletBytes
+import MartletController
+import MartletModel
+import MartletSessions
 import Testing
 
 struct BookkeepingTests {

@@ -1,8 +1,8 @@
-import Controller
-import Model
+import MartletController
+import MartletModel
 import Testing
 
-@testable import Sessions
+@testable import MartletSessions
 
 /// A model shard that runs late whenever it admits more than its capacity in a tick.
 struct LoadShedderTests {

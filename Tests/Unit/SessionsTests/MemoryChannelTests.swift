@@ -1,5 +1,5 @@
-import Bytes
-import Sessions
+import MartletBytes
+import MartletSessions
 import Testing
 
 struct MemoryChannelTests {

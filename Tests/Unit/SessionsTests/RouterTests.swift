@@ -1,7 +1,7 @@
-import Environment
-import Groups
-import Model
-import Sessions
+import MartletEnvironment
+import MartletGroups
+import MartletModel
+import MartletSessions
 import Synchronization
 import Testing
 

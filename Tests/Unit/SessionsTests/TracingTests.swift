@@ -1,9 +1,9 @@
-import Model
+import MartletModel
+import MartletTraceWire
 import Synchronization
 import Testing
-import TraceWire
 
-@testable import Sessions
+@testable import MartletSessions
 
 struct TracingTests {
     private static func span(_ number: UInt64) -> TraceSpan {

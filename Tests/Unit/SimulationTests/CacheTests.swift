@@ -1,11 +1,11 @@
-import Bytes
-import Environment
-import Groups
-import Journal
-import Model
+import MartletBytes
+import MartletEnvironment
+import MartletGroups
+import MartletJournal
+import MartletModel
 import Testing
 
-@testable import Simulation
+@testable import MartletSimulation
 
 /// A process that dies, and not the machine, leaves in the cache what is not on the disk.
 @Suite struct CacheTests {

@@ -1,4 +1,4 @@
-import Simulation
+import MartletSimulation
 import Testing
 
 /// Streams, membership changes and authentication in one run; `make simulate COMBINED=1` has more.

@@ -1,8 +1,8 @@
-import Bytes
-import Environment
+import MartletBytes
+import MartletEnvironment
 import Testing
 
-@testable import Simulation
+@testable import MartletSimulation
 
 @Suite struct SimulatedDiskTests {
     private func disk(seed: UInt64) -> SimulatedDisk {

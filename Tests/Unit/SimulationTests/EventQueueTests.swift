@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Simulation
+@testable import MartletSimulation
 
 @Suite struct EventQueueTests {
     @Test func eventsComeByTimeThenByOrderOfScheduling() {

@@ -1,10 +1,10 @@
-import Bytes
-import Groups
-import Journal
-import Model
+import MartletBytes
+import MartletGroups
+import MartletJournal
+import MartletModel
 import Testing
 
-@testable import Simulation
+@testable import MartletSimulation
 
 @Suite struct JournalThreadTests {
     /// The shard would take it for its append's, and try again what is already under way.

@@ -1,4 +1,4 @@
-import Simulation
+import MartletSimulation
 import Testing
 
 /// Members come and go while everything fails; `Simulator --membership` runs many more.

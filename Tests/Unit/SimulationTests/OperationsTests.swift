@@ -1,4 +1,4 @@
-import Simulation
+import MartletSimulation
 import Testing
 
 /// One seed each of `Simulator --leases` and `--replacements`.

@@ -1,14 +1,14 @@
-import Bytes
-import Environment
-import Journal
-import Model
-import RaftCore
-import Segments
-import Streams
+import MartletBytes
+import MartletEnvironment
+import MartletJournal
+import MartletModel
+import MartletRaftCore
+import MartletSegments
+import MartletStreams
 import Testing
 
-@testable import Groups
-@testable import Simulation
+@testable import MartletGroups
+@testable import MartletSimulation
 
 /// A partition's snapshots and segments, while the power fails at each step of what is done to them.
 @Suite struct PartitionStorageTests {

@@ -1,4 +1,4 @@
-import Simulation
+import MartletSimulation
 import Testing
 
 @Suite struct ShardTests {

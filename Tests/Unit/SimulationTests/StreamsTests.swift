@@ -1,4 +1,4 @@
-import Simulation
+import MartletSimulation
 import Testing
 
 /// Kafka's clients, partitions and coordinators under faults, cut short; `make simulate STREAMS=1` has

@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import Streams
+import MartletBytes
+import MartletModel
+import MartletStreams
 import Testing
 
 /// A batch of records without keys, with values of `text` and their number.

@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import Streams
+import MartletBytes
+import MartletModel
+import MartletStreams
 
 /// A partition that keeps everything that ever happened in one array, and finds every answer by
 /// looking at all of it.

@@ -1,10 +1,10 @@
-import Bytes
-import CPosix
-import Environment
 import Glibc
+import MartletBytes
+import MartletCPosix
+import MartletEnvironment
 import Testing
 
-@testable import SystemEnvironment
+@testable import MartletSystemEnvironment
 
 /// `SystemDisk.append`, against an array.
 @Suite struct BlockWriterTests {

@@ -1,6 +1,6 @@
 import Foundation
-import Model
-import SystemEnvironment
+import MartletModel
+import MartletSystemEnvironment
 import Testing
 
 @Suite final class DataDirectoryTests: Sendable {

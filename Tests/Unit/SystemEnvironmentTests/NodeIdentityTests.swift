@@ -1,7 +1,7 @@
-import Model
+import MartletModel
 import Testing
 
-@testable import SystemEnvironment
+@testable import MartletSystemEnvironment
 
 @Suite struct NodeIdentityTests {
     /// That release escaped only quotes and backslashes.

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import SystemEnvironment
+@testable import MartletSystemEnvironment
 
 @Suite struct ResourceLimitsTests {
     private static let machine = [

@@ -1,6 +1,6 @@
 import Glibc
+import MartletSystemEnvironment
 import Synchronization
-import SystemEnvironment
 import Testing
 
 @Suite struct SchedulerTests {

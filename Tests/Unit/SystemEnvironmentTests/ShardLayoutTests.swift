@@ -1,8 +1,8 @@
 import Foundation
-import Model
+import MartletModel
 import Testing
 
-@testable import SystemEnvironment
+@testable import MartletSystemEnvironment
 
 @Suite final class ShardLayoutTests: Sendable {
     private let path = FileManager.default.temporaryDirectory

@@ -1,8 +1,8 @@
-import Bytes
-import Environment
 import Foundation
+import MartletBytes
+import MartletEnvironment
+import MartletSystemEnvironment
 import Synchronization
-import SystemEnvironment
 import Testing
 
 /// Runs `body` on a disk in a directory that goes afterwards.

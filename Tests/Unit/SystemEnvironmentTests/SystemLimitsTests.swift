@@ -1,6 +1,6 @@
 import Testing
 
-@testable import SystemEnvironment
+@testable import MartletSystemEnvironment
 
 @Suite struct SystemLimitsTests {
     @Test(arguments: [(64, 8), (1_024, 672), (65_536, 58_688)])

@@ -1,8 +1,8 @@
 import Dispatch
-import Environment
 import Glibc
+import MartletEnvironment
+import MartletSystemEnvironment
 import Synchronization
-import SystemEnvironment
 import Testing
 
 @Suite struct WorkerPoolTests {

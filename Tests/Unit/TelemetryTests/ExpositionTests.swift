@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Telemetry
+@testable import MartletTelemetry
 
 @Suite struct ExpositionTests {
     private func text(_ body: (inout Exposition) -> Void) -> [Substring] {

@@ -3,7 +3,7 @@ import Logging
 import Synchronization
 import Testing
 
-@testable import Telemetry
+@testable import MartletTelemetry
 
 @Suite struct LogHandlerTests {
     private struct Failure: Error {}

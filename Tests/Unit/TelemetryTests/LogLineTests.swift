@@ -1,9 +1,9 @@
-import Groups
-import Model
+import MartletGroups
+import MartletModel
 import Testing
-import PeerWire
+import MartletPeerWire
 
-@testable import Telemetry
+@testable import MartletTelemetry
 
 @Suite struct LogLineTests {
     private func line(_ record: LogRecord, _ format: LogFormat = .text) -> String {

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Telemetry
+@testable import MartletTelemetry
 
 @Suite struct MetricTableTests {
     private var reference: [String] {

@@ -1,14 +1,14 @@
-import Bytes
-import EtcdWire
-import Groups
-import Keyspace
-import KeyspaceModel
-import Model
-import RaftCore
+import MartletBytes
+import MartletEtcdWire
+import MartletGroups
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletRaftCore
 import Testing
-import PeerWire
+import MartletPeerWire
 
-@testable import Telemetry
+@testable import MartletTelemetry
 
 @Suite struct ShardMetricsTests {
     private let own = NodeID(1)

@@ -1,9 +1,9 @@
-import Bytes
-import Model
-import Streams
+import MartletBytes
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import Tiering
+@testable import MartletTiering
 
 private let key = ByteSlice([UInt8](1...32))
 

@@ -1,9 +1,9 @@
-import Bytes
-import Model
-import Streams
+import MartletBytes
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import Tiering
+@testable import MartletTiering
 
 struct RemoteLogTests {
     @Test func localRecordsGoOnlyAfterTheirUploadIsCommitted() throws {

@@ -1,10 +1,10 @@
-import Bytes
-import Groups
-import Model
-import Streams
+import MartletBytes
+import MartletGroups
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import Tiering
+@testable import MartletTiering
 
 struct RemoteReadTests {
     @Test func queriesFindWhatAScanFinds() throws {

@@ -1,8 +1,8 @@
-import Model
-import Streams
+import MartletModel
+import MartletStreams
 import Testing
 
-@testable import Tiering
+@testable import MartletTiering
 
 struct TieringPlannerTests {
     /// Segments of 100 bytes per record, whose timestamps are their end offsets; the time is 100.

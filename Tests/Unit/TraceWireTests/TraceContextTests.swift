@@ -1,6 +1,6 @@
-import Bytes
+import MartletBytes
+import MartletTraceWire
 import Testing
-import TraceWire
 
 struct TraceContextTests {
     private static let trace = "0123456789abcdef00000000000000f1"

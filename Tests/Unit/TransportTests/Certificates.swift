@@ -1,6 +1,6 @@
 import NIOSSL
 
-@testable import Transport
+@testable import MartletTransport
 
 /// Certificates made for these tests only, valid until 2126: two authorities, and of each a node's
 /// certificate for 127.0.0.1 and localhost.

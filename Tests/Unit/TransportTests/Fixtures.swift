@@ -1,11 +1,11 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
+import MartletPeerWire
 import NIOCore
 import NIOPosix
-import PeerWire
 import Synchronization
 
-@testable import Transport
+@testable import MartletTransport
 
 /// What a transport delivers and tells, awaited in order.
 final class Inbox: Sendable {

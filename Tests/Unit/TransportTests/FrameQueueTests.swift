@@ -1,8 +1,8 @@
-import Bytes
+import MartletBytes
 import NIOCore
 import Testing
 
-@testable import Transport
+@testable import MartletTransport
 
 @Suite struct FrameQueueTests {
     private func frame(_ count: Int) -> ByteSlices {

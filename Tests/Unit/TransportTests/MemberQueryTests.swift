@@ -1,10 +1,10 @@
-import Model
+import MartletModel
+import MartletPeerWire
 import NIOCore
 import NIOPosix
-import PeerWire
 import Testing
 
-@testable import Transport
+@testable import MartletTransport
 
 @Suite(.timeLimit(.minutes(1))) struct MemberQueryTests {
     private let roster = MemberRoster(

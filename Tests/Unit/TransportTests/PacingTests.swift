@@ -1,8 +1,8 @@
 import Glibc
+import MartletTransport
 import NIOCore
 import NIOPosix
 import Testing
-import Transport
 
 @Suite(.timeLimit(.minutes(1))) struct PacingTests {
     @Test(arguments: ["127.0.0.1", "0.0.0.0"])

@@ -1,11 +1,11 @@
-import Bytes
-import Model
+import MartletBytes
+import MartletModel
+import MartletPeerWire
 import NIOCore
 import NIOPosix
-import PeerWire
 import Testing
 
-@testable import Transport
+@testable import MartletTransport
 
 @Suite(.timeLimit(.minutes(1))) struct PeerTransportTests {
     @Test func framesArriveInOrderFromTheNodeThatSentThem() async throws {

@@ -1,7 +1,7 @@
-import NodeSettings
+import MartletNodeSettings
 import Testing
 
-@testable import Workloads
+@testable import MartletWorkloads
 
 struct CapacityPlannerTests {
     private static func puts(_ rate: Double, _ more: String = "") throws -> Workload {

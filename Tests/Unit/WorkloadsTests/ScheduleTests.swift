@@ -1,10 +1,10 @@
-import Bytes
-import Client
 import Glibc
+import MartletBytes
+import MartletClientCore
 import Synchronization
 import Testing
 
-@testable import Workloads
+@testable import MartletWorkloads
 
 struct ScheduleTests {
     private static let draws = 50_000

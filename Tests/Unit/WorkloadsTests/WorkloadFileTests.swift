@@ -1,7 +1,7 @@
-import NodeSettings
+import MartletNodeSettings
 import Testing
 
-@testable import Workloads
+@testable import MartletWorkloads
 
 struct WorkloadFileTests {
     @Test func everyFieldIsRead() throws {

@@ -1,5 +1,5 @@
+import MartletYAML
 import Testing
-import YAML
 
 @Suite struct YAMLNodeTests {
     private func outline(_ node: YAMLNode) -> String {

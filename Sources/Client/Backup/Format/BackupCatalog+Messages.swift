@@ -1,6 +1,6 @@
-internal import Bytes
 internal import FoundationEssentials
-public import KeyspaceModel
+internal import MartletBytes
+public import MartletKeyspaceModel
 
 extension BackupCatalog.ACL {
     public init(_ acl: TenantACL) {

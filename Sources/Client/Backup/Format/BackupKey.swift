@@ -1,6 +1,6 @@
-internal import Bytes
 internal import Crypto
 internal import FoundationEssentials
+internal import MartletBytes
 
 /// A backup's data key, encrypted by a node's wrapping key.
 public struct WrappedKey: Codable, Sendable, Equatable {

@@ -1,6 +1,6 @@
-public import Bytes
-internal import Digests
+public import MartletBytes
 internal import FoundationEssentials
+internal import MartletDigests
 
 /// What can be known about a backup without its key.
 public struct BackupSummary: Codable, Sendable, Equatable {

@@ -1,8 +1,8 @@
-public import Bytes
-internal import Client
-public import KafkaWire
-internal import Model
-public import Streams
+public import MartletBytes
+internal import MartletClientCore
+public import MartletKafkaWire
+internal import MartletModel
+public import MartletStreams
 
 /// The log of one partition.
 public protocol PartitionSource: Sendable {

@@ -1,6 +1,6 @@
-internal import KafkaWire
-internal import Model
-internal import Streams
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 
 /// Finds the transactions in a range of a log that were not committed within that range.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import ObjectStorage
+internal import MartletBytes
+internal import MartletObjectStorage
 internal import Synchronization
 
 /// An object that tells the garbage collector that a job is using chunks which no manifest may list.

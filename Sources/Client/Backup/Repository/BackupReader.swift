@@ -1,5 +1,5 @@
-public import Bytes
-internal import ObjectStorage
+public import MartletBytes
+internal import MartletObjectStorage
 
 /// Reads one backup, and checks every object against the manifest.
 public struct BackupReader: Sendable {

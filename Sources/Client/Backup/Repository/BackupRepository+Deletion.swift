@@ -1,4 +1,4 @@
-internal import ObjectStorage
+internal import MartletObjectStorage
 
 // A job writes its lease before it reads a manifest, and the collector looks for leases after it has
 // read the manifests. So either the collector sees the job, or the job sees only manifests whose

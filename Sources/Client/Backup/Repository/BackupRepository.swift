@@ -1,5 +1,5 @@
-internal import Bytes
-public import ObjectStorage
+internal import MartletBytes
+public import MartletObjectStorage
 
 /// The backups in an object store; none of its operations needs a cluster or a key.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import ObjectStorage
+internal import MartletBytes
+internal import MartletObjectStorage
 
 /// Uploads the objects of one backup, and then its manifest.
 public actor BackupWriter {

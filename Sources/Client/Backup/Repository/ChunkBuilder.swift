@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// Cuts a sequence of bytes into chunks, and uploads those that the parent backup lacks.
 public struct ChunkBuilder: Sendable {

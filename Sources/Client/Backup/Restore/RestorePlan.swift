@@ -1,5 +1,5 @@
-internal import Controller
-internal import Model
+internal import MartletController
+internal import MartletModel
 
 /// The part of a catalog that a request selects, with its new names and adapted to the target cluster.
 public struct RestorePlan: Sendable {

@@ -1,4 +1,4 @@
-internal import Client
+internal import MartletClientCore
 
 /// What to restore from a backup; without a tenant, topic or keyspace it is the whole cluster.
 public struct RestoreRequest: Codable, Sendable, Equatable {

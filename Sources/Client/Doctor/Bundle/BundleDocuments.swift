@@ -1,6 +1,6 @@
-internal import DiagnosticReports
 internal import FoundationEssentials
-internal import KeyspaceModel
+internal import MartletDiagnosticReports
+internal import MartletKeyspaceModel
 
 /// An entry of `members.json`.
 struct MemberDocument: Encodable {

@@ -1,10 +1,10 @@
-public import Bytes
-public import Client
-internal import Compression
-internal import DiagnosticReports
+public import MartletBytes
+public import MartletClientCore
 internal import FoundationEssentials
-internal import KeyspaceModel
-internal import Streams
+internal import MartletCompression
+internal import MartletDiagnosticReports
+internal import MartletKeyspaceModel
+internal import MartletStreams
 
 /// A cluster's state and recent history for a postmortem, without keys, values or credentials.
 public struct DebugBundle: Sendable {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Writes regular files in the ustar format of POSIX.1-1988.
 struct TarArchive {

@@ -1,5 +1,5 @@
-public import DiagnosticReports
-internal import KeyspaceModel
+public import MartletDiagnosticReports
+internal import MartletKeyspaceModel
 
 /// The checks of `martlet doctor`, as pure functions of what was read from a cluster.
 public struct Checks: Sendable {

@@ -1,6 +1,6 @@
-internal import DiagnosticReports
-internal import KeyspaceModel
-internal import Model
+internal import MartletDiagnosticReports
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 // The checks of the members and their groups.
 extension Checks {

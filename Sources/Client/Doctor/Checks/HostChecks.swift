@@ -1,4 +1,4 @@
-internal import DiagnosticReports
+internal import MartletDiagnosticReports
 
 /// A verdict on one node.
 struct HostVerdict {

@@ -1,4 +1,4 @@
-internal import DiagnosticReports
+internal import MartletDiagnosticReports
 
 // The checks of what clients do, and may do.
 extension Checks {

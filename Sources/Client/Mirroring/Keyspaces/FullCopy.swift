@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Client
 internal import FoundationEssentials
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKeyspaceModel
 
 /// Makes the target equal to the source at one revision, by comparing both in key order.
 ///

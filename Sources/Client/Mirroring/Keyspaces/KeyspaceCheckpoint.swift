@@ -1,6 +1,6 @@
-internal import Bytes
 internal import FoundationEssentials
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 /// The keys in which a mirror keeps its state in a target keyspace.
 enum MirrorKeys {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Client
 internal import FoundationEssentials
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKeyspaceModel
 
 /// A keyspace of a Martlet cluster, or the only one of an etcd cluster.
 struct KeyspaceDescription: Sendable {

@@ -1,4 +1,4 @@
-internal import Client
+internal import MartletClientCore
 
 /// Reports on the keyspaces of a target.
 struct KeyspaceInspector {

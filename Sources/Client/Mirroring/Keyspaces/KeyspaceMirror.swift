@@ -1,4 +1,4 @@
-internal import Client
+internal import MartletClientCore
 internal import Synchronization
 
 /// Mirrors the selected keyspaces, including those that are created later.

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Client
-internal import EtcdWire
 internal import FoundationEssentials
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
 
 /// One key's new state.
 struct KeyChange: Sendable, Equatable {

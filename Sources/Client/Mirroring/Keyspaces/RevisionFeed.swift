@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Client
-internal import EtcdWire
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
 internal import Synchronization
 
 /// Watches a source keyspace, and buffers its revisions while earlier ones are written.

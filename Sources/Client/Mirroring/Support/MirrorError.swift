@@ -1,5 +1,5 @@
-internal import Client
-internal import KafkaWire
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// Why a topic or keyspace is not copied, other than a failed request.
 public enum MirrorError: Error, Sendable, Equatable, CustomStringConvertible {

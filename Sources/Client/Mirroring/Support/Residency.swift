@@ -1,5 +1,5 @@
-internal import Client
-internal import KeyspaceModel
+internal import MartletClientCore
+internal import MartletKeyspaceModel
 
 /// The regions in which data may be stored.
 struct Residency: Sendable, Equatable {

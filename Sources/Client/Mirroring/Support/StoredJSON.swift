@@ -1,5 +1,5 @@
-internal import Bytes
 internal import FoundationEssentials
+internal import MartletBytes
 
 /// State that a mirror keeps on its target, as JSON with a format version.
 protocol StoredJSON: Codable, Sendable {

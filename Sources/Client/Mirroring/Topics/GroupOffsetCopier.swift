@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Client
-internal import KafkaWire
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// Copies the committed offsets of consumer groups.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Client
-internal import KafkaWire
-internal import Streams
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
+internal import MartletStreams
 
 /// Copies one partition until it is stopped, promoted or has diverged.
 struct PartitionCopier: Sendable {

@@ -1,5 +1,5 @@
-internal import Client
-internal import KafkaWire
+internal import MartletClientCore
+internal import MartletKafkaWire
 internal import Synchronization
 
 /// What the tasks of a mirror share about one partition.

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Client
-internal import KafkaWire
-internal import Streams
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
+internal import MartletStreams
 
 /// Reads one partition of the source under one leader epoch.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Client
-internal import KafkaWire
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// Polls the ends of all source partitions with one request per leader, so that idle ones need no fetches.
 struct SourcePoller: Sendable {

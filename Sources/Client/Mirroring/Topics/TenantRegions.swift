@@ -1,4 +1,4 @@
-internal import Client
+internal import MartletClientCore
 
 /// Reads the regions of the source's tenant, which Martlet shows only on its etcd port.
 ///

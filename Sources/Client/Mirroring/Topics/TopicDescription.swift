@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Client
-internal import KafkaWire
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// A topic of either cluster, with its settings.
 struct TopicDescription: Sendable {

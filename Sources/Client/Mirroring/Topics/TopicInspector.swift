@@ -1,5 +1,5 @@
-internal import Client
-internal import KafkaWire
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// Reports on the topics of a target.
 struct TopicInspector {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Client
+internal import MartletBytes
+internal import MartletClientCore
 
 /// What a mirror last knew about a source partition, for reports while the source is unreachable.
 struct PartitionStatus: StoredJSON, Equatable {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Client
-internal import KafkaWire
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// Mirrors the selected topics: it starts and stops their copiers, and runs the periodic work.
 struct TopicMirror: Sendable {

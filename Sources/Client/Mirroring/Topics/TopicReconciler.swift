@@ -1,5 +1,5 @@
-internal import Client
-internal import KafkaWire
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// Makes a topic on the target fit to receive the source's records.
 struct TopicReconciler {

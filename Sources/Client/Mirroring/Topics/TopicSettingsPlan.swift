@@ -1,5 +1,5 @@
-internal import Client
-internal import KafkaWire
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// Decides which settings a topic's copy gets.
 struct TopicSettingsPlan {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Client
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// The transactions of one partition's mirror, in the protocol versions that Kafka has had since 2.5.
 ///

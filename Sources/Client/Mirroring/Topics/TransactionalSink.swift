@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Client
-internal import Compression
-internal import KafkaWire
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletCompression
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 
 /// Writes records to any Kafka, each time in one transaction with the partition's checkpoint.
 struct TransactionalSink: PartitionSink {

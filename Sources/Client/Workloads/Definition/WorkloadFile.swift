@@ -1,4 +1,4 @@
-public import NodeSettings
+public import MartletNodeSettings
 
 /// Parses workload files.
 public enum WorkloadFile {

@@ -1,4 +1,4 @@
-internal import NodeSettings
+internal import MartletNodeSettings
 
 extension YAMLField {
     func seconds(in range: ClosedRange<Double>) throws(CLIError) -> Double {

@@ -1,4 +1,4 @@
-public import NodeSettings
+public import MartletNodeSettings
 
 /// The parts of a `martlet bench run` result that planning needs.
 public struct BenchResult: Sendable {

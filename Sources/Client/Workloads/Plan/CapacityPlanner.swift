@@ -1,5 +1,5 @@
 internal import Glibc
-internal import NodeSettings
+internal import MartletNodeSettings
 
 /// Sizes a cluster for a workload from benchmark results (docs/operations/capacity.md).
 public struct CapacityPlanner {

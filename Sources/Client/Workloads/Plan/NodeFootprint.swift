@@ -1,4 +1,4 @@
-internal import NodeSettings
+internal import MartletNodeSettings
 
 /// What a workload keeps in the memory and on the disk of one node, in bytes.
 ///

@@ -1,4 +1,4 @@
-internal import NodeSettings
+internal import MartletNodeSettings
 
 /// States what a plan assumes, and where it should not be trusted.
 struct PlanNotes {

@@ -1,4 +1,4 @@
-internal import Client
+internal import MartletClientCore
 
 /// A connection to the etcd port that moves to the next endpoint when its node fails.
 actor EtcdLink {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Client
-internal import KafkaWire
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// Sends batches to partition leaders, and finds the new leader after a failure.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Client
-internal import EtcdWire
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
 internal import Synchronization
 
 /// One watcher of a run's keys, which resumes on another node when its own fails or falls silent.

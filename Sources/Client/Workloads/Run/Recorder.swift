@@ -1,5 +1,5 @@
-internal import Bytes
-public import Client
+internal import MartletBytes
+public import MartletClientCore
 internal import Synchronization
 
 /// The outcomes of one kind of operation or delivery.

@@ -1,4 +1,4 @@
-internal import Client
+internal import MartletClientCore
 internal import Synchronization
 
 /// Starts a workload's operations on schedule, and records their outcomes.

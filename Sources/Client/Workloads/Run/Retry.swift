@@ -1,5 +1,5 @@
-internal import Client
-internal import KafkaWire
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// Repeats requests that fail because a node is down or a leader is changing.
 enum Retry {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Client
-internal import KafkaWire
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 internal import Synchronization
 
 /// The part of a run that uses the Kafka port.

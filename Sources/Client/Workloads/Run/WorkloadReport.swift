@@ -1,4 +1,4 @@
-public import Client
+public import MartletClientCore
 
 /// What the load generator measured in a run.
 public struct WorkloadReport: Sendable {

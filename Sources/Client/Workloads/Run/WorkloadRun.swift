@@ -1,4 +1,4 @@
-internal import Client
+internal import MartletClientCore
 internal import Synchronization
 
 /// Follows a run.

@@ -1,4 +1,4 @@
-public import Client
+public import MartletClientCore
 internal import Synchronization
 
 /// The cluster that a workload runs on.

@@ -1,5 +1,5 @@
-internal import Client
 internal import Glibc
+internal import MartletClientCore
 
 /// One member of a demo consumer group.
 struct SampleConsumer: Sendable {

@@ -1,4 +1,4 @@
-public import Client
+public import MartletClientCore
 
 /// Keeps a demo cluster supplied with the records and keys of an imaginary web shop.
 ///

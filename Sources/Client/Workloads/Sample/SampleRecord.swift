@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Client
+internal import MartletBytes
+internal import MartletClientCore
 
 /// The keyed JSON records of the demo's topics.
 enum SampleRecord {

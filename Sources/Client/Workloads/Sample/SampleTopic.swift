@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Client
 internal import Glibc
-internal import KafkaWire
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
 
 /// A demo topic and its producer.
 struct SampleTopic: Sendable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A way in which a group's assignment breaks its rules, although the members would allow better.
 public enum PlacementViolation: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// The metadata that `FeatureLevel.balancing` adds about nodes.
 ///

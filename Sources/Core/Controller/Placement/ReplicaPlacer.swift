@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Chooses nodes for new groups and for the replicas of a leaving member, within their rules.
 ///

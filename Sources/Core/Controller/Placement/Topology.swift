@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// The members with their failure domains and availability, numbered from zero in ID order.
 struct Topology {

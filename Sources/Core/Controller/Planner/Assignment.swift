@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// The planner's working copy of the groups of one kind, in which moves in progress count as finished.
 final class Assignment {

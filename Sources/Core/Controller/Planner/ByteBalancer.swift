@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Evens out data sizes by swapping a large replica on one node for a small one on another.
 ///

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Releases a plan's moves in batches, so that only a few replicas arrive at each node at a time.
 public struct MoveScheduler: Sendable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What a node has observed of its cluster, beyond the metadata.
 public struct ClusterObservations: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Compares the cluster's placement with its rules, and plans the moves that close the gap.
 ///

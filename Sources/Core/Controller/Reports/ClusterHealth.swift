@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What one node knows of the leaders and in-sync replicas of all groups.
 ///

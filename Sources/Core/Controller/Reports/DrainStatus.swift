@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What is left of a member's drain, and why some of its replicas cannot move.
 public struct DrainStatus: Sendable {

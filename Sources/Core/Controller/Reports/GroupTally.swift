@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A number of groups, with the first few as examples.
 public struct GroupTally: Sendable, Equatable {

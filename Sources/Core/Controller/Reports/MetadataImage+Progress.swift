@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 // What holds up moves and plans.
 extension MetadataImage {

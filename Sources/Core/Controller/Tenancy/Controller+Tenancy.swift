@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // The records of `FeatureLevel.tenancy`. A rejected change leaves the image as it was.
 extension Controller {

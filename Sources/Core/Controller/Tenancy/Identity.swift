@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// The number of a tenant; it is never reused, unlike the tenant's name.
 public struct TenantID: Identifier {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// What one caller may do in its tenant; it is valid until `Tenancy.version` changes.
 ///

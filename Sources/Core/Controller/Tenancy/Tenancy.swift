@@ -1,5 +1,5 @@
-public import Bytes
-internal import Model
+public import MartletBytes
+internal import MartletModel
 
 /// The cluster's tenants, and whether it requires authentication.
 public struct Tenancy: Sendable, Equatable {

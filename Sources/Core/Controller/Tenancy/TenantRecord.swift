@@ -1,5 +1,5 @@
-public import Bytes
-internal import Model
+public import MartletBytes
+internal import MartletModel
 
 /// The rules for tenant names, which prefix the stored names of topics, keyspaces and users.
 public enum TenantName {

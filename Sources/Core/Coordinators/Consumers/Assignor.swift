@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Says which member is to have which partition; the same for the same members, whatever their order.
 enum Assignor: String, CaseIterable, Sendable {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // Members of the classic protocol in a group of the consumer protocol, while its clients are replaced by
 // newer ones, or by older ones again (KIP-848, "Online migration").

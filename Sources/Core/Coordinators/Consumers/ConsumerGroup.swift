@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// A group of the consumer protocol (KIP-848), as the leader's coordinator knows it.
 ///

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// What a member of the consumer protocol says; nil means "as before".
 public struct ConsumerHeartbeatRequest: Sendable, Equatable {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // Groups of the consumer protocol: heartbeats are brought to them, and answers held back until the log
 // has what they tell.

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // Groups with members of both protocols: one of the classic protocol becomes one of the consumer
 // protocol when the first such member joins, and then takes members of both. It stays so until it has

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // Joining: Kafka's JoinGroup, with its second step for members without an ID (KIP-394) and with
 // static members, who keep their place (KIP-345).

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // Static members (KIP-345): who comes back under its instance ID gets a new member ID and its former
 // place; the former ID is fenced. Nobody else is disturbed if it wants what it wanted before.

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // What members say once a generation has begun: SyncGroup, Heartbeat, LeaveGroup.
 extension ClassicGroup {

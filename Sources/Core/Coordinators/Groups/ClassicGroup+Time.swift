@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // Deadlines: IDs that nobody uses, sessions, rebalances, assignments that nobody asks for.
 extension ClassicGroup {

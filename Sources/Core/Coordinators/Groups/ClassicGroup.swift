@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// One group of the classic protocol, as the leader's coordinator knows it.
 ///

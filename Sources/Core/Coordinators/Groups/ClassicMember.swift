@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// A member of a group of the classic protocol, as the leader's coordinator knows it.
 struct ClassicMember: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// What a consumer says to its assignor: Kafka's `ConsumerProtocolSubscription`.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
 internal import HeapModule
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// The groups that wait for a timeout, earliest deadline first.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // What administrators ask for, and what goes by itself.
 extension GroupCoordinator {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // Requests of members, each brought to its group.
 extension GroupCoordinator {

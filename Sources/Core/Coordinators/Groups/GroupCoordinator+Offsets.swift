@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // Offsets: commits, and what was committed.
 extension GroupCoordinator {

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// What a client asks of a group's coordinator; what is permitted to whom the front has checked.
 public enum GroupRequest: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// What an operator may set of groups; times in milliseconds.
 public struct GroupSettings: Sendable, Equatable {

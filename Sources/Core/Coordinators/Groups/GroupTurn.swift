@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// What one step of a group is given, and what it wants done.
 struct GroupTurn {

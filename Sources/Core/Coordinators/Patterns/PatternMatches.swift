@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// The topics that a regular expression stands for, as of the last catalog.
 struct PatternMatches: Sendable {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Reads a regular expression in RE2's syntax, which is what Kafka's brokers understand.
 ///

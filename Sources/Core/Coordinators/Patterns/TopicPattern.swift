@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// A regular expression for whole names of topics, as members of the consumer protocol subscribe to
 /// them (KIP-848).

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// The RE2 expression by which ListTransactions filters transactional IDs (KIP-1152).
 public struct TransactionalIDPattern: Sendable {

@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// How far a group has come in a partition, as a member says it.
 public struct OffsetCommit: Sendable, Equatable {

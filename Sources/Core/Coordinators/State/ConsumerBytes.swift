@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// The first byte of a change; the numbers are on disk.
 private enum ConsumerChangeKind: UInt8 {

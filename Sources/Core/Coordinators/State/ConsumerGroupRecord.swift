@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// A group of the consumer protocol (KIP-848), as the log has it.
 public struct ConsumerGroupRecord: Sendable, Equatable {

@@ -1,5 +1,5 @@
-public import Bytes
-internal import Model
+public import MartletBytes
+internal import MartletModel
 
 /// A coordinator's state that is put together again from its chunks.
 public struct CoordinatorAssembler: Sendable {

@@ -1,5 +1,5 @@
-public import Bytes
-internal import Model
+public import MartletBytes
+internal import MartletModel
 
 /// A chunk of a snapshot; the numbers are on disk.
 enum CoordinatorChunkKind: UInt8 {

@@ -1,5 +1,5 @@
-public import Bytes
-internal import Model
+public import MartletBytes
+internal import MartletModel
 
 /// The first byte of a command; the numbers are on disk.
 enum CommandNumber: UInt8 {

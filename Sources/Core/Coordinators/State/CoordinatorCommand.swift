@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// What a coordinator group's log can say; made by its leader's coordinator.
 public enum CoordinatorCommand: Sendable, Equatable {

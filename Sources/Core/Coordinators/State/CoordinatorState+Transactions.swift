@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 // What the log says of producers and transactions.
 extension CoordinatorState {

@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// What a coordinator group's log drives: groups and their committed offsets, the same on every node.
 ///

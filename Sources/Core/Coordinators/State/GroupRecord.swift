@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// A group of the classic protocol, as the log has it: its last generation that had an assignment.
 public struct GroupRecord: Sendable, Equatable {

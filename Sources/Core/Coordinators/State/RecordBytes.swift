@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // How the parts of commands and snapshots look: numbers little-endian, names behind their lengths.
 extension ByteWriter {

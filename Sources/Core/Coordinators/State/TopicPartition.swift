@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// One partition, by its topic's name.
 public struct TopicPartition: Sendable, Hashable, Comparable {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // How transactions look in commands and snapshots.
 extension ByteWriter {

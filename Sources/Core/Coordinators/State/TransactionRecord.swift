@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// Where a transaction is, by Kafka's names.
 public enum TransactionPhase: UInt8, Sendable, CaseIterable {

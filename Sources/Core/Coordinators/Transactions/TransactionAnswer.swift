@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// What a transaction coordinator answers.
 public enum TransactionAnswer: Sendable, Equatable {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// Who has yet to hear of a decision.
 struct Telling: Sendable, Equatable {

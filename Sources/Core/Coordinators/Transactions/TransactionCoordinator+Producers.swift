@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// Producer IDs that this leader may give out, and who waits for more.
 struct ProducerBlock: Sendable {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 // What a producer does with its transaction: partitions and groups are added, then it ends.
 extension TransactionCoordinator {

@@ -1,5 +1,5 @@
-internal import Bytes
-public import Model
+internal import MartletBytes
+public import MartletModel
 
 /// Coordinates transactions on the node that leads their coordinator group, as Kafka does it.
 ///

@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// What is asked of a transaction coordinator; what is permitted to whom the front has checked.
 public enum TransactionRequest: Sendable, Equatable {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// What one step is given, and what it wants done.
 struct TransactionTurn {

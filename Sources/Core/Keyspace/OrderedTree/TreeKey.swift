@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// A key of an `OrderedTree`.
 ///

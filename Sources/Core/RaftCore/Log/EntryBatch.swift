@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Consecutive entries cut from the log once, and shared by the messages and the write that carry them.
 struct EntryBatch: Sendable {

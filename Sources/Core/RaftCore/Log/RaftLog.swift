@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// A replica's log from its last compaction on, in memory, and how much of it is on disk.
 ///

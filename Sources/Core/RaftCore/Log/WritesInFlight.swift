@@ -1,5 +1,5 @@
 internal import DequeModule
-internal import Model
+internal import MartletModel
 
 /// The writes that were given out and are not yet known to be on disk, oldest first.
 ///

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// The configurations that the log holds, and the one that it begins with.
 ///

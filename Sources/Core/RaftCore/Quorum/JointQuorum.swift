@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A majority of the voters and, while a change is in progress, of the outgoing voters (§4.3).
 public struct JointQuorum: Sendable, Equatable {

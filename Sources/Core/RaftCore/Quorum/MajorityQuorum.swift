@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// More than half of the voters.
 ///

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Who answered in an election, and what; a voter's first answer counts.
 public struct VoteTally: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// One round of a leader's sending: what all its messages share, and the messages.
 struct Broadcast: Sendable {

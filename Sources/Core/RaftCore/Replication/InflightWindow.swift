@@ -1,5 +1,5 @@
 internal import DequeModule
-internal import Model
+internal import MartletModel
 
 /// The appends under way to one follower: bounded in number and in bytes, freed as they are answered.
 struct InflightWindow: Sendable {

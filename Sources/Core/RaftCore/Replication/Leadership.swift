@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// What only a leader has: made when it is elected, gone when it steps down.
 struct Leadership: Sendable {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// What a leader knows of one other replica's log, and so what to send next.
 ///

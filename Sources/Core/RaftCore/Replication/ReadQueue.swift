@@ -1,5 +1,5 @@
 internal import DequeModule
-internal import Model
+internal import MartletModel
 
 /// A leader's reads on their way through rounds of ReadIndex (thesis §6.4).
 ///

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// How far a partition of a compacted topic is to be compacted, which its log says.
 ///

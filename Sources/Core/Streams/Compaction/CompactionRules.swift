@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// When a topic's partitions are compacted, and what stays for how long.
 public struct CompactionRules: Sendable, Equatable {

@@ -1,5 +1,5 @@
-public import Bytes
-internal import Model
+public import MartletBytes
+internal import MartletModel
 
 /// What a compaction leaves of a batch.
 public enum CompactedBatch: Sendable, Equatable {

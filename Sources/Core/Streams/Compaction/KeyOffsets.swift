@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Digests
-internal import Model
+internal import MartletBytes
+internal import MartletDigests
+internal import MartletModel
 
 /// The last offset of each key; a table that is asked, and never gone through.
 struct KeyOffsets: Sendable {

@@ -1,5 +1,5 @@
-internal import Bytes
-public import Model
+internal import MartletBytes
+public import MartletModel
 
 /// Whether a partition takes imported batches or produced ones.
 ///

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A transaction that was aborted: whoever reads only what is committed drops the producer's
 /// batches from the first offset up to the marker.

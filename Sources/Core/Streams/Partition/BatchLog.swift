@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// The batches that a partition holds in memory, in the order of their offsets.
 ///

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Where an epoch ends, as OffsetForLeaderEpoch says it (KIP-101, KIP-279).
 public struct EpochEnd: Sendable, Equatable {

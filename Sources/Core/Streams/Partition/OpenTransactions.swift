@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// A transaction that has written here and is not decided.
 public struct OpenTransaction: Sendable, Equatable {

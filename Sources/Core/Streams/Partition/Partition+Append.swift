@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 extension Partition {
     /// Appends a client's batch, which goes through the group's log as it was received.
@@ -79,7 +79,7 @@ extension Partition {
         _ batch: RecordBatch,
         epoch: LeaderEpoch
     ) throws(PartitionRefusal) -> Appended {
-        guard highWatermark.number < Limits.offsetMax else { throw .offsetsExhausted }
+        guard highWatermark.number < RecordLimits.offsetMax else { throw .offsetsExhausted }
         let stored = StoredBatch(batch, at: highWatermark, epoch: epoch)
         append(stored)
         return Appended(

@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// What ListOffsets asks for, where there is no tiering.
 public enum OffsetQuery: Sendable, Equatable {

@@ -1,5 +1,5 @@
-internal import Bytes
-public import Model
+internal import MartletBytes
+public import MartletModel
 
 /// Why nothing is read.
 public enum PartitionReadError: Error, Equatable, Sendable {

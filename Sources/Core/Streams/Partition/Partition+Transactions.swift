@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 extension Partition {
     /// Ends a producer's transaction here; the marker takes one offset.

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 extension Partition {
     /// Moves the log start to `offset`, −1 being the high watermark; the log start afterwards.

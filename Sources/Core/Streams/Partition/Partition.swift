@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// The log of one partition of a topic, as a value; copying it takes constant time.
 ///

@@ -1,5 +1,5 @@
-public import Bytes
-internal import Model
+public import MartletBytes
+internal import MartletModel
 
 /// A partition that is put together again from the chunks of its snapshot.
 public struct PartitionAssembler: Sendable {

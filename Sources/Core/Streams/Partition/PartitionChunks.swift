@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// The first byte of a chunk of a partition's snapshot; the numbers are on disk, and no other
 /// snapshot's chunks have them.

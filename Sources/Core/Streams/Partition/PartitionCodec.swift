@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// The parts of a partition's snapshot as bytes, little-endian.
 enum PartitionCodec {
@@ -169,7 +169,7 @@ enum PartitionCodec {
         let bytes = try reader.slice(byteCount)
         do throws(BatchError) {
             let batch = try StoredBatch(stamped: bytes)
-            guard (0...Limits.offsetMax).contains(batch.baseOffset.number) else {
+            guard (0...RecordLimits.offsetMax).contains(batch.baseOffset.number) else {
                 throw BatchError.corrupt
             }
             return batch
@@ -180,7 +180,7 @@ enum PartitionCodec {
 
     private static func offset(from reader: inout ByteReader) throws(DecodeError) -> Offset {
         let number = try reader.integer(Int64.self)
-        guard (0...Limits.offsetMax).contains(number) else {
+        guard (0...RecordLimits.offsetMax).contains(number) else {
             throw .malformed("invalid offset \(number)")
         }
         return Offset(number)
@@ -190,7 +190,7 @@ enum PartitionCodec {
         from reader: inout ByteReader
     ) throws(DecodeError) -> Offset? {
         let number = try reader.integer(Int64.self)
-        guard (-1...Limits.offsetMax).contains(number) else {
+        guard (-1...RecordLimits.offsetMax).contains(number) else {
             throw .malformed("invalid offset \(number)")
         }
         return number < 0 ? nil : Offset(number)

@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// What a partition's log can tell it besides plain batches.
 public enum PartitionCommand: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Why a command changes nothing; each case names Kafka's code and what helps.
 public enum PartitionRefusal: Error, Equatable, Sendable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What a partition remembers of a producer, so that it takes each of its batches once.
 public struct ProducerState: Sendable, Equatable {

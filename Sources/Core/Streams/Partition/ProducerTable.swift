@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// The producers of a partition.
 ///

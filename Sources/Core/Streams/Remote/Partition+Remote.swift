@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 extension Partition {
     /// The first offset that replicas store; earlier records are only in the object store.

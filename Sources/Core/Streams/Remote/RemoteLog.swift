@@ -1,5 +1,5 @@
-internal import Bytes
-public import Model
+internal import MartletBytes
+public import MartletModel
 
 /// The replicated list of a partition's segments in the object store (KIP-405).
 ///

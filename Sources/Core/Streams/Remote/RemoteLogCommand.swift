@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// A change of a partition's ``RemoteLog``, which its leader proposes.
 public enum RemoteLogCommand: Sendable, Equatable {

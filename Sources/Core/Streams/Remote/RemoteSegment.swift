@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// A run of a partition's batches in the object store, as the partition's log records it.
 ///

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Upper bounds on when a replica received its undated batches, which retention uses as their age.
 ///

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Consecutive batches that retention and compaction treat as a unit, like a Kafka segment.
 public struct LogExtent: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// The result of a retention check on one partition.
 public struct RetentionDecision: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// The largest size and time span of a segment, the unit in which records expire.
 public struct RollPolicy: Sendable, Equatable {

@@ -1,15 +1,15 @@
-internal import Bytes
-internal import Client
-internal import Controller
-internal import Credentials
-internal import EtcdWire
 internal import FoundationEssentials
-internal import HTTPFront
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletCredentials
+internal import MartletEtcdWire
+internal import MartletHTTPFront
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletNodeClient
+internal import MartletSessions
 internal import NIOCore
-internal import NodeClient
-internal import Sessions
 
 /// Decides whether the API is available, and identifies its callers.
 struct Authenticator: Sendable {

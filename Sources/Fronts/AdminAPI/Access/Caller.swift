@@ -1,7 +1,7 @@
-internal import Controller
 internal import FoundationEssentials
-internal import NodeClient
-internal import Sessions
+internal import MartletController
+internal import MartletNodeClient
+internal import MartletSessions
 
 /// A caller that may use the API; the fronts decide what it may do.
 struct Caller: Sendable {

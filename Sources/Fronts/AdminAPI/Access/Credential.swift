@@ -1,7 +1,7 @@
-internal import Bytes
-internal import HTTPFront
 internal import HTTPTypes
-internal import Sessions
+internal import MartletBytes
+internal import MartletHTTPFront
+internal import MartletSessions
 
 /// What a request presents to prove who sent it.
 enum Credential: Equatable {

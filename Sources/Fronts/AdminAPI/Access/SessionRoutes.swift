@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
 internal import FoundationEssentials
-internal import HTTPFront
 internal import HTTPTypes
 internal import Hummingbird
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletHTTPFront
+internal import MartletSessions
 
 /// The console's login, whose cookie is a signed token that every node accepts.
 struct SessionRoutes: Sendable {

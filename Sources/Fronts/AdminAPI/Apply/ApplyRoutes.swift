@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Digests
 internal import HTTPTypes
 internal import Hummingbird
-internal import Resources
+internal import MartletBytes
+internal import MartletDigests
+internal import MartletResources
 
 /// Declarative management, which `martlet apply` and `martlet diff` use.
 ///

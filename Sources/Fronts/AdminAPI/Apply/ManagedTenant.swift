@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Client
-internal import Controller
-internal import Credentials
-internal import KafkaWire
-internal import KeyspaceModel
-internal import NodeClient
-internal import Resources
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletCredentials
+internal import MartletKafkaWire
+internal import MartletKeyspaceModel
+internal import MartletNodeClient
+internal import MartletResources
 
 /// Reads and changes one tenant's resources as a caller, which is in that tenant or is a cluster admin.
 struct ManagedTenant {

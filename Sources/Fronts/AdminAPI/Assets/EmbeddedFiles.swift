@@ -1,4 +1,4 @@
-internal import WebAssets
+internal import MartletWebAssets
 
 /// The files that `WebAssets` embeds in the binary.
 enum EmbeddedFiles {

@@ -1,5 +1,5 @@
 internal import Hummingbird
-internal import YAML
+internal import MartletYAML
 
 /// The API's description, which is written in YAML and served as JSON.
 enum OpenAPIDocument {

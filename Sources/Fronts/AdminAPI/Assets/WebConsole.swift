@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Digests
-public import HTTPFront
+internal import MartletBytes
+internal import MartletDigests
+public import MartletHTTPFront
 internal import HTTPTypes
 public import Hummingbird
 internal import NIOCore

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Client
-internal import DiagnosticReports
-internal import Doctor
 internal import HTTPTypes
 internal import Hummingbird
-internal import NodeClient
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletDiagnosticReports
+internal import MartletDoctor
+internal import MartletNodeClient
 
 /// What `martlet doctor`, `top` and `debug bundle` show; the etcd front decides who may see it.
 enum DiagnosticsRoutes {

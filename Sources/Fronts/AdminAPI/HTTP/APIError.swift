@@ -1,7 +1,7 @@
-internal import Client
 internal import HTTPTypes
-internal import KafkaWire
-internal import Resources
+internal import MartletClientCore
+internal import MartletKafkaWire
+internal import MartletResources
 
 /// A failed request, as the response's body describes it.
 struct APIError: Error, Encodable, Equatable {

@@ -1,7 +1,7 @@
 internal import FoundationEssentials
-internal import HTTPFront
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletHTTPFront
 internal import NIOCore
 
 /// A request's path parameters, query and body; each accessor throws an error that names what is wrong.

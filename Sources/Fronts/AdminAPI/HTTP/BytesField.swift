@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 enum BytesEncoding: String, Codable, CaseIterable {
     case utf8, base64

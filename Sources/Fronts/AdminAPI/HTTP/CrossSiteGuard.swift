@@ -1,5 +1,5 @@
-internal import HTTPFront
 internal import HTTPTypes
+internal import MartletHTTPFront
 internal import NIOCore
 
 /// Keeps other web sites from using the API through a visitor's browser.

@@ -1,4 +1,4 @@
-internal import YAML
+internal import MartletYAML
 
 /// Any JSON value.
 enum JSONValue: Codable, Equatable {

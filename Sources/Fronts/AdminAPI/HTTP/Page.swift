@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// One page of a list.
 struct Page<Item: Encodable>: Encodable {

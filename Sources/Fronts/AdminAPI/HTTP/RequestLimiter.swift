@@ -1,4 +1,4 @@
-internal import Controller
+internal import MartletController
 internal import Synchronization
 
 /// Bounds the requests in progress, so that one caller's long polls cannot take a node's descriptors.

@@ -1,6 +1,6 @@
-internal import HTTPFront
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletHTTPFront
 
 /// The API's routes, and the steps that every request passes before its route runs.
 struct RouteTable: Sendable {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// A search for a substring that ignores ASCII case; the empty search matches everything.
 struct TextSearch: Sendable {

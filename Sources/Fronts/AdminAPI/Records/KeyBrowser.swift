@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Client
-internal import EtcdWire
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
 
 /// A key in a response.
 struct KeyView: Encodable, Sendable {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Client
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletModel
+internal import MartletStreams
 
 /// Reads one page of records from several partitions, forwards or backwards, merged by timestamp.
 ///

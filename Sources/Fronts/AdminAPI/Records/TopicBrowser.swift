@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Client
-internal import KafkaWire
-internal import Streams
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
+internal import MartletStreams
 
 /// Reads pages of a topic's committed records, without a consumer group.
 struct TopicBrowser {
@@ -109,7 +109,7 @@ struct TopicBrowser {
         }
     }
 
-    private func offsets(of query: Client.OffsetQuery) async -> [Int32: Int64] {
+    private func offsets(of query: MartletClientCore.OffsetQuery) async -> [Int32: Int64] {
         let found = await client.availableOffsets(of: query, in: [topic])
         return Dictionary(uniqueKeysWithValues: found.map { ($0.key.index, $0.value) })
     }

@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Client
-internal import Credentials
 internal import HTTPTypes
 internal import Hummingbird
-internal import KeyspaceModel
-internal import NodeClient
-internal import Resources
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletCredentials
+internal import MartletKeyspaceModel
+internal import MartletNodeClient
+internal import MartletResources
 
 /// Users and ACLs.
 enum AccessRoutes {

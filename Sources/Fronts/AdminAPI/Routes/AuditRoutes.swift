@@ -1,13 +1,13 @@
-internal import Bytes
-internal import Client
-internal import Controller
 internal import HTTPTypes
 internal import Hummingbird
-internal import KafkaWire
-internal import Metering
-internal import NodeClient
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletKafkaWire
+internal import MartletMetering
+internal import MartletNodeClient
+internal import MartletSessions
+internal import MartletStreams
 
 /// The audit log, which is a topic of the tenant `default` and is authorized as one.
 enum AuditRoutes {

@@ -1,11 +1,11 @@
-internal import Backup
-internal import BackupService
-internal import Client
-internal import Controller
 internal import HTTPTypes
 internal import Hummingbird
-internal import NodeClient
-internal import Sessions
+internal import MartletBackup
+internal import MartletBackupService
+internal import MartletClientCore
+internal import MartletController
+internal import MartletNodeClient
+internal import MartletSessions
 
 /// Starts backups and restores on this node, and shows their progress.
 ///

@@ -1,11 +1,11 @@
-internal import Client
-internal import Controller
-internal import EtcdWire
 internal import HTTPTypes
 internal import Hummingbird
-internal import KeyspaceModel
-internal import Model
-internal import NodeClient
+internal import MartletClientCore
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletNodeClient
 
 /// Members, health and moves.
 enum ClusterRoutes {

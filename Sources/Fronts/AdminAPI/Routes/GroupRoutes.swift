@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Client
 internal import HTTPTypes
 internal import Hummingbird
-internal import KafkaWire
-internal import NodeClient
-internal import Resources
-internal import Sessions
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
+internal import MartletNodeClient
+internal import MartletResources
+internal import MartletSessions
 
 /// Consumer groups, their lag and their offsets.
 enum GroupRoutes {

@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Client
-internal import Controller
-internal import EtcdWire
 internal import HTTPTypes
 internal import Hummingbird
-internal import KeyspaceModel
-internal import NodeClient
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletNodeClient
 
 /// Reading, changing and watching keys.
 enum KeyRoutes {

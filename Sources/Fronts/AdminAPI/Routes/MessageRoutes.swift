@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Client
 internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
-internal import Model
-internal import NodeClient
-internal import Streams
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletModel
+internal import MartletNodeClient
+internal import MartletStreams
 
 /// Browsing, following and producing records.
 enum MessageRoutes {

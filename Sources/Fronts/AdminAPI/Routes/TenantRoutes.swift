@@ -1,9 +1,9 @@
-internal import Client
 internal import HTTPTypes
 internal import Hummingbird
-internal import KeyspaceModel
-internal import NodeClient
-internal import Resources
+internal import MartletClientCore
+internal import MartletKeyspaceModel
+internal import MartletNodeClient
+internal import MartletResources
 
 /// Tenants and their quotas.
 enum TenantRoutes {

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Client
 internal import HTTPTypes
 internal import Hummingbird
-internal import KafkaWire
-internal import NodeClient
-internal import Resources
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
+internal import MartletNodeClient
+internal import MartletResources
 
 /// Topics and their settings.
 enum TopicRoutes {

@@ -1,11 +1,11 @@
-internal import Backup
-internal import Bytes
-internal import Client
-internal import Controller
-internal import Credentials
-internal import EtcdWire
-internal import KeyspaceModel
-internal import Model
+internal import MartletBackup
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletCredentials
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Copies a running cluster into a `BackupWriter`, one tenant after another.
 ///

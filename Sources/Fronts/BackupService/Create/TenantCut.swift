@@ -1,11 +1,11 @@
-internal import Backup
-internal import Bytes
-internal import Client
-internal import Controller
-internal import CoordinatorService
 internal import FoundationEssentials
-internal import KafkaWire
-internal import Model
+internal import MartletBackup
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// A tenant's topics, end offsets and group offsets, read while none of its commits took effect.
 ///

@@ -1,9 +1,9 @@
-internal import Backup
-internal import Client
-internal import Controller
 internal import FoundationEssentials
-internal import KafkaWire
-internal import Model
+internal import MartletBackup
+internal import MartletClientCore
+internal import MartletController
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Copies one tenant's topics and group offsets: the bulk, then a cut, then the records up to the cut.
 ///

@@ -1,10 +1,10 @@
-internal import Backup
-internal import Bytes
-internal import Client
-internal import Controller
-internal import EtcdWire
-internal import KeyspaceModel
-internal import Model
+internal import MartletBackup
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Adds a backup's settings, tenants, users, ACLs and quotas; what the cluster has set already stays.
 ///

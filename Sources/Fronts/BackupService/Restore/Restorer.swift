@@ -1,11 +1,11 @@
-internal import Backup
-internal import Bytes
-internal import Client
-internal import Controller
-internal import KafkaWire
-internal import KeyspaceModel
-internal import Model
-internal import NodeClient
+internal import MartletBackup
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletKafkaWire
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletNodeClient
 
 /// Restores a backup into the running cluster; it only ever adds, and checks everything first.
 ///

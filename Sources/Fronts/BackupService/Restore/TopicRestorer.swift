@@ -1,10 +1,10 @@
-internal import Backup
-internal import Bytes
-internal import Client
-internal import Controller
 internal import FoundationEssentials
-internal import KafkaWire
-internal import Streams
+internal import MartletBackup
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletKafkaWire
+internal import MartletStreams
 
 /// Restores one tenant's topics at their original offsets, with their groups' offsets.
 ///

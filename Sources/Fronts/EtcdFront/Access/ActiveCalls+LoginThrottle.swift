@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Groups
-internal import Sessions
+internal import MartletBytes
+internal import MartletGroups
+internal import MartletSessions
 
 // Cluster users and keyspace users share one count per name, so the throttle does not reveal which
 // kind of user a name belongs to.

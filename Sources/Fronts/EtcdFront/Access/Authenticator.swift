@@ -1,12 +1,12 @@
-internal import Access
-internal import Bytes
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletAccess
+internal import MartletBytes
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 /// Identifies a keyspace's own users by token or certificate, on the shard that owns the keyspace.
 final class Authenticator {

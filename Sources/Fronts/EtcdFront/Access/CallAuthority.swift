@@ -1,4 +1,4 @@
-internal import Controller
+internal import MartletController
 
 /// What the caller of a management call may administer.
 struct CallAuthority {

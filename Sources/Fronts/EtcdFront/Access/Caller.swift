@@ -1,4 +1,4 @@
-internal import Controller
+internal import MartletController
 
 /// The client of a call, as the node that it is connected to has identified it.
 struct Caller: Sendable, Hashable {

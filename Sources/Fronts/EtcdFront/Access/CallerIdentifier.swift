@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Controller
-internal import Environment
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// Identifies callers by token or certificate where authentication is required, on the session's shard.
 ///

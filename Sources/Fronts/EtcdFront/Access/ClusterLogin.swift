@@ -1,12 +1,12 @@
-internal import Bytes
-internal import Controller
-internal import Credentials
-internal import Environment
-internal import EtcdWire
-internal import Groups
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletCredentials
+internal import MartletEnvironment
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 /// Checks the password of a cluster user, and replies with a `ClusterToken`.
 struct ClusterLogin {

@@ -1,5 +1,5 @@
-internal import EtcdWire
-internal import Sessions
+internal import MartletEtcdWire
+internal import MartletSessions
 
 /// What a tenant's ACLs allow a cluster identity in one keyspace.
 struct KeyspaceRights: OptionSet, Sendable {

@@ -1,4 +1,4 @@
-internal import EtcdWire
+internal import MartletEtcdWire
 
 /// What a method needs of a keyspace's own users, where the keyspace has authentication enabled.
 enum CallRight {

@@ -1,4 +1,4 @@
-internal import KeyspaceModel
+internal import MartletKeyspaceModel
 
 // The rights that the contents of a request need.
 extension KeyspaceRights {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Credentials
-internal import Digests
-internal import Model
+internal import MartletBytes
+internal import MartletCredentials
+internal import MartletDigests
+internal import MartletModel
 
 /// What a client shows instead of its password: who has logged in, and when.
 ///

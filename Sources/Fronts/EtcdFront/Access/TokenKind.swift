@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
+internal import MartletSessions
 
 /// The issuer of a token, by its first bytes; none of the prefixes is a hexadecimal number.
 enum TokenKind: Equatable {

@@ -1,5 +1,5 @@
-internal import Credentials
-internal import KeyspaceModel
+internal import MartletCredentials
+internal import MartletKeyspaceModel
 
 // What is kept of a password, as messages have it.
 

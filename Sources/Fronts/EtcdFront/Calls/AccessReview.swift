@@ -1,6 +1,6 @@
-internal import Environment
-internal import EtcdWire
-internal import Model
+internal import MartletEnvironment
+internal import MartletEtcdWire
+internal import MartletModel
 
 /// Ends the streams and waiting calls of callers that have lost their access.
 ///

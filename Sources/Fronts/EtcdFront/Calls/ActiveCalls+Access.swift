@@ -1,11 +1,11 @@
-internal import Access
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletAccess
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 // Authorization and quotas. The keyspace's state machine knows no ACLs, so a cluster identity is authorized
 // here, and its commands then have the server's login.

@@ -1,13 +1,13 @@
-internal import Bytes
-internal import Controller
-internal import Environment
-internal import EtcdWire
-internal import Groups
-internal import HTTP2Wire
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletHTTP2Wire
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 /// An admitted call, as its handler sees it.
 ///

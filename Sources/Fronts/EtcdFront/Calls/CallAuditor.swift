@@ -1,8 +1,8 @@
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// Records the administrative changes and the denials of one shard's calls in the audit queue.
 final class CallAuditor {

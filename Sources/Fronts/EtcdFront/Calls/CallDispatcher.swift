@@ -1,12 +1,12 @@
-internal import Access
-internal import Bytes
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import HTTP2Wire
-internal import Keyspace
-internal import Model
-internal import Sessions
+internal import MartletAccess
+internal import MartletBytes
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletHTTP2Wire
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletSessions
 
 /// Admits the calls that execute on one shard, and passes their events to the right handler.
 final class CallDispatcher {

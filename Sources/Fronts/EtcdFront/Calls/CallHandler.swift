@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Groups
+internal import MartletBytes
+internal import MartletGroups
 
 /// Serves the methods of one API family on the shard that executes a call.
 ///

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Controller
-internal import EtcdWire
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletModel
+internal import MartletSessions
 
 // The messages between a call's session half and its executing half when they are on different shards.
 // They are plain values that refer to nothing on either side.

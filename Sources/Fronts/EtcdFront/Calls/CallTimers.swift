@@ -1,6 +1,6 @@
-internal import HTTP2Wire
-internal import Model
-internal import Sessions
+internal import MartletHTTP2Wire
+internal import MartletModel
+internal import MartletSessions
 
 /// Ends calls that have passed their deadline, and streams that require a leader and have none.
 final class CallTimers {

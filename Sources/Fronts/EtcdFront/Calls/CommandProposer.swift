@@ -1,9 +1,9 @@
-internal import Bytes
-internal import EtcdWire
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Validates client requests as etcd does before Raft, and proposes them to the call's keyspace.
 ///

@@ -1,5 +1,5 @@
 internal import DequeModule
-internal import Model
+internal import MartletModel
 
 /// Unary calls that an overloaded shard has shed, and whose clients are told so only after a pause.
 ///

@@ -1,4 +1,4 @@
-internal import EtcdWire
+internal import MartletEtcdWire
 
 /// The groups of methods that share a handler.
 enum APIFamily {

@@ -1,5 +1,5 @@
-internal import Controller
-internal import Sessions
+internal import MartletController
+internal import MartletSessions
 
 /// An authority of the form `NAME.keyspace.DOMAIN[:PORT]`, which selects the keyspace `NAME`.
 public struct KeyspaceHost: Sendable, Equatable {

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// Maps keyspace names to groups, with the same result on every shard as on the home shard.
 ///

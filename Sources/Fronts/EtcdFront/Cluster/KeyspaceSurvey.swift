@@ -1,9 +1,9 @@
-internal import Controller
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletController
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 /// The state of one keyspace, from this node's replica or else from a holder's.
 struct KeyspaceState: Sendable {

@@ -1,6 +1,6 @@
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 extension Member {
     init(_ member: ClusterMember) {

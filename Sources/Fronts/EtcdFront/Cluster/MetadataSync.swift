@@ -1,6 +1,6 @@
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// Keeps a shard from serving calls by metadata that may be out of date.
 ///

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import KeyspaceModel
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 extension NodeSummary {
     /// Summarizes every member, and every former member that some group still includes.

@@ -1,9 +1,9 @@
-internal import Controller
-internal import Groups
-internal import HTTP2Wire
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletController
+internal import MartletGroups
+internal import MartletHTTP2Wire
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 /// Checks on the home shard that a membership change cannot cost the cluster its quorum.
 ///

@@ -1,5 +1,5 @@
-internal import Groups
-internal import Model
+internal import MartletGroups
+internal import MartletModel
 
 extension ShardContext {
     /// Whether the control group has no leader, and too few of its voters are connected to elect one.

@@ -1,6 +1,6 @@
-internal import Access
-internal import Controller
-internal import HTTP2Wire
+internal import MartletAccess
+internal import MartletController
+internal import MartletHTTP2Wire
 
 // Errors of a cluster that requires authentication, and of quotas.
 extension ErrorMapping {

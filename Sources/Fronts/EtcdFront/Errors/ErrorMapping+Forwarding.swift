@@ -1,4 +1,4 @@
-internal import HTTP2Wire
+internal import MartletHTTP2Wire
 
 // These are all `Unavailable`, on which etcd's clients resume their watches and lease renewals.
 extension ErrorMapping {

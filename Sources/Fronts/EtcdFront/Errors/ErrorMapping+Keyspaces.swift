@@ -1,5 +1,5 @@
-internal import HTTP2Wire
-internal import Keyspace
+internal import MartletHTTP2Wire
+internal import MartletKeyspace
 
 extension ErrorMapping {
     static func status(of error: ImportError) -> GRPCStatus {

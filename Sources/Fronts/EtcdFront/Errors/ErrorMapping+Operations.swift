@@ -1,6 +1,6 @@
-internal import Controller
-internal import HTTP2Wire
-internal import Model
+internal import MartletController
+internal import MartletHTTP2Wire
+internal import MartletModel
 
 // Errors of the health, placement and upgrade calls. The text after the semicolon is the fix.
 extension ErrorMapping {

@@ -1,4 +1,4 @@
-internal import HTTP2Wire
+internal import MartletHTTP2Wire
 
 // Errors of a member's removal that etcd does not have.
 extension ErrorMapping {

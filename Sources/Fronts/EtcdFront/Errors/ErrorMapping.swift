@@ -1,8 +1,8 @@
-internal import Access
-internal import Controller
-internal import Groups
-internal import HTTP2Wire
-internal import Keyspace
+internal import MartletAccess
+internal import MartletController
+internal import MartletGroups
+internal import MartletHTTP2Wire
+internal import MartletKeyspace
 
 /// etcd's errors, word for word: clients tell them apart by the message (etcd's rpctypes).
 enum ErrorMapping {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import HTTP2Wire
+internal import MartletBytes
+internal import MartletHTTP2Wire
 
 /// How a call ended, as its trailers say it.
 struct GRPCStatus: Error, Sendable, Equatable {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import EtcdWire
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// The handler of calls whose keyspace has no usable replica on this node: it relays them to a holder.
 ///

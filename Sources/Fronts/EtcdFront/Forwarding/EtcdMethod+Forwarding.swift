@@ -1,4 +1,4 @@
-internal import EtcdWire
+internal import MartletEtcdWire
 
 extension EtcdMethod {
     /// Whether the call executes on a replica of its keyspace; any other is served by the node it reaches.

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Controller
-internal import HTTP2Wire
-internal import Model
-internal import TraceWire
+internal import MartletBytes
+internal import MartletController
+internal import MartletHTTP2Wire
+internal import MartletModel
+internal import MartletTraceWire
 
 // The messages of a link's two streams. Each is the call's number, one byte for the kind and then the
 // kind's fields. The origin chooses the number.

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// Sends one shard's forwarding notes, and batches the output of its links.
 final class NoteSender {

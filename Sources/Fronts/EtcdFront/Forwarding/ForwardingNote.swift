@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletModel
+internal import MartletSessions
 
 /// A peer note between an origin, which has a keyspace's client, and a holder, which has a replica.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// Connects one shard's forwarding components to peer notes, timers and keyspace moves.
 final class ForwardingService {

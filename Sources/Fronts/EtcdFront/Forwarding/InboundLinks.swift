@@ -1,9 +1,9 @@
-internal import Bytes
-internal import EtcdWire
-internal import Groups
-internal import Model
-internal import Sessions
-internal import TraceWire
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
+internal import MartletTraceWire
 
 /// The holder's end of a link, which stands in for the session half of the calls that arrive on it.
 final class InboundLink {

@@ -1,5 +1,5 @@
-internal import Groups
-internal import Model
+internal import MartletGroups
+internal import MartletModel
 
 /// Fetches a `KeyspaceReport` from the holders of a keyspace, and answers other nodes' queries.
 ///

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import Model
-internal import RaftCore
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletRaftCore
 
 /// Decides where a keyspace is served; it must be used on the shard that owns the keyspace's group.
 struct KeyspaceLocator {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Groups
-internal import Keyspace
-internal import Model
+internal import MartletBytes
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletModel
 
 /// The state of one replica of a keyspace, for keyspace lists and health checks.
 struct KeyspaceReport: Equatable, Sendable {

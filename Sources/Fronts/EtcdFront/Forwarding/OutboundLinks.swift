@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// The links from this shard to the holders of its keyspaces: holder selection, failover and expiry.
 ///

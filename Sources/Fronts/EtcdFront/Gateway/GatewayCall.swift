@@ -1,6 +1,6 @@
-internal import Bytes
-internal import EtcdWire
-internal import HTTP2Wire
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
 
 /// A JSON request, converted into what a gRPC client would have sent.
 struct GatewayCall {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import EtcdWire
-internal import HTTP2Wire
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
 
 /// Writes one call's protobuf responses as JSON over HTTP/1, in the format of etcd's gateway.
 final class GatewayResponse {

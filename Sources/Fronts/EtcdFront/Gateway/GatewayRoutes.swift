@@ -1,4 +1,4 @@
-internal import EtcdWire
+internal import MartletEtcdWire
 
 /// The paths of etcd's JSON gateway.
 enum GatewayRoutes {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
-internal import Sessions
-internal import TraceWire
+internal import MartletBytes
+internal import MartletModel
+internal import MartletSessions
+internal import MartletTraceWire
 
 /// The headers of an HTTP/1 request that correspond to gRPC metadata.
 ///

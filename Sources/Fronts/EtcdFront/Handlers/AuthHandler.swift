@@ -1,14 +1,14 @@
-internal import Access
-internal import Bcrypt
-internal import Bytes
-internal import Controller
-internal import Credentials
-internal import Environment
-internal import EtcdWire
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletAccess
+internal import MartletBcrypt
+internal import MartletBytes
+internal import MartletController
+internal import MartletCredentials
+internal import MartletEnvironment
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The Auth service: a keyspace's users and roles, and password logins.
 final class AuthHandler: CallHandler {

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 /// The Cluster service and Martlet's node calls; `OperationsHandler` serves those that change no member.
 ///

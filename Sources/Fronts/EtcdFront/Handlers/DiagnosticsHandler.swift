@@ -1,9 +1,9 @@
-internal import Bytes
-public import Controller
-internal import EtcdWire
-internal import Groups
-public import KeyspaceModel
-internal import Model
+internal import MartletBytes
+public import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+public import MartletKeyspaceModel
+internal import MartletModel
 
 /// Collects the reports of all members, reduced to `tenant` unless that is nil.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import EtcdWire
-internal import HTTP2Wire
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
+internal import MartletKeyspaceModel
 
 /// The gRPC health checking protocol.
 ///

@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 /// The Imports service, which proposes each step of an import to the selected keyspace.
 ///

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import EtcdWire
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 /// The KV service: ranges, puts, deletions, transactions and compaction.
 final class KVHandler: CallHandler {

@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Controller
-internal import Credentials
-internal import Environment
-internal import EtcdWire
-internal import Groups
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletCredentials
+internal import MartletEnvironment
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The Users service, which manages the cluster users of the caller's tenant.
 ///

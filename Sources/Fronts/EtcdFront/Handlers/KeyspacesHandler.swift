@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The Keyspaces service, which runs on the home shard and is limited to the caller's tenant.
 ///

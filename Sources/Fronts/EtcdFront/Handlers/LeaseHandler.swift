@@ -1,11 +1,11 @@
-internal import Access
-internal import Bytes
 internal import DequeModule
-internal import EtcdWire
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletAccess
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The Lease service.
 final class LeaseHandler: CallHandler {

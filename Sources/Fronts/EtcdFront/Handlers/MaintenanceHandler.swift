@@ -1,9 +1,9 @@
-internal import Bytes
-internal import EtcdWire
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The Maintenance service: status, alarms, hashes, snapshots and leadership transfer.
 final class MaintenanceHandler: CallHandler {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import EtcdWire
-internal import HTTP2Wire
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
+internal import MartletKeyspaceModel
 
 /// gRPC server reflection, which gives the `.proto` descriptors to clients that have none.
 final class ReflectionHandler: CallHandler {

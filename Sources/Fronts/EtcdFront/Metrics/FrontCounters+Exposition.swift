@@ -1,6 +1,6 @@
-internal import EtcdWire
-internal import HTTP2Wire
-internal import Telemetry
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
+internal import MartletTelemetry
 
 extension FrontCounters {
     /// Writes one shard's counters; the runtime sums them over the shards.

@@ -1,6 +1,6 @@
-internal import EtcdWire
-internal import HTTP2Wire
-internal import Telemetry
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
+internal import MartletTelemetry
 
 /// What a front has counted since its start: plain numbers, an addition each.
 struct FrontCounters {

@@ -1,4 +1,4 @@
-internal import Telemetry
+internal import MartletTelemetry
 
 /// The results of `/health`, `/livez` and `/readyz`; a check is exported once it has run.
 struct ProbeCounters {

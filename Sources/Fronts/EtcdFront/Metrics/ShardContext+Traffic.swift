@@ -1,8 +1,8 @@
-internal import EtcdWire
-internal import HTTP2Wire
-internal import Model
-internal import Sessions
-internal import Telemetry
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletTelemetry
 
 // Counts the calls of each keyspace on the node that executes them, so a forwarded call counts once.
 extension ShardContext {

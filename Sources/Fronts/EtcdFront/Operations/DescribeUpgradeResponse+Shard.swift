@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import KeyspaceModel
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 extension DescribeUpgradeResponse {
     /// The feature levels as the home shard knows them.

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import KeyspaceModel
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The inputs of a health report, copied on the home shard so that a worker can evaluate them.
 struct HealthSurvey: Sendable {

@@ -1,5 +1,5 @@
-internal import Controller
-internal import KeyspaceModel
+internal import MartletController
+internal import MartletKeyspaceModel
 
 extension KeyspacePolicy {
     init(_ policy: PlacementPolicy) {

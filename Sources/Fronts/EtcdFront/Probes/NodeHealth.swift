@@ -1,5 +1,5 @@
-internal import Keyspace
-internal import KeyspaceModel
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
 
 /// What a probe is told of a node, apart from reading.
 struct NodeHealth: Equatable {

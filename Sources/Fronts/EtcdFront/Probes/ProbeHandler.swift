@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Controller
-internal import Environment
-internal import Groups
-internal import Keyspace
-internal import Model
-internal import Sessions
-internal import Telemetry
+internal import MartletBytes
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletSessions
+internal import MartletTelemetry
 
 /// Serves the monitoring endpoints.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import HTTP2Wire
+internal import MartletBytes
+internal import MartletHTTP2Wire
 
 /// The head of an HTTP request for one of the monitoring endpoints.
 public struct ProbeRequest: Sendable {

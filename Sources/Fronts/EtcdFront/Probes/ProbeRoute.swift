@@ -1,5 +1,5 @@
-internal import Bytes
-internal import EtcdWire
+internal import MartletBytes
+internal import MartletEtcdWire
 
 /// The routes `/version`, `/health`, `/livez`, `/readyz` and `/metrics`, with etcd's responses.
 enum ProbeRoute: Equatable {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 extension Keyspace {
     /// The queue as seen from one key; `queueTooLong` if scanning it would block the shard.

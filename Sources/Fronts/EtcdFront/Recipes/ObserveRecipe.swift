@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 /// One call of Observe: who leads, whatever it proclaims, and who leads after it.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 /// One call of Lock or Campaign: from entering a queue of keys to being its first.
 ///

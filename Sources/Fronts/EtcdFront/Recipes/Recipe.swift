@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletKeyspaceModel
 
 // What a call of the Lock and Election services does, step by step.
 //

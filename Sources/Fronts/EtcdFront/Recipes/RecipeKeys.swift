@@ -1,6 +1,6 @@
-internal import Bytes
-internal import HTTP2Wire
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletHTTP2Wire
+internal import MartletKeyspaceModel
 
 /// The keys of locks and elections, which clients' own recipes share: `name/` and the lease in hex.
 enum RecipeKeys {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import EtcdWire
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
 
 /// An answer of many bytes, given bit by bit as the client takes it.
 ///

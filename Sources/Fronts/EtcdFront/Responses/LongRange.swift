@@ -1,7 +1,7 @@
-internal import Bytes
-internal import EtcdWire
-internal import Keyspace
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
 
 /// A range's answer of any length: measured once, then encoded piece by piece from the tree.
 ///

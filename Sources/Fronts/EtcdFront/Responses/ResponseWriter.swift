@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Environment
-internal import EtcdWire
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletEtcdWire
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Sends responses that may be large, producing their bytes only as fast as the client reads.
 ///

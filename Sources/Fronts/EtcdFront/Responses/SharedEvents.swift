@@ -1,6 +1,6 @@
-internal import Bytes
-internal import EtcdWire
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
 
 /// The bytes of events that many watches hear, encoded once for all of them.
 ///

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import EtcdWire
-internal import Groups
-internal import HTTP2Wire
-internal import Keyspace
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletHTTP2Wire
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
 
 /// A stream of responses that is made bit by bit, elsewhere, as the client takes it.
 ///

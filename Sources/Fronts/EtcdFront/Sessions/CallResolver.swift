@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 /// What a session knows about a call before it has an executing half.
 struct CallQuery {

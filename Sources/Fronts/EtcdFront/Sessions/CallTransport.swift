@@ -1,5 +1,5 @@
-internal import Bytes
-internal import HTTP2Wire
+internal import MartletBytes
+internal import MartletHTTP2Wire
 
 /// The wire protocol beneath a `ClientConnection`: gRPC over HTTP/2, or JSON over HTTP/1.
 ///

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Controller
-internal import EtcdWire
-internal import HTTP2Wire
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
+internal import MartletModel
+internal import MartletSessions
 
 /// The session half of one connection's calls: it routes each to its shard and relays the responses.
 ///

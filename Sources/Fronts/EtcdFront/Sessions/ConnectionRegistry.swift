@@ -1,6 +1,6 @@
-internal import Controller
-internal import HTTP2Wire
-internal import Sessions
+internal import MartletController
+internal import MartletHTTP2Wire
+internal import MartletSessions
 
 /// Identifies a connection on its shard; it stays invalid after the connection has closed.
 struct ConnectionID: Hashable, Sendable {

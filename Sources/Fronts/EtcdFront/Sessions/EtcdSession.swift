@@ -1,10 +1,10 @@
-internal import Bytes
-public import Controller
-internal import EtcdWire
-public import HTTP2Wire
-internal import Model
-public import Sessions
-internal import TraceWire
+internal import MartletBytes
+public import MartletController
+internal import MartletEtcdWire
+public import MartletHTTP2Wire
+internal import MartletModel
+public import MartletSessions
+internal import MartletTraceWire
 
 /// One gRPC connection: it turns HTTP/2 into calls and their responses back into HTTP/2.
 ///

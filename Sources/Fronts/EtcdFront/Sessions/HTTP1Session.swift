@@ -1,9 +1,9 @@
-internal import Bytes
 internal import DequeModule
-internal import EtcdWire
-internal import HTTP2Wire
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
+internal import MartletModel
+internal import MartletSessions
 
 /// One HTTP/1 connection on the etcd port: the JSON gateway and the monitoring endpoints.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 // Conversions between the messages of the Tenants service and the controller's records.
 

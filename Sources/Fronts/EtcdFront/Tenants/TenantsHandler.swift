@@ -1,13 +1,13 @@
-internal import Access
-internal import Bytes
-internal import Controller
-internal import Credentials
-internal import EtcdWire
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
-internal import Sessions
+internal import MartletAccess
+internal import MartletBytes
+internal import MartletController
+internal import MartletCredentials
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
 
 /// The Tenants service, which runs on the home shard.
 ///

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Controller
-internal import EtcdWire
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// The caller of a Tenants method, and its rights.
 struct TenantsCaller {

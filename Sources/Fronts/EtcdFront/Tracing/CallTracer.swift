@@ -1,10 +1,10 @@
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import HTTP2Wire
-internal import Model
-internal import Sessions
-internal import TraceWire
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletHTTP2Wire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletTraceWire
 
 /// Records the stages of the sampled calls that execute on one shard.
 ///

@@ -1,8 +1,8 @@
-internal import Controller
-internal import EtcdWire
-internal import HTTP2Wire
-internal import Sessions
-internal import TraceWire
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
+internal import MartletSessions
+internal import MartletTraceWire
 
 extension RequestSummary {
     /// `keyspace` is the name within the caller's tenant, as the client sent it; nil for the default.

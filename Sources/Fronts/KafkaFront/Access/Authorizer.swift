@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Controller
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
 
 /// Checks one request's accesses, finds its topics within the caller's tenant, and writes the audit log.
 ///

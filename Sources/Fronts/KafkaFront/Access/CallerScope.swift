@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Controller
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
 
 /// A caller's namespace and permissions under one version of the tenancy; requests carry it to other shards.
 final class CallerScope: Sendable {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import KafkaWire
-internal import Sessions
+internal import MartletBytes
+internal import MartletKafkaWire
+internal import MartletSessions
 
 /// How a request counts against quotas and under overload; it is known before the request is decoded.
 struct RequestCost {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Coordinators
-internal import KafkaWire
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletKafkaWire
 
 /// What a request needs before its handler runs.
 enum RequestPolicy {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
+internal import MartletSessions
 
 /// One connection's scope, its place in the connection quota, and the delay that quotas put on it.
 ///

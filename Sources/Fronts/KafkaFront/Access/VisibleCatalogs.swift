@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Controller
-internal import Coordinators
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinators
 
 /// The topics that each caller's subscription patterns may match, cached because every heartbeat needs them.
 final class VisibleCatalogs {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Controller
-internal import Groups
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Serves DescribeAcls, CreateAcls and DeleteAcls (KIP-140) for the caller's tenant, on the home shard.
 struct ACLHandler: RequestHandler {

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import KafkaWire
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Serves the client quota APIs (KIP-546) for the users of the caller's tenant, on the home shard.
 ///

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
-internal import Coordinators
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
 
 /// Serves ElectLeaders (KIP-460) on the home shard.
 ///

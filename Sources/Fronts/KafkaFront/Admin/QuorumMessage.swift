@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KafkaWire
+internal import MartletBytes
+internal import MartletKafkaWire
 
 /// A peer message that forwards DescribeQuorum to the control leader, which alone knows each node's progress.
 ///

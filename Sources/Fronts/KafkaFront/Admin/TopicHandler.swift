@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Controller
-internal import Environment
-internal import Groups
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Serves CreateTopics, DeleteTopics and CreatePartitions on the home shard.
 struct TopicHandler: RequestHandler {

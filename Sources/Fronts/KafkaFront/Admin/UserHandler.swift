@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
-internal import Credentials
-internal import Environment
-internal import Groups
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletCredentials
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Serves the SCRAM credential APIs (KIP-554) on the home shard.
 ///

@@ -1,9 +1,9 @@
-internal import Controller
-internal import Coordinators
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Streams
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 
 /// The broker resources of the config APIs.
 ///
@@ -123,28 +123,28 @@ private enum FixedBrokerSettings {
         ConfigEntry(
             "group.max.session.timeout.ms",
             .int,
-            "\(Coordinators.Limits.sessionTimeoutMax)"
+            "\(MartletCoordinators.Limits.sessionTimeoutMax)"
         ),
         ConfigEntry(
             "group.min.session.timeout.ms",
             .int,
-            "\(Coordinators.Limits.sessionTimeoutMin)"
+            "\(MartletCoordinators.Limits.sessionTimeoutMin)"
         ),
         ConfigEntry(
             "offset.metadata.max.bytes",
             .int,
-            "\(Coordinators.Limits.offsetMetadataBytesMax)"
+            "\(MartletCoordinators.Limits.offsetMetadataBytesMax)"
         ),
         ConfigEntry(
             "producer.id.expiration.ms",
             .int,
-            "\(Streams.Limits.producerExpirationMillisecondsDefault)"
+            "\(MartletStreams.Limits.producerExpirationMillisecondsDefault)"
         ),
         ConfigEntry("socket.request.max.bytes", .int, "\(Limits.requestBytesMax)"),
         ConfigEntry(
             "transaction.max.timeout.ms",
             .int,
-            "\(Coordinators.Limits.transactionTimeoutMax)"
+            "\(MartletCoordinators.Limits.transactionTimeoutMax)"
         ),
     ]
 

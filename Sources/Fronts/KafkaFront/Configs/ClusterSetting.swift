@@ -1,5 +1,5 @@
-internal import Controller
-internal import KafkaWire
+internal import MartletController
+internal import MartletKafkaWire
 
 /// The definition of a cluster setting: one of Kafka's broker settings, stored by the control group.
 struct ClusterSetting: Sendable {

@@ -1,5 +1,5 @@
-internal import Controller
-internal import KafkaWire
+internal import MartletController
+internal import MartletKafkaWire
 
 /// The cluster settings in effect: the stored values on top of the built-in defaults.
 struct ClusterSettings {

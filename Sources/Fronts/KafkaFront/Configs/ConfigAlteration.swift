@@ -1,4 +1,4 @@
-internal import KafkaWire
+internal import MartletKafkaWire
 
 /// One resource of an AlterConfigs or IncrementalAlterConfigs (KIP-339) request.
 struct ConfigAlteration {

@@ -1,4 +1,4 @@
-internal import KafkaWire
+internal import MartletKafkaWire
 
 /// The origin of a setting's value, numbered as in Kafka's DescribeConfigs.
 enum ConfigSource: Int8 {

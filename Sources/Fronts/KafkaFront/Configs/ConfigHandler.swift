@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Controller
-internal import Groups
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Kafka's resource types in the config APIs.
 enum ConfigResource: Int8 {

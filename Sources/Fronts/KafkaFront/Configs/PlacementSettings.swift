@@ -1,4 +1,4 @@
-internal import Controller
+internal import MartletController
 
 extension TopicSettingDefinition {
     /// The settings that the controller reads as a `PlacementPolicy`; they need `FeatureLevel.balancing`.

@@ -1,9 +1,9 @@
-internal import Controller
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Streams
-internal import Tiering
+internal import MartletController
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
+internal import MartletTiering
 
 /// A topic's settings for tiered storage (KIP-405, KIP-950).
 struct RemoteStorageSettings: Equatable {

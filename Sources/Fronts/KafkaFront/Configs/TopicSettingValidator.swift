@@ -1,8 +1,8 @@
-internal import Controller
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Streams
+internal import MartletController
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 
 /// Checks the topic settings in a request.
 struct TopicSettingValidator: RequestHandler {

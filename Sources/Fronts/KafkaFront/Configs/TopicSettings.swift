@@ -1,6 +1,6 @@
-internal import Controller
-internal import Groups
-internal import Streams
+internal import MartletController
+internal import MartletGroups
+internal import MartletStreams
 
 /// What a topic's settings mean, Kafka's defaults where nothing was said.
 ///
@@ -172,7 +172,7 @@ struct TopicSettingDefinition: Sendable {
             kind: .int,
             initial: "1048588",
             documentation: "The largest batch, both as sent and after any recompression.",
-            objection: number(0...Int64(Streams.Limits.batchBytesMax)),
+            objection: number(0...Int64(RecordLimits.batchBytesMax)),
             apply: { $1.batchBytesMax = Int($0) ?? $1.batchBytesMax }
         ),
         TopicSettingDefinition(

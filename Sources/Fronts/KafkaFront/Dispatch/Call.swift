@@ -1,7 +1,7 @@
-internal import Bytes
-internal import KafkaWire
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
 internal import Synchronization
 
 /// A client connection as handlers on any shard see it.

@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Controller
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
-internal import Streams
-internal import TraceWire
+internal import MartletBytes
+internal import MartletController
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
+internal import MartletTraceWire
 
 /// Starts and ends the traces of Kafka requests, and reports the slow requests.
 struct CallTracer {

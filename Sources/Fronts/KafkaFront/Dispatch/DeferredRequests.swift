@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Requests that wait for a condition, such as the end of an election; each is checked once per tick.
 ///

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import KafkaWire
-internal import Streams
+internal import MartletController
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletStreams
 
 // Translations of other modules' errors into Kafka's error codes and messages.
 

@@ -1,8 +1,8 @@
-internal import Controller
-internal import Groups
-internal import Model
-internal import Streams
-internal import Tiering
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletStreams
+internal import MartletTiering
 
 extension HandlerContext: TieringHost {
     func makeTieringService() -> TieringService? {

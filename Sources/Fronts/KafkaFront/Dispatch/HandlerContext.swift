@@ -1,16 +1,16 @@
-internal import Bytes
-internal import Controller
-internal import CoordinatorService
-internal import Coordinators
-internal import Environment
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletCoordinators
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
+internal import MartletTelemetry
+internal import MartletTiering
 internal import Synchronization
-internal import Telemetry
-internal import Tiering
 
 /// The services that all handlers and components of one shard's front share.
 ///

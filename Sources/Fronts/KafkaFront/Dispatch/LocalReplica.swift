@@ -1,7 +1,7 @@
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Streams
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 
 /// The error code for one partition of a request.
 struct PartitionError: Error {

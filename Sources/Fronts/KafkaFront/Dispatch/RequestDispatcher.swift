@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
-internal import Environment
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
 
 /// Decodes and admits a session's requests, and starts each on the shard where its handler runs.
 ///

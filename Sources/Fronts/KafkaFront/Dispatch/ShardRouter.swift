@@ -1,7 +1,7 @@
-internal import Environment
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// The part of a request that concerns one partition.
 protocol PartitionWork: Sendable {

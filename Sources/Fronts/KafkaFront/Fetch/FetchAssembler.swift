@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Environment
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 
 /// Joins the results of one pass over a fetch's partitions, in request order and within its size limit.
 ///

@@ -1,12 +1,12 @@
-internal import Bytes
-internal import Controller
-internal import Environment
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
-internal import Streams
-internal import Telemetry
+internal import MartletBytes
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
+internal import MartletTelemetry
 
 /// A fetch from its arrival until its response.
 private final class FetchOperation {

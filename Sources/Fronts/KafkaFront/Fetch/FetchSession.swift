@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Controller
-internal import KafkaWire
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
 
 /// A consumer's incremental fetch session (KIP-227): its partitions, and what it was last told of each.
 ///

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// An index of waiting fetches by partition, by connection and by deadline.
 ///

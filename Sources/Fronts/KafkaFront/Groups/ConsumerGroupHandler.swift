@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
-internal import CoordinatorService
-internal import Coordinators
-internal import Groups
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Serves the consumer group protocol of KIP-848 on the home shard.
 struct ConsumerGroupHandler: RequestHandler {

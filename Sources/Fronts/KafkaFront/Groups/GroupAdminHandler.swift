@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Controller
-internal import CoordinatorService
-internal import Coordinators
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
 
 /// Serves DescribeGroups, ListGroups and DeleteGroups on the home shard.
 struct GroupAdminHandler: RequestHandler {

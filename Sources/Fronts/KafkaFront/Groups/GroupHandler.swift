@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
-internal import CoordinatorService
-internal import Coordinators
-internal import Environment
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletCoordinators
+internal import MartletEnvironment
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Serves the classic consumer group protocol on the home shard.
 struct GroupHandler: RequestHandler {

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
-internal import CoordinatorService
-internal import Coordinators
-internal import KafkaWire
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletCoordinators
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
 
 /// Serves OffsetCommit, OffsetFetch and OffsetDelete on the home shard.
 struct GroupOffsetHandler: RequestHandler {

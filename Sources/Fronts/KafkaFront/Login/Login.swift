@@ -1,10 +1,10 @@
-internal import Bytes
-public import Controller
-internal import Credentials
-internal import Environment
-internal import Model
-internal import SASLWire
-internal import Sessions
+internal import MartletBytes
+public import MartletController
+internal import MartletCredentials
+internal import MartletEnvironment
+internal import MartletModel
+internal import MartletSASLWire
+internal import MartletSessions
 
 /// A SASL mechanism.
 enum LoginMechanism: Sendable, Equatable {

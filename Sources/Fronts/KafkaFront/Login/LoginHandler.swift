@@ -1,13 +1,13 @@
-internal import Bytes
-internal import Controller
-internal import Credentials
 internal import DequeModule
-internal import Environment
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import SASLWire
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletCredentials
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSASLWire
+internal import MartletSessions
 
 /// Serves SaslHandshake and SaslAuthenticate (KIP-43, 84, 152, 255, 368) on the connection's shard.
 ///

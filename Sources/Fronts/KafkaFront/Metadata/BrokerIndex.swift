@@ -1,5 +1,5 @@
-internal import Controller
-internal import Model
+internal import MartletController
+internal import MartletModel
 
 /// The nodes that have a Kafka listener, with their broker IDs and advertised addresses.
 struct BrokerIndex {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// Recovers Kafka listeners that were dropped from this node's metadata; it runs on the home shard.
 ///

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Controller
-internal import CoordinatorService
-internal import Groups
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Serves FindCoordinator on the home shard.
 struct FindCoordinatorHandler: RequestHandler {

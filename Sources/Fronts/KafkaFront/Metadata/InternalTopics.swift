@@ -1,5 +1,5 @@
-internal import Bytes
-internal import KafkaWire
+internal import MartletBytes
+internal import MartletKafkaWire
 
 /// The names of Kafka's internal topics, which cannot be created.
 ///

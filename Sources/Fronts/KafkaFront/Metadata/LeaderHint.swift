@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import KafkaWire
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// A partition's current leader, which an error response includes to save a Metadata request (KIP-951).
 struct LeaderHint: Sendable {

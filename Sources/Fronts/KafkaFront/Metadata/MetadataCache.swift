@@ -1,7 +1,7 @@
-internal import Controller
-internal import Coordinators
-internal import Groups
-internal import Model
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletModel
 
 /// Views of one shard's copy of the cluster metadata; each is current whenever it is read.
 ///

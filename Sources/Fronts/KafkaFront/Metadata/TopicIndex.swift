@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Finds topics by name or ID, with their settings parsed; an update costs only what has changed.
 final class TopicIndex {

@@ -1,4 +1,4 @@
-internal import KafkaWire
+internal import MartletKafkaWire
 
 /// Serves ApiVersions.
 struct VersionsHandler: RequestHandler {

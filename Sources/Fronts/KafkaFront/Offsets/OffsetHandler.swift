@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Controller
-internal import Coordinators
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// A partition of a request, with the request's own fields for it.
 struct RequestedPartition<Fields: Sendable>: PartitionWork {

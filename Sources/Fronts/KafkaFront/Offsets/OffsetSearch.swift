@@ -1,10 +1,10 @@
 internal import DequeModule
-internal import Environment
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// The offset lookups of one ListOffsets request on one shard.
 ///

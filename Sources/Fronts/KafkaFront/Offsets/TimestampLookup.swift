@@ -1,6 +1,6 @@
-internal import Compression
-internal import Model
-internal import Streams
+internal import MartletCompression
+internal import MartletModel
+internal import MartletStreams
 
 /// A search for a record by timestamp in a snapshot of a partition; it can run on any thread.
 struct TimestampLookup: Sendable {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Controller
-internal import Groups
-internal import KafkaWire
-internal import Streams
+internal import MartletBytes
+internal import MartletController
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletStreams
 
 extension TopicSettingDefinition {
     /// The setting that makes a topic read-only for producers; it needs `FeatureLevel.dataMovement`.

@@ -1,14 +1,14 @@
-internal import Bytes
-internal import Compression
-internal import Controller
-internal import Environment
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletCompression
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
+internal import MartletTelemetry
 internal import Synchronization
-internal import Telemetry
 
 /// Appends produced batches to the partitions of one shard.
 ///

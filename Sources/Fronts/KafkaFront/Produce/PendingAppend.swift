@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Coordinators
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
-internal import Streams
-internal import Telemetry
+internal import MartletBytes
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
+internal import MartletTelemetry
 
 /// The reason why a batch was not appended.
 enum ProduceError: Error {

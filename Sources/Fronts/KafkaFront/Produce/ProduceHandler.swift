@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Controller
-internal import KafkaWire
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletController
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// One partition's batch in a Produce request.
 struct PartitionAppend: PartitionWork {

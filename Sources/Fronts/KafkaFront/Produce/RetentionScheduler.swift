@@ -1,9 +1,9 @@
-internal import Controller
 internal import DequeModule
-internal import Groups
-internal import Model
-internal import Streams
-internal import Tiering
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletStreams
+internal import MartletTiering
 
 /// Applies the topics' retention and compaction settings to the partitions of one shard.
 ///

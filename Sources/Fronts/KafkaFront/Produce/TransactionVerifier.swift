@@ -1,11 +1,11 @@
-internal import Bytes
-internal import CoordinatorService
-internal import Coordinators
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletCoordinatorService
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// Holds transactional batches until their coordinator confirms that the partition is in the transaction.
 ///

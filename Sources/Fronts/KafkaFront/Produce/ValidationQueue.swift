@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Compression
 internal import DequeModule
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletCompression
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 extension Limits {
     /// Bytes waiting for validation on a node above which no more requests are read from producers.

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Controller
-internal import Environment
-internal import KafkaWire
-internal import Model
-public import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletKafkaWire
+internal import MartletModel
+public import MartletSessions
 
 /// One client connection: it frames requests, dispatches them, and writes responses in request order.
 ///

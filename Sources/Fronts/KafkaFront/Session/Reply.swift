@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Environment
-internal import Sessions
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletSessions
 
 /// An encoded response frame, in pieces.
 ///

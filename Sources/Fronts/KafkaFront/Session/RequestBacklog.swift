@@ -1,6 +1,6 @@
-internal import Bytes
 internal import DequeModule
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// Requests that a connection has received completely but cannot start yet, oldest first.
 ///

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Splits a client's byte stream into requests, each preceded by its length as a big-endian `Int32`.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletModel
+internal import MartletSessions
 
 /// The sessions of one shard, and their part of the node's connection and memory limits.
 final class SessionRegistry {

@@ -1,4 +1,4 @@
-public import CoordinatorService
+public import MartletCoordinatorService
 
 extension KafkaFront {
     /// The barrier with which a backup pauses transaction commits; only the home shard has one.

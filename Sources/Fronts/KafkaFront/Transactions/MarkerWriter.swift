@@ -1,8 +1,8 @@
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// A commit or abort marker for one partition.
 struct MarkerWrite: PartitionWork {

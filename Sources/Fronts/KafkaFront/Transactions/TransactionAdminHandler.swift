@@ -1,12 +1,12 @@
-internal import Bytes
-internal import Controller
-internal import CoordinatorService
-internal import Coordinators
-internal import Groups
-internal import KafkaWire
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// Serves the APIs that find and abort hanging transactions (KIP-664).
 ///

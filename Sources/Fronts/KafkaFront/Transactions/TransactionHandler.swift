@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Controller
-internal import CoordinatorService
-internal import Coordinators
-internal import Environment
-internal import KafkaWire
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletCoordinators
+internal import MartletEnvironment
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
 
 /// Serves the APIs of idempotent and transactional producers on the home shard.
 struct TransactionHandler: RequestHandler {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import KafkaFront
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletKafkaFront
+internal import MartletModel
+internal import MartletSessions
 
 /// What a tunnel is connected to on one of its two nodes.
 protocol TunnelEnd: AnyObject {

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Environment
-public import Groups
-public import KafkaFront
-public import Model
-public import Sessions
+internal import MartletBytes
+internal import MartletEnvironment
+public import MartletGroups
+public import MartletKafkaFront
+public import MartletModel
+public import MartletSessions
 
 /// Carries the Kafka connections of in-process clients to other nodes, over the peer connections.
 ///

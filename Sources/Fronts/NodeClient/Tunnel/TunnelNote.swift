@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Controller
-internal import KafkaFront
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletController
+internal import MartletKafkaFront
+internal import MartletModel
+internal import MartletSessions
 
 /// A peer note of a tunnel.
 ///

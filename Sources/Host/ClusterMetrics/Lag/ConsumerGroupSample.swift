@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Coordinators
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletModel
 
 /// A consumer group that this node coordinates, with its committed offsets in existing partitions.
 struct ConsumerGroupSample: Sendable {

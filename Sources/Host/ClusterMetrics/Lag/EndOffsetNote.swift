@@ -1,8 +1,8 @@
-public import Bytes
-public import Groups
-public import Model
-internal import Sessions
-internal import Streams
+public import MartletBytes
+public import MartletGroups
+public import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// A peer note with which a scrape learns the end offsets of partitions that other nodes lead.
 ///

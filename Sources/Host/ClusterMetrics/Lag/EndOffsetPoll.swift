@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// The requests for end offsets that one scrape sends.
 public struct EndOffsetRequests: Sendable {

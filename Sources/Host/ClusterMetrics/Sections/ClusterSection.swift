@@ -1,6 +1,6 @@
-internal import Controller
-internal import Model
-internal import Telemetry
+internal import MartletController
+internal import MartletModel
+internal import MartletTelemetry
 
 /// Writes the metrics of members, brokers, moves, and the groups that hold no client data.
 struct ClusterSection {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Model
-internal import Telemetry
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
+internal import MartletTelemetry
 
 /// Writes the metrics of the consumer groups that this node coordinates.
 struct ConsumerGroupSection {

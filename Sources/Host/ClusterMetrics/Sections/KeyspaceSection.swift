@@ -1,6 +1,6 @@
-internal import Controller
-internal import Model
-internal import Telemetry
+internal import MartletController
+internal import MartletModel
+internal import MartletTelemetry
 
 /// Writes the metrics of each keyspace.
 struct KeyspaceSection {

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Model
-internal import Sessions
-internal import Telemetry
+internal import MartletController
+internal import MartletModel
+internal import MartletSessions
+internal import MartletTelemetry
 
 /// Writes the metrics of each tenant.
 struct TenantSection {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Controller
+internal import MartletBytes
+internal import MartletController
 
 /// Encodes a change of the cluster settings: settings, removed names, and an optional throttle.
 enum ClusterConfigCodec {

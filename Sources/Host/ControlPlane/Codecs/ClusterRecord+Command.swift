@@ -1,6 +1,6 @@
-public import Bytes
-public import Controller
-public import Replication
+public import MartletBytes
+public import MartletController
+public import MartletReplication
 
 // For code that reads or extends the control group's log without running the group.
 extension ClusterRecord {

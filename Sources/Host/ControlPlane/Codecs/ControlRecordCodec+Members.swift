@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Model
-internal import Replication
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
+internal import MartletReplication
 
 // The bytes of members: ID (8) · learner (1) · a list of URLs.
 extension ControlRecordCodec {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Controller
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
 
 // The bytes of moves: how often a group's replicas have changed, where they came from, and who is to go.
 // Groups that have never moved have none.

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Controller
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
 
 // The bytes of topics: name · ID (8 + 8) · partitions · settings; of a partition: its group (8), its
 // founders and its replicas. All topics of an image stand behind what was there before topics.

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Controller
+internal import MartletBytes
+internal import MartletController
 
 /// Encodes consumer group settings for the control group's log and snapshots.
 enum GroupConfigCodec {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Controller
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
 
 /// Encodes a node's Kafka listeners at the end of its registration and of control snapshots.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Model
-internal import Replication
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
+internal import MartletReplication
 
 /// Encodes the records of feature level 7, and its part at the end of control snapshots.
 enum PlacementCodec {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Model
-internal import Replication
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
+internal import MartletReplication
 
 /// Encodes the capacities that nodes register, and the command that enforces them (feature level 6).
 enum ReplicaCapacityCodec {

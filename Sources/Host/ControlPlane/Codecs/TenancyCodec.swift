@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Controller
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
 
 /// Encodes the records of feature level 8, and its part at the end of control snapshots.
 enum TenancyCodec {

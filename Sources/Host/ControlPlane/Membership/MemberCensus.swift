@@ -1,7 +1,7 @@
-internal import Controller
-public import Model
-internal import RaftCore
-internal import Replication
+internal import MartletController
+public import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// Answers, on the home shard, which nodes the groups of all shards depend on.
 ///

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Model
-internal import RaftCore
-public import Replication
+internal import MartletController
+internal import MartletModel
+internal import MartletRaftCore
+public import MartletReplication
 
 /// Has each group's leader bring its group, step by step, to the members that the metadata wants.
 ///

@@ -1,6 +1,6 @@
-internal import Model
-internal import RaftCore
-internal import Replication
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// The nodes that a set of replicas depends on.
 struct NodeReferences: Sendable, Equatable {

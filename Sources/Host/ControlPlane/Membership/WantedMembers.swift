@@ -1,6 +1,6 @@
-internal import Controller
-internal import Model
-internal import RaftCore
+internal import MartletController
+internal import MartletModel
+internal import MartletRaftCore
 
 /// What a group's leader makes of its group next, so that it becomes what the cluster wants.
 ///

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Decides whether one journal of this node may take part in its groups (ADR 13).
 ///

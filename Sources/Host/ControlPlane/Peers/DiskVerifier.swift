@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Controller
-public import Model
-internal import PeerWire
-internal import RaftCore
-internal import Replication
+internal import MartletBytes
+internal import MartletController
+public import MartletModel
+internal import MartletPeerWire
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// Detects rolled-back journals: this shard's through its peers, and on the home shard, the peers' own.
 public final class DiskVerifier {

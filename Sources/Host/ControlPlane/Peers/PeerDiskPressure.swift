@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// How much of a node's disk reserve is left; the raw values are sent to peers.
 public enum DiskPressure: UInt8, Sendable {

@@ -1,7 +1,7 @@
-public import Bytes
-public import Model
-internal import PeerWire
-internal import Replication
+public import MartletBytes
+public import MartletModel
+internal import MartletPeerWire
+internal import MartletReplication
 
 /// Decodes peers' frames on the home shard, and passes each item to the shard and component it is for.
 public final class PeerInbox {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Which of the other nodes are heard of.
 ///

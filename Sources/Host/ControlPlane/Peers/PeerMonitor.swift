@@ -1,9 +1,9 @@
-internal import Bytes
-public import Controller
-public import Model
-internal import PeerWire
-internal import RaftCore
-internal import Replication
+internal import MartletBytes
+public import MartletController
+public import MartletModel
+internal import MartletPeerWire
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// Tracks which peers are alive and how full their disks are, and wakes the groups that a change affects.
 ///

@@ -1,5 +1,5 @@
-internal import Model
-internal import PeerWire
+internal import MartletModel
+internal import MartletPeerWire
 
 /// The highest watermarks that this node has seen of each other node's journals.
 struct PeerWatermarks {

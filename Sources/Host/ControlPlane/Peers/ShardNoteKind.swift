@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// The first byte of a peer note that the control plane handles; every other note goes to the fronts.
 ///

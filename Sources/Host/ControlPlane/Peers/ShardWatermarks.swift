@@ -1,5 +1,5 @@
-public import Bytes
-internal import Model
+public import MartletBytes
+internal import MartletModel
 
 /// The last durable batch of each of a node's journals, except the home shard's.
 ///

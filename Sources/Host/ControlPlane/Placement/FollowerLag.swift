@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Decides which of a leader's followers are in sync, by time as Kafka's `replica.lag.time.max.ms` does.
 ///

@@ -1,6 +1,6 @@
-public import Controller
-public import Model
-public import Replication
+public import MartletController
+public import MartletModel
+public import MartletReplication
 
 /// A group that the metadata says exists.
 public struct WantedGroup: Sendable {

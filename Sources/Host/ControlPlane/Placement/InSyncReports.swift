@@ -1,6 +1,6 @@
-public import Bytes
-internal import Controller
-public import Model
+public import MartletBytes
+internal import MartletController
+public import MartletModel
 
 /// A leader's in-sync replicas, for those of its groups that are moving or have a lagging follower.
 ///

@@ -1,9 +1,9 @@
-internal import Bytes
-public import Controller
-public import Model
-internal import PeerWire
-internal import RaftCore
-public import Replication
+internal import MartletBytes
+public import MartletController
+public import MartletModel
+internal import MartletPeerWire
+internal import MartletRaftCore
+public import MartletReplication
 
 /// Tracks the in-sync replicas of partitions and coordinators, for clients and `min.insync.replicas`.
 ///

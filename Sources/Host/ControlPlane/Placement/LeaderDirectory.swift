@@ -1,8 +1,8 @@
-internal import Controller
-public import Model
-internal import PeerWire
-internal import RaftCore
-internal import Replication
+internal import MartletController
+public import MartletModel
+internal import MartletPeerWire
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// What a shard reports to the home shard about one of its groups.
 struct LocalLeadership: Sendable {

@@ -1,6 +1,6 @@
-public import Bytes
-internal import Controller
-public import Model
+public import MartletBytes
+internal import MartletController
+public import MartletModel
 
 /// What a group's leader knows of its size and its move.
 public struct GroupLoad: Equatable, Sendable {

@@ -1,8 +1,8 @@
-internal import Controller
-public import Model
-internal import PeerWire
-internal import RaftCore
-internal import Replication
+internal import MartletController
+public import MartletModel
+internal import MartletPeerWire
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// A state machine that knows its size at any time, not only that of its last snapshot.
 public protocol SizedStateMachine: AnyObject {

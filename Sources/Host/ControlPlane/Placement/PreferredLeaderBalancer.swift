@@ -1,7 +1,7 @@
-internal import Controller
-internal import Model
-internal import RaftCore
-internal import Replication
+internal import MartletController
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// Returns leadership to each group's preferred leader, for example after a restart of all nodes.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-public import Controller
-internal import Model
-public import Replication
+internal import MartletBytes
+public import MartletController
+internal import MartletModel
+public import MartletReplication
 
 /// Reads and writes the control group from any shard, and runs the callbacks of the shard's own reads.
 public final class ControlRequests {

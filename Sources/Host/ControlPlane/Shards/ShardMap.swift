@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// Assigns a node's groups to its shards, by group ID.
 ///

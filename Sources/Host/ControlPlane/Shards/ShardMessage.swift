@@ -1,7 +1,7 @@
-internal import Controller
-internal import Model
-internal import PeerWire
-internal import Replication
+internal import MartletController
+internal import MartletModel
+internal import MartletPeerWire
+internal import MartletReplication
 
 /// A message between the home shard and another shard of the same node.
 public struct ShardMessage: Sendable {

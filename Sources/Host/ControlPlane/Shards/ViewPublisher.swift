@@ -1,6 +1,6 @@
-internal import Model
-internal import RaftCore
-internal import Replication
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// On the home shard, publishes the cluster view and group changes to the other shards.
 ///

@@ -1,5 +1,5 @@
 internal import DequeModule
-internal import Model
+internal import MartletModel
 
 /// Dropped groups whose snapshots and segments are still to be deleted, a few at a time.
 ///

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Replicas whose group has moved away, until the node is sure that they may be deleted.
 ///

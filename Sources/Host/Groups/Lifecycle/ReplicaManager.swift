@@ -1,10 +1,10 @@
-internal import ControlPlane
-internal import Controller
-internal import Journal
-internal import Keyspace
-internal import Model
-internal import RaftCore
-internal import Replication
+internal import MartletControlPlane
+internal import MartletController
+internal import MartletJournal
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
 
 /// Opens and deletes a shard's replicas as the metadata says.
 ///

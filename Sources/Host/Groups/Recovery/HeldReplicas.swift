@@ -1,6 +1,6 @@
-internal import Bytes
-public import Journal
-internal import Model
+internal import MartletBytes
+public import MartletJournal
+internal import MartletModel
 
 /// What holds for every group of the disk that a node starts from.
 public struct DiskCondition: Sendable {

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Environment
-public import Journal
-internal import Model
-internal import RaftCore
-internal import Segments
-internal import Streams
+internal import MartletBytes
+internal import MartletEnvironment
+public import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletSegments
+internal import MartletStreams
 
 extension SnapshotThread {
     /// Reads the journal's entries that the snapshots do not cover, in bounded memory.

@@ -1,8 +1,8 @@
-internal import Bytes
-public import Environment
-public import Journal
-internal import Model
-internal import RaftCore
+internal import MartletBytes
+public import MartletEnvironment
+public import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
 
 /// A group's newest snapshot that is whole, loaded.
 public struct LoadedSnapshot: Sendable {

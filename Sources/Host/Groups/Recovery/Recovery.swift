@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Controller
-public import Environment
-public import Journal
-internal import Keyspace
-public import Model
-public import RaftCore
+internal import MartletBytes
+internal import MartletController
+public import MartletEnvironment
+public import MartletJournal
+internal import MartletKeyspace
+public import MartletModel
+public import MartletRaftCore
 
 /// A group that a node holds from its first start on.
 public struct GroupSeed: Sendable {

@@ -1,9 +1,9 @@
-internal import Bytes
-public import Environment
-public import Journal
-public import Keyspace
-public import Model
-internal import RaftCore
+internal import MartletBytes
+public import MartletEnvironment
+public import MartletJournal
+public import MartletKeyspace
+public import MartletModel
+internal import MartletRaftCore
 
 /// Puts a saved keyspace where a node's first start finds it.
 public enum Restoration {

@@ -1,10 +1,10 @@
-internal import Access
-internal import Bytes
-internal import EtcdWire
-internal import Keyspace
-internal import KeyspaceModel
-internal import KeyspaceWire
-internal import Model
+internal import MartletAccess
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletKeyspaceWire
+internal import MartletModel
 
 /// A keyspace as the chunks of its snapshot, one after the other, made from a copy.
 ///

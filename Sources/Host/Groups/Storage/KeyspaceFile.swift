@@ -1,7 +1,7 @@
-public import Bytes
-internal import Digests
-public import Keyspace
-internal import KeyspaceWire
+public import MartletBytes
+internal import MartletDigests
+public import MartletKeyspace
+internal import MartletKeyspaceWire
 
 /// A keyspace as the bytes of its file, made block by block from a copy.
 ///

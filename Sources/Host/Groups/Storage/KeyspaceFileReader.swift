@@ -1,7 +1,7 @@
-public import Bytes
-internal import Digests
-public import Keyspace
-public import KeyspaceWire
+public import MartletBytes
+internal import MartletDigests
+public import MartletKeyspace
+public import MartletKeyspaceWire
 
 /// Reads a keyspace's file back: first all of it for its digest, then chunk by chunk.
 public struct KeyspaceFileReader {

@@ -1,8 +1,8 @@
-internal import Environment
-internal import Journal
-internal import Model
-internal import Segments
-internal import Streams
+internal import MartletEnvironment
+internal import MartletJournal
+internal import MartletModel
+internal import MartletSegments
+internal import MartletStreams
 
 /// The segments of a shard's partitions, on the thread that writes their snapshots.
 ///

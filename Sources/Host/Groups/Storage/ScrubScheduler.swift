@@ -1,7 +1,7 @@
-internal import Journal
-internal import Model
-internal import PartitionService
-internal import Replication
+internal import MartletJournal
+internal import MartletModel
+internal import MartletPartitionService
+internal import MartletReplication
 
 /// Has a shard's cold data verified at a bounded rate, and replaces what is corrupt.
 ///

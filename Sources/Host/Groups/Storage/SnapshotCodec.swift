@@ -1,13 +1,13 @@
-internal import Bytes
-internal import Controller
-internal import Coordinators
-internal import Environment
-internal import Journal
-internal import Keyspace
-internal import Model
-internal import RaftCore
-internal import Segments
-internal import Streams
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletEnvironment
+internal import MartletJournal
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletSegments
+internal import MartletStreams
 
 /// The bytes of a state machine in a snapshot file: a metadata blob, then chunks.
 enum SnapshotCodec {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Environment
-internal import Journal
-internal import Model
-internal import Segments
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletJournal
+internal import MartletModel
+internal import MartletSegments
 
 /// A partition's snapshot as it goes to a follower: its file, and behind it what it only names.
 ///

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Environment
-internal import Journal
-internal import Model
-internal import RaftCore
-internal import Segments
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletSegments
 
 // The follower's side of a snapshot on its way: chunks are written as they come, and the last makes it
 // whole. Nothing that the node could start from is touched before.

@@ -1,9 +1,9 @@
-internal import Environment
-internal import Journal
-internal import Model
-internal import RaftCore
-internal import Segments
-internal import Streams
+internal import MartletEnvironment
+internal import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletSegments
+internal import MartletStreams
 
 /// A snapshot that is to be saved.
 struct SnapshotToSave {

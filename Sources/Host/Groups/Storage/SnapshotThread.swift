@@ -1,9 +1,9 @@
-internal import Bytes
-public import Environment
-public import Journal
-internal import Model
-internal import RaftCore
-public import Segments
+internal import MartletBytes
+public import MartletEnvironment
+public import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
+public import MartletSegments
 
 /// Carries out the jobs of snapshots, on a thread where they delay nobody or in the simulator.
 public final class SnapshotThread<Storage: Disk> {

@@ -1,9 +1,9 @@
-internal import ControlPlane
-internal import Model
-internal import PartitionService
-internal import RaftCore
-internal import Replication
-internal import Segments
+internal import MartletControlPlane
+internal import MartletModel
+internal import MartletPartitionService
+internal import MartletRaftCore
+internal import MartletReplication
+internal import MartletSegments
 
 /// Passes each result of the storage threads to the component that asked for it.
 struct StorageDispatcher {

@@ -1,12 +1,12 @@
-public import Bytes
-public import Controller
-public import Coordinators
-public import Journal
-public import Keyspace
-public import Model
-public import RaftCore
-public import Segments
-internal import Streams
+public import MartletBytes
+public import MartletController
+public import MartletCoordinators
+public import MartletJournal
+public import MartletKeyspace
+public import MartletModel
+public import MartletRaftCore
+public import MartletSegments
+internal import MartletStreams
 
 /// Work that reads or writes snapshot files.
 public enum SnapshotJob: Sendable {

@@ -1,8 +1,8 @@
-internal import Bytes
-public import Environment
-public import Journal
-internal import Model
-internal import RaftCore
+internal import MartletBytes
+public import MartletEnvironment
+public import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
 
 /// Carries out the journal's jobs, on the journal's thread or in the simulator.
 public final class JournalThread<Storage: Disk> {

@@ -1,7 +1,7 @@
-internal import Controller
 internal import DequeModule
-internal import Model
-internal import Sessions
+internal import MartletController
+internal import MartletModel
+internal import MartletSessions
 
 /// The audit records of one node that have not been submitted yet.
 ///

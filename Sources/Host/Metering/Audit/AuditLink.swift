@@ -1,5 +1,5 @@
-public import Bytes
-internal import Digests
+public import MartletBytes
+internal import MartletDigests
 
 /// The fields that tie an audit record into the hash chain.
 ///

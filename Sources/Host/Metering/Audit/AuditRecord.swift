@@ -1,7 +1,7 @@
-public import Bytes
-internal import Controller
-internal import Model
-internal import Sessions
+public import MartletBytes
+internal import MartletController
+internal import MartletModel
+internal import MartletSessions
 
 /// A record of the audit topic, without the hashes that ``AuditLink`` describes.
 public struct AuditRecord: Sendable, Equatable, Codable {

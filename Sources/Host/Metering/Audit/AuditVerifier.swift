@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// A record's place in the chain, written as `SEQUENCE:HASH`; it vouches for all records up to that one.
 public struct AuditHead: Sendable, Equatable, CustomStringConvertible {

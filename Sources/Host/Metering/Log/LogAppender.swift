@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Environment
-internal import Groups
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// Appends the nodes' submissions to one log, on the shard that leads its partition.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletModel
+internal import MartletStreams
 
 /// What a leader must know to continue a log; all of it is in the log's last record.
 struct LogTail: Equatable {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Sessions
+internal import MartletBytes
+internal import MartletSessions
 
 /// Numbers one node's submissions to one log, across restarts.
 struct SubmissionID: Sendable, Comparable {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// A node's one unacknowledged submission to a log, and when to send it.
 struct Outbox {

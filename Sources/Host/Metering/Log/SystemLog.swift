@@ -1,5 +1,5 @@
-internal import Controller
-internal import Model
+internal import MartletController
+internal import MartletModel
 
 /// One of the topics that this module writes; only its first partition is used.
 ///

@@ -1,6 +1,6 @@
-internal import Controller
-internal import Model
-internal import Sessions
+internal import MartletController
+internal import MartletModel
+internal import MartletSessions
 
 /// Samples the tenants' storage and partitions; only the control group's leader does.
 struct StorageSampler {

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// A record of the usage topic: one node's traffic for a tenant, or a sample of the tenant's storage.
 ///

@@ -1,10 +1,10 @@
-public import Bytes
-internal import Controller
-public import Environment
-public import Groups
-public import Model
-internal import RaftCore
-public import Sessions
+public import MartletBytes
+internal import MartletController
+public import MartletEnvironment
+public import MartletGroups
+public import MartletModel
+internal import MartletRaftCore
+public import MartletSessions
 
 /// A whole node on the calling thread, with a manual clock and no disk, for tests of fronts.
 ///

@@ -1,4 +1,4 @@
-public import Groups
+public import MartletGroups
 
 /// Storage that keeps nothing and completes appends at once, unless a test holds them back.
 public final class InMemoryStorage: ShardStorage {

@@ -1,5 +1,5 @@
-public import Environment
-public import Model
+public import MartletEnvironment
+public import MartletModel
 
 /// A monotonic clock and a wall clock that move only when a test sets them.
 public final class ManualClock: Clock, WallClock {

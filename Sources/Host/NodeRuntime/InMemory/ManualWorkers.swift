@@ -1,4 +1,4 @@
-public import Environment
+public import MartletEnvironment
 internal import Synchronization
 
 /// Workers without threads: jobs run on the caller's thread when a test says so.

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import ClusterMetrics
-internal import Environment
-internal import Groups
-internal import Model
-internal import Sessions
+internal import MartletBytes
+internal import MartletClusterMetrics
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
 
 /// On the home shard, runs the node's scrapes one at a time, and answers other nodes' requests for offsets.
 ///

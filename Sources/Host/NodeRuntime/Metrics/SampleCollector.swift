@@ -1,7 +1,7 @@
-internal import ClusterMetrics
-internal import Environment
-internal import Groups
-internal import Model
+internal import MartletClusterMetrics
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
 internal import Synchronization
 
 /// Gathers one sample from each shard of a node, and merges them on a worker.

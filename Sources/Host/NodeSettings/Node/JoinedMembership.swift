@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What a running cluster tells a joining node: its ID, the cluster's ID and the other nodes' addresses.
 ///

@@ -1,4 +1,4 @@
-public import Telemetry
+public import MartletTelemetry
 
 /// The level and format of a node's log.
 public struct LogSettings: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Groups
+internal import MartletGroups
 
 /// The memory that a node may use, and the origin of that number.
 public struct MemoryLimit: Sendable, Equatable {

@@ -1,6 +1,6 @@
-internal import Bytes
-public import Groups
-public import Model
+internal import MartletBytes
+public import MartletGroups
+public import MartletModel
 
 /// The validated settings that a node starts with.
 public struct NodeConfiguration: Sendable {

@@ -1,5 +1,5 @@
-internal import Controller
-internal import Groups
+internal import MartletController
+internal import MartletGroups
 
 extension Settings {
     /// Validates the settings.

@@ -1,4 +1,4 @@
-internal import YAML
+internal import MartletYAML
 
 /// Parses a YAML settings file, Martlet's or etcd's.
 enum YAMLSettings {

@@ -1,4 +1,4 @@
-internal import Controller
+internal import MartletController
 
 /// `HOST:PORT`, with an IPv6 host in brackets.
 public struct Address: Sendable, Equatable, CustomStringConvertible {

@@ -1,5 +1,5 @@
-internal import Bytes
 internal import Glibc
+internal import MartletBytes
 
 /// A temporary file beside an object's final name, which `commit` syncs and renames.
 struct DirectoryUpload: MultipartUpload {

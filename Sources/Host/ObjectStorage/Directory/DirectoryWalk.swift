@@ -1,6 +1,6 @@
-internal import Bytes
 internal import FoundationEssentials
 internal import Glibc
+internal import MartletBytes
 
 /// Visits the regular files below a store's root in key order, without following symbolic links.
 struct DirectoryWalk {

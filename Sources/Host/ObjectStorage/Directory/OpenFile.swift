@@ -1,5 +1,5 @@
-internal import Bytes
 internal import Glibc
+internal import MartletBytes
 
 /// An open file or folder, which is closed when the last reference goes.
 ///

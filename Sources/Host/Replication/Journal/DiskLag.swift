@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// For how long this disk has been writing what the others had committed long before.
 ///

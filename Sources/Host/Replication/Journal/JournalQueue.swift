@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Journal
-internal import Model
-internal import RaftCore
+internal import MartletBytes
+internal import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
 
 /// What gathers for the journal while an append is under way.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-public import Journal
-internal import Model
-internal import RaftCore
+internal import MartletBytes
+public import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
 
 /// Group commit: collects what all replicas must persist, and keeps one append in flight.
 ///

@@ -1,6 +1,6 @@
-internal import Journal
-internal import Model
-public import RaftCore
+internal import MartletJournal
+internal import MartletModel
+public import MartletRaftCore
 
 /// A replica's progress in being repaired.
 struct RepairState {

@@ -1,6 +1,6 @@
-internal import Journal
-internal import Model
-internal import RaftCore
+internal import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
 
 /// The replicas whose commit index is ahead of the one in the journal.
 ///

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Decides whether a shard should lead groups, and moves leadership away from it when it is slow.
 public final class LeadershipEligibility {

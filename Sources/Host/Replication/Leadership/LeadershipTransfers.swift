@@ -1,5 +1,5 @@
-public import Model
-internal import RaftCore
+public import MartletModel
+internal import MartletRaftCore
 
 /// The requests that wait for one leadership transfer.
 struct PendingTransfer {

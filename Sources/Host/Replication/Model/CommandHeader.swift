@@ -1,5 +1,5 @@
-public import Bytes
-public import Model
+public import MartletBytes
+public import MartletModel
 
 /// The head of a command's payload; the request follows as its protocol wrote it.
 ///

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// A group's replicated clock, as one node sees it.
 ///

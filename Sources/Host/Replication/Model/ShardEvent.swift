@@ -1,5 +1,5 @@
-public import Environment
-public import Model
+public import MartletEnvironment
+public import MartletModel
 
 /// Something that happened on a shard, for logs, metrics and the node's supervisor.
 public enum ShardEvent: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Maps group IDs to table slots.
 ///

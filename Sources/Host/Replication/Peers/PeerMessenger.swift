@@ -1,6 +1,6 @@
-internal import Bytes
-public import Model
-public import PeerWire
+internal import MartletBytes
+public import MartletModel
+public import MartletPeerWire
 
 /// Batches a shard's outgoing peer items into one frame per peer and turn.
 public final class PeerMessenger {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// A replica's state for commands that pass between followers and the leader.
 struct ForwardingState {

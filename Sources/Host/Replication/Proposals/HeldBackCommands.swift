@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Commands of this node's clients that cannot go to a leader yet, oldest first.
 struct HeldBackCommands {

@@ -1,8 +1,8 @@
-public import Bytes
-public import Environment
-public import Model
-internal import PeerWire
-internal import RaftCore
+public import MartletBytes
+public import MartletEnvironment
+public import MartletModel
+internal import MartletPeerWire
+internal import MartletRaftCore
 
 /// Gets commands into their group's log at most once, whichever node leads.
 ///

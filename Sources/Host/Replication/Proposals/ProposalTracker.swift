@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+internal import MartletBytes
+internal import MartletModel
 
 /// The waiters of one group's proposals, found again by sequence number without hashing.
 ///

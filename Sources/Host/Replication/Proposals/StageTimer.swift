@@ -1,6 +1,6 @@
-internal import Environment
-public import Model
-internal import RaftCore
+internal import MartletEnvironment
+public import MartletModel
+internal import MartletRaftCore
 
 /// The time that one command spent in one stage on this node.
 public struct CommandStage: Sendable, Equatable {

@@ -1,6 +1,6 @@
-internal import Model
-internal import PeerWire
-internal import RaftCore
+internal import MartletModel
+internal import MartletPeerWire
+internal import MartletRaftCore
 
 /// Linearizable reads by ReadIndex (Raft thesis, section 6.4), on leaders and followers.
 ///

@@ -1,5 +1,5 @@
-internal import Model
-internal import RaftCore
+internal import MartletModel
+internal import MartletRaftCore
 
 /// The linearizable reads of one group, from the asking to the serving.
 ///

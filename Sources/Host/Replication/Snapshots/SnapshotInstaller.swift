@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
-internal import PeerWire
-public import RaftCore
+internal import MartletBytes
+internal import MartletModel
+internal import MartletPeerWire
+public import MartletRaftCore
 
 /// The follower's side of a snapshot transfer.
 ///

@@ -1,5 +1,5 @@
-public import Model
-public import RaftCore
+public import MartletModel
+public import MartletRaftCore
 
 /// Decides when replicas take snapshots, and tells the journal what they cover.
 ///

@@ -1,7 +1,7 @@
-public import Bytes
-public import Model
-internal import PeerWire
-public import RaftCore
+public import MartletBytes
+public import MartletModel
+internal import MartletPeerWire
+public import MartletRaftCore
 
 /// Streams snapshots to followers that need entries which the log no longer has.
 ///

@@ -1,5 +1,5 @@
-public import Model
-public import RaftCore
+public import MartletModel
+public import MartletRaftCore
 
 /// The state of one replica's snapshots.
 public struct SnapshotState {

@@ -1,6 +1,6 @@
 internal import FoundationEssentials
 internal import Glibc
-internal import ObjectStorage
+internal import MartletObjectStorage
 
 /// Holds the current credentials, and renews them in the background before they expire.
 actor CredentialCache {

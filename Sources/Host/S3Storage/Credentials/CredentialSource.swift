@@ -1,4 +1,4 @@
-internal import NodeSettings
+internal import MartletNodeSettings
 
 /// Where S3 credentials come from.
 ///

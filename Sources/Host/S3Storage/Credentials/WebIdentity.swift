@@ -1,9 +1,9 @@
-internal import Bytes
 internal import FoundationEssentials
+internal import MartletBytes
+internal import MartletNodeSettings
+internal import MartletObjectStorage
+internal import MartletXML
 internal import NIOHTTP1
-internal import NodeSettings
-internal import ObjectStorage
-internal import XML
 
 /// Exchanges an OIDC token for temporary credentials with STS's AssumeRoleWithWebIdentity.
 struct WebIdentity: Sendable {

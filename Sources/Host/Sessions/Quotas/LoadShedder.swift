@@ -1,5 +1,5 @@
-internal import Controller
-internal import Model
+internal import MartletController
+internal import MartletModel
 
 /// Decides which requests an overloaded shard rejects, sharing what it can serve fairly among tenants.
 ///

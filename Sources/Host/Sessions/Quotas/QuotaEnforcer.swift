@@ -1,7 +1,7 @@
-public import Controller
-public import Environment
-public import Groups
-internal import Model
+public import MartletController
+public import MartletEnvironment
+public import MartletGroups
+internal import MartletModel
 internal import Synchronization
 
 /// The order in which an overloaded shard gives up work, last first.

@@ -1,5 +1,5 @@
-public import Controller
-internal import Model
+public import MartletController
+internal import MartletModel
 internal import Synchronization
 
 /// What one tenant or user has consumed on this node, shared by all shards.

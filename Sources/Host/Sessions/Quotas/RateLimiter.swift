@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 internal import Synchronization
 
 /// A token bucket that several threads share without a lock (the generic cell rate algorithm).

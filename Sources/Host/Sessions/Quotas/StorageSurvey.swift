@@ -1,6 +1,6 @@
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// On the home shard, adds up the group sizes that leaders report into a total per tenant.
 struct StorageSurvey {

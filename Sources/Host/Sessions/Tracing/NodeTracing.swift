@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// The tracing state that the shards of a node share.
 public final class NodeTracing: Sendable {

@@ -1,5 +1,5 @@
-public import Controller
-public import TraceWire
+public import MartletController
+public import MartletTraceWire
 
 /// A finished request, as its span and its log record describe it.
 ///

@@ -1,6 +1,6 @@
-public import Model
+public import MartletModel
 internal import Synchronization
-public import TraceWire
+public import MartletTraceWire
 
 /// A request's place in a trace, which travels with the request between shards.
 public struct RequestTrace: Sendable {

@@ -1,10 +1,10 @@
-public import Bytes
-internal import Controller
-public import Environment
-public import Groups
-public import Model
-public import Telemetry
-public import TraceWire
+public import MartletBytes
+internal import MartletController
+public import MartletEnvironment
+public import MartletGroups
+public import MartletModel
+public import MartletTelemetry
+public import MartletTraceWire
 
 /// Samples one shard's requests, records their spans, and reports the slow ones.
 ///

@@ -1,6 +1,6 @@
-internal import Model
+internal import MartletModel
 internal import Synchronization
-public import Telemetry
+public import MartletTelemetry
 
 /// A request that took longer than the node's threshold.
 public struct SlowRequest: Sendable, Equatable, Codable {

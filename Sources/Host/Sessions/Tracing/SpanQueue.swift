@@ -1,5 +1,5 @@
 internal import Synchronization
-public import TraceWire
+public import MartletTraceWire
 
 /// The finished spans of all shards that wait for the exporter; any thread may use it.
 ///

@@ -1,4 +1,4 @@
-public import TraceWire
+public import MartletTraceWire
 
 /// Decides which requests are traced, as OpenTelemetry's built-in samplers do.
 public struct TraceSampler: Sendable, Equatable {

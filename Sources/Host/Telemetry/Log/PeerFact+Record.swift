@@ -1,4 +1,4 @@
-public import PeerWire
+public import MartletPeerWire
 
 extension PeerFact {
     /// What people are told of it; nil if it is for metrics only.

@@ -1,5 +1,5 @@
-public import Groups
-internal import Model
+public import MartletGroups
+internal import MartletModel
 
 extension ShardEvent {
     /// What people are told of it.

@@ -1,7 +1,7 @@
-public import Groups
-internal import Keyspace
-public import Model
-public import PeerWire
+public import MartletGroups
+internal import MartletKeyspace
+public import MartletModel
+public import MartletPeerWire
 
 // Telemetry: what a node tells people, as lines of a log and as metrics.
 //

@@ -1,6 +1,6 @@
-internal import Controller
-public import Groups
-public import Model
+internal import MartletController
+public import MartletGroups
+public import MartletModel
 
 /// One front's traffic counters on one shard, by partition or keyspace.
 ///

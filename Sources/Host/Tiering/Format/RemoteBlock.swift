@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Compression
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletCompression
+internal import MartletModel
+internal import MartletStreams
 
 /// Consecutive batches in the form in which consumers receive them.
 struct RemoteBlock: Sendable {

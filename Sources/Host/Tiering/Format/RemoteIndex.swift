@@ -1,6 +1,6 @@
-public import Bytes
-internal import Model
-public import Streams
+public import MartletBytes
+internal import MartletModel
+public import MartletStreams
 
 /// The index object of a remote segment: where its blocks are, and its aborted transactions.
 ///

@@ -1,6 +1,6 @@
-internal import Environment
-public import Model
-public import Streams
+internal import MartletEnvironment
+public import MartletModel
+public import MartletStreams
 
 /// The keys of one cluster's objects.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Compression
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletCompression
+internal import MartletModel
+internal import MartletStreams
 
 /// Turns batches into the objects of one remote segment, holding at most one part of them.
 struct SegmentBuilder: Sendable {

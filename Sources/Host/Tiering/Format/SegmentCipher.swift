@@ -1,7 +1,7 @@
-internal import Bytes
 internal import Crypto
 internal import FoundationEssentials
-internal import Streams
+internal import MartletBytes
+internal import MartletStreams
 
 /// Converts the blocks and the index of one remote segment to and from their stored form.
 ///

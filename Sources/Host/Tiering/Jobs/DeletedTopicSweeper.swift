@@ -1,6 +1,6 @@
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// On the control leader, deletes the objects of partitions that no longer exist.
 ///

@@ -1,6 +1,6 @@
-internal import Groups
-internal import Model
-internal import Streams
+internal import MartletGroups
+internal import MartletModel
+internal import MartletStreams
 
 /// One term of this node's leadership of a partition, with which its jobs end.
 struct LeaderScope {

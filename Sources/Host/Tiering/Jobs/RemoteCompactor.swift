@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Compression
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletCompression
+internal import MartletModel
+internal import MartletStreams
 internal import Synchronization
 
 /// A `Compactor` that workers use in turn, so that its key map is never copied.

@@ -1,5 +1,5 @@
-internal import Model
-internal import Streams
+internal import MartletModel
+internal import MartletStreams
 
 /// Compacts or merges consecutive remote segments, and replaces them with one command.
 ///

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Environment
-internal import Model
-internal import Sessions
-internal import Streams
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
 
 /// Writes one remote segment: workers encode its objects, and each is verified after its upload.
 ///

@@ -1,5 +1,5 @@
-internal import Model
-internal import Streams
+internal import MartletModel
+internal import MartletStreams
 
 /// When the store is next searched for orphans: soon after an event, and then less and less often.
 ///

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Environment
-internal import Groups
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletStreams
 
 /// Copies the next segment's worth of a partition's stable records to the store, and commits it.
 final class UploadJob {

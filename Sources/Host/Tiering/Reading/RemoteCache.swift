@@ -1,5 +1,5 @@
-internal import Model
-internal import Streams
+internal import MartletModel
+internal import MartletStreams
 
 /// A shard's downloaded indexes and blocks, and the space reserved for downloads under way.
 struct RemoteCache {

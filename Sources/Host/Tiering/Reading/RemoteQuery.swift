@@ -1,6 +1,6 @@
-internal import Groups
-internal import Model
-internal import Streams
+internal import MartletGroups
+internal import MartletModel
+internal import MartletStreams
 
 /// An index or a block that a query needs.
 struct RemoteNeed: Error {

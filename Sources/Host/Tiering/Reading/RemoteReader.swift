@@ -1,6 +1,6 @@
-internal import Groups
-internal import Model
-internal import Streams
+internal import MartletGroups
+internal import MartletModel
+internal import MartletStreams
 
 /// Answers a shard's record queries from whichever tier has the records.
 final class RemoteReader {

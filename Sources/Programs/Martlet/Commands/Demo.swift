@@ -1,8 +1,8 @@
-import NodeSettings
+import MartletNodeSettings
 import ArgumentParser
-import Client
-import Groups
-import Workloads
+import MartletClientCore
+import MartletGroups
+import MartletWorkloads
 
 #if canImport(Glibc)
 import Glibc

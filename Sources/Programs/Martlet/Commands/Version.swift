@@ -1,5 +1,5 @@
 import ArgumentParser
-import EtcdFront
+import MartletEtcdFront
 
 /// The version of this build.
 enum Version {

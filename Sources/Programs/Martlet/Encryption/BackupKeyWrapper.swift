@@ -1,7 +1,7 @@
-import Backup
-import Encryption
-import NodeSettings
-import SystemEnvironment
+import MartletBackup
+import MartletEncryption
+import MartletNodeSettings
+import MartletSystemEnvironment
 
 /// Wraps a backup's data key as a data directory's is, so the key file or Vault key alone opens it.
 struct BackupKeyWrapper: KeyWrapper {

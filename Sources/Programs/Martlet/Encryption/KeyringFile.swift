@@ -1,6 +1,6 @@
 import FoundationEssentials
-import NodeSettings
-import SystemEnvironment
+import MartletNodeSettings
+import MartletSystemEnvironment
 
 /// The content of `keyring.json`: a data directory's wrapped data keys, and what is needed to list them.
 ///

@@ -1,7 +1,7 @@
-import Encryption
-import NodeSettings
-import SystemEnvironment
-import Telemetry
+import MartletEncryption
+import MartletNodeSettings
+import MartletSystemEnvironment
+import MartletTelemetry
 
 /// A data directory's keyring in the clear, together with its wrapped form.
 struct UnlockedKeys: Sendable {

@@ -1,11 +1,11 @@
 import AsyncHTTPClient
 import FoundationEssentials
+import MartletNodeSettings
+import MartletTransport
 import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NIOSSL
-import NodeSettings
-import Transport
 
 /// A client for one key of Vault's transit secrets engine, which encrypts without revealing the key.
 struct VaultTransit {

@@ -1,7 +1,7 @@
-import Encryption
 import FoundationEssentials
-import NodeSettings
-import SystemEnvironment
+import MartletEncryption
+import MartletNodeSettings
+import MartletSystemEnvironment
 
 /// The key that wraps a data directory's keyring: in a file, or in Vault.
 enum WrappingKey {

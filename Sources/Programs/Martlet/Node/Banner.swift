@@ -1,4 +1,4 @@
-import NodeSettings
+import MartletNodeSettings
 
 /// The summary that `martlet start` prints once the node listens.
 struct Banner: CustomStringConvertible {

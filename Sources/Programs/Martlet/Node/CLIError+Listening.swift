@@ -1,7 +1,7 @@
-import NodeSettings
+import MartletNodeSettings
 import Glibc
 import NIOCore
-import Transport
+import MartletTransport
 
 extension CLIError {
     /// Explains why the listener for `role` (etcd, kafka, http or peer) could not be opened.

@@ -1,14 +1,14 @@
-import Client
-import NodeSettings
-import Controller
-import EtcdWire
-import KeyspaceModel
-import Model
+import MartletClientCore
+import MartletNodeSettings
+import MartletController
+import MartletEtcdWire
+import MartletKeyspaceModel
+import MartletModel
 import NIOCore
 import NIOPosix
 import NIOSSL
-import PeerWire
-import Transport
+import MartletPeerWire
+import MartletTransport
 
 /// Asks a running cluster for the IDs and peers of a node that was added to it.
 ///

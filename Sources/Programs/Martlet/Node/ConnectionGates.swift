@@ -1,8 +1,8 @@
+import MartletNodeSettings
+import MartletSystemEnvironment
+import MartletTelemetry
+import MartletTransport
 import NIOCore
-import NodeSettings
-import SystemEnvironment
-import Telemetry
-import Transport
 
 /// A node's limits on open connections, which follow from its file descriptor budget.
 struct ConnectionGates: Sendable {

@@ -1,5 +1,5 @@
-import Model
-import NodeSettings
+import MartletModel
+import MartletNodeSettings
 import Synchronization
 
 /// Chooses the shard for each connection of one protocol: the one with the fewest, after a preference.

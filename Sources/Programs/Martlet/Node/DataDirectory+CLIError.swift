@@ -1,6 +1,6 @@
-import NodeSettings
-import SystemEnvironment
-import Telemetry
+import MartletNodeSettings
+import MartletSystemEnvironment
+import MartletTelemetry
 
 extension DataDirectory {
     static func open(

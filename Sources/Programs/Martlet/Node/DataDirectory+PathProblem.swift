@@ -1,4 +1,4 @@
-import SystemEnvironment
+import MartletSystemEnvironment
 
 extension PathProblem {
     var cause: String {

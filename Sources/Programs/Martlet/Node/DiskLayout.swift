@@ -1,8 +1,8 @@
-import NodeSettings
-import Groups
-import Journal
-import SystemEnvironment
-import Telemetry
+import MartletNodeSettings
+import MartletGroups
+import MartletJournal
+import MartletSystemEnvironment
+import MartletTelemetry
 
 /// The storage settings that depend on the size of the data directory's file system.
 struct DiskLayout: Sendable {

@@ -1,8 +1,8 @@
-import Controller
-import Groups
-import Model
-import NodeSettings
-import Telemetry
+import MartletController
+import MartletGroups
+import MartletModel
+import MartletNodeSettings
+import MartletTelemetry
 
 /// Warns about what the node leaves open, at its start and when the cluster's requirement changes.
 struct ExposureWarning {

@@ -1,14 +1,14 @@
-import Controller
-import Encryption
-import Environment
-import Groups
-import Model
+import MartletController
+import MartletEncryption
+import MartletEnvironment
+import MartletGroups
+import MartletModel
+import MartletNodeSettings
+import MartletSystemEnvironment
+import MartletTelemetry
+import MartletTransport
 import NIOCore
 import NIOPosix
-import NodeSettings
-import SystemEnvironment
-import Telemetry
-import Transport
 
 /// Carries out `--force-new-cluster` and `--recreate-lost-partitions` before the node recovers (ADR 28).
 struct ForcedStart {

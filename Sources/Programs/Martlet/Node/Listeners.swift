@@ -1,16 +1,16 @@
-import HTTPFront
-import NodeSettings
-import EtcdFront
-import EtcdHTTP
-import KafkaFront
+import MartletHTTPFront
+import MartletNodeSettings
+import MartletEtcdFront
+import MartletEtcdHTTP
+import MartletKafkaFront
 import NIOCore
 import NIOPosix
 import NIOSSL
-import Model
-import NodeRuntime
-import Sessions
-import SessionsNIO
-import Transport
+import MartletModel
+import MartletNodeRuntime
+import MartletSessions
+import MartletSessionsNIO
+import MartletTransport
 
 /// Opens the ports that clients connect to, and sets up each accepted connection.
 struct Listeners: Sendable {

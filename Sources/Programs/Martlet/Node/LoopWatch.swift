@@ -1,7 +1,7 @@
+import MartletTelemetry
 import NIOCore
 import NIOPosix
 import Synchronization
-import Telemetry
 
 /// Measures how long each event loop runs tasks before it polls its sockets again.
 final class LoopWatch: NIOEventLoopMetricsDelegate {

@@ -1,8 +1,8 @@
-import Controller
-import Groups
-import Model
-import NodeSettings
-import Telemetry
+import MartletController
+import MartletGroups
+import MartletModel
+import MartletNodeSettings
+import MartletTelemetry
 
 /// Logs when a node outgrows its memory budget, and exports the budget as metrics.
 ///

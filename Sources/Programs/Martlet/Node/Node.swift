@@ -1,14 +1,14 @@
-import BackupService
-import Diagnostics
-import Environment
-import Groups
+import MartletBackupService
+import MartletDiagnostics
+import MartletEnvironment
+import MartletGroups
 import NIOCore
-import NodeSettings
-import OIDC
-import Model
-import SystemEnvironment
-import Telemetry
-import Transport
+import MartletNodeSettings
+import MartletOIDC
+import MartletModel
+import MartletSystemEnvironment
+import MartletTelemetry
+import MartletTransport
 
 /// Why a node stops by itself.
 enum NodeEnding: Sendable, Equatable {

@@ -1,8 +1,8 @@
-import NodeSettings
-import Model
-import SystemEnvironment
-import Telemetry
-import Transport
+import MartletNodeSettings
+import MartletModel
+import MartletSystemEnvironment
+import MartletTelemetry
+import MartletTransport
 
 extension NodeConfiguration {
     /// Adds the membership that the data directory records or, on a first start, that the cluster grants.

@@ -1,6 +1,6 @@
-import Backup
-import BackupService
-import NodeSettings
+import MartletBackup
+import MartletBackupService
+import MartletNodeSettings
 
 extension NodeConfiguration {
     /// Opens the backup store without contacting it; the wrapping key is read again for each job.

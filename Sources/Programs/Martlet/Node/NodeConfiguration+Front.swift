@@ -1,8 +1,8 @@
-internal import NodeSettings
-internal import EtcdFront
-internal import Groups
-internal import KafkaFront
-internal import Keyspace
+internal import MartletNodeSettings
+internal import MartletEtcdFront
+internal import MartletGroups
+internal import MartletKafkaFront
+internal import MartletKeyspace
 
 extension NodeConfiguration {
     /// What the front is told; its own defaults where nothing was said.

@@ -1,6 +1,6 @@
-import NodeSettings
-import Model
-import Telemetry
+import MartletNodeSettings
+import MartletModel
+import MartletTelemetry
 
 extension NodeConfiguration {
     /// The first line of a node's log.

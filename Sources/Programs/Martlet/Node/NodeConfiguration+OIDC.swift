@@ -1,7 +1,7 @@
+import MartletNodeSettings
+import MartletOIDC
+import MartletTelemetry
 import NIOSSL
-import NodeSettings
-import OIDC
-import Telemetry
 
 extension NodeConfiguration {
     /// Returns nil unless the node accepts OIDC tokens.

@@ -1,12 +1,12 @@
-import ClusterMetrics
-import Controller
-import Diagnostics
-import Model
-import NodeClient
-import NodeRuntime
-import NodeSettings
-import Sessions
-import Tiering
+import MartletClusterMetrics
+import MartletController
+import MartletDiagnostics
+import MartletModel
+import MartletNodeClient
+import MartletNodeRuntime
+import MartletNodeSettings
+import MartletSessions
+import MartletTiering
 
 extension NodeConfiguration {
     var runtimeSettings: RuntimeSettings {

@@ -1,6 +1,6 @@
-import NodeSettings
-import SystemEnvironment
-import Telemetry
+import MartletNodeSettings
+import MartletSystemEnvironment
+import MartletTelemetry
 
 /// The resources that decide how many shards a new data directory gets by default.
 struct ShardCapacity {

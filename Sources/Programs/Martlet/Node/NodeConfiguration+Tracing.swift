@@ -1,11 +1,11 @@
 import FoundationEssentials
-import Model
+import MartletModel
+import MartletNodeSettings
+import MartletOTLP
+import MartletSessions
+import MartletTelemetry
+import MartletTransport
 import NIOSSL
-import NodeSettings
-import OTLP
-import Sessions
-import Telemetry
-import Transport
 
 extension NodeConfiguration {
     /// Starts to export spans if the `OTEL_*` variables ask for it.

@@ -1,9 +1,9 @@
-import Encryption
-import Groups
-import Model
-import NodeSettings
-import SystemEnvironment
-import Telemetry
+import MartletEncryption
+import MartletGroups
+import MartletModel
+import MartletNodeSettings
+import MartletSystemEnvironment
+import MartletTelemetry
 
 /// The recovered storage of all of a node's shards.
 struct NodeStorage: Sendable {

@@ -1,9 +1,9 @@
 import FoundationEssentials
+import MartletNodeSettings
+import MartletObjectStorage
+import MartletS3Storage
+import MartletTransport
 import NIOSSL
-import NodeSettings
-import ObjectStorage
-import S3Storage
-import Transport
 
 extension ObjectStoreSettings {
     /// Reads the CA and credentials files, and does not contact the store.

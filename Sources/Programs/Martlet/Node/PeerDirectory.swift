@@ -1,8 +1,8 @@
-import NodeSettings
-import Controller
-import Groups
-import Model
-import Transport
+import MartletNodeSettings
+import MartletController
+import MartletGroups
+import MartletModel
+import MartletTransport
 
 /// Keeps connections to whom the shard talks to, at the addresses that the members have now.
 final class PeerDirectory {

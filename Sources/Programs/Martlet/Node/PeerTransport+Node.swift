@@ -1,9 +1,9 @@
-import NodeSettings
-import Model
+import MartletNodeSettings
+import MartletModel
 import NIOCore
-import NodeRuntime
-import SystemEnvironment
-import Transport
+import MartletNodeRuntime
+import MartletSystemEnvironment
+import MartletTransport
 
 extension PeerTransport {
     /// Returns nil for a node without a peer address.

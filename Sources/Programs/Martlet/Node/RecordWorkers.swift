@@ -1,11 +1,11 @@
-import Encryption
-import Environment
 import Glibc
-import Groups
-import Model
-import NodeRuntime
-import Segments
-import SystemEnvironment
+import MartletEncryption
+import MartletEnvironment
+import MartletGroups
+import MartletModel
+import MartletNodeRuntime
+import MartletSegments
+import MartletSystemEnvironment
 
 /// Reads records from segments on the node's workers, so that no event loop waits for a disk.
 struct RecordWorkers: Sendable {

@@ -1,15 +1,15 @@
-import NodeSettings
-import Controller
-import Encryption
-import Environment
-import Groups
-import Journal
-import Keyspace
-import Model
-import RaftCore
-import Segments
-import SystemEnvironment
-import Telemetry
+import MartletNodeSettings
+import MartletController
+import MartletEncryption
+import MartletEnvironment
+import MartletGroups
+import MartletJournal
+import MartletKeyspace
+import MartletModel
+import MartletRaftCore
+import MartletSegments
+import MartletSystemEnvironment
+import MartletTelemetry
 
 /// What a shard finds on disk, and the threads that go on writing there.
 struct RecoveredStorage: Sendable {

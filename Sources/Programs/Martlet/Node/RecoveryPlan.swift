@@ -1,9 +1,9 @@
-import Encryption
-import Groups
-import Journal
-import Model
-import NodeSettings
-import SystemEnvironment
+import MartletEncryption
+import MartletGroups
+import MartletJournal
+import MartletModel
+import MartletNodeSettings
+import MartletSystemEnvironment
 
 /// What the recovery of each shard needs to know about the node.
 struct RecoveryPlan: Sendable {

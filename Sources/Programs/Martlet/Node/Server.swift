@@ -1,12 +1,12 @@
 import ArgumentParser
-import NodeSettings
+import MartletNodeSettings
 import Dispatch
 import Synchronization
-import SystemEnvironment
+import MartletSystemEnvironment
 
 #if canImport(Glibc)
 import Glibc
-import Telemetry
+import MartletTelemetry
 #endif
 
 /// Runs nodes until the process is told to stop.

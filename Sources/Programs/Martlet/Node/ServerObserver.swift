@@ -1,12 +1,12 @@
-import Groups
-import HTTPFront
-import Model
-import NodeRuntime
-import NodeSettings
-import PeerWire
-import SystemEnvironment
-import Telemetry
-import Transport
+import MartletGroups
+import MartletHTTPFront
+import MartletModel
+import MartletNodeRuntime
+import MartletNodeSettings
+import MartletPeerWire
+import MartletSystemEnvironment
+import MartletTelemetry
+import MartletTransport
 
 /// Logs a shard's events, stops the node on the fatal ones, and adds the process's metrics.
 final class ServerObserver: ShardObserver {

@@ -1,6 +1,6 @@
 import Glibc
+import MartletTelemetry
 import NIOCore
-import Telemetry
 
 /// Reports the node's state to systemd, for units with `Type=notify` (sd_notify(3)).
 enum ServiceManager {

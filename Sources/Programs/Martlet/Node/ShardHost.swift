@@ -1,22 +1,22 @@
-import BackupService
-import Diagnostics
-import Environment
-import Groups
-import HTTPFront
-import KafkaFront
-import Model
+import MartletBackupService
+import MartletDiagnostics
+import MartletEnvironment
+import MartletGroups
+import MartletHTTPFront
+import MartletKafkaFront
+import MartletModel
+import MartletNodeClient
+import MartletNodeRuntime
+import MartletNodeSettings
+import MartletOIDC
+import MartletOTLP
+import MartletSessions
+import MartletSystemEnvironment
+import MartletTelemetry
+import MartletTiering
+import MartletTransport
 import NIOCore
 import NIOPosix
-import NodeClient
-import NodeRuntime
-import NodeSettings
-import OIDC
-import OTLP
-import Sessions
-import SystemEnvironment
-import Telemetry
-import Tiering
-import Transport
 
 /// The threads of a node, and the runtime that runs on them.
 ///

@@ -1,7 +1,7 @@
-import Groups
-import Model
+import MartletGroups
+import MartletModel
+import MartletNodeRuntime
 import NIOCore
-import NodeRuntime
 import Synchronization
 
 /// Runs one shard's runtime on an event loop.

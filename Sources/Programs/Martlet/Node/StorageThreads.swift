@@ -1,11 +1,11 @@
-import Diagnostics
-import Encryption
-import Groups
-import Journal
-import Model
-import NodeRuntime
-import SystemEnvironment
-import Telemetry
+import MartletDiagnostics
+import MartletEncryption
+import MartletGroups
+import MartletJournal
+import MartletModel
+import MartletNodeRuntime
+import MartletSystemEnvironment
+import MartletTelemetry
 
 /// A shard's two storage threads: one syncs the journal, one reads and writes snapshots.
 struct StorageThreads: Sendable {

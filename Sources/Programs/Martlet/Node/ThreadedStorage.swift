@@ -1,5 +1,5 @@
-import Groups
-import NodeRuntime
+import MartletGroups
+import MartletNodeRuntime
 
 /// Connects a shard's runtime to its storage threads and to the node's workers.
 final class ThreadedStorage: ShardStorage {

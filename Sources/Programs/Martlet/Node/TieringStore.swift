@@ -1,6 +1,6 @@
-import Bytes
-import ObjectStorage
-import Tiering
+import MartletBytes
+import MartletObjectStorage
+import MartletTiering
 
 /// Runs the shards' requests on the node's object store, each in a task of its own.
 ///

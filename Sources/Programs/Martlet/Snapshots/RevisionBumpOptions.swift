@@ -1,5 +1,6 @@
 import ArgumentParser
-import Client
+import MartletBackup
+import MartletClientCore
 
 /// The options that make clients of a restored keyspace discard what they have cached.
 struct RevisionBumpOptions: ParsableArguments {

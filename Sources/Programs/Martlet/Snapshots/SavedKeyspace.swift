@@ -1,14 +1,14 @@
-import NodeSettings
-import Bytes
-import Digests
-import Encryption
-import Environment
-import Groups
-import Journal
-import Keyspace
-import Model
-import RaftCore
-import SystemEnvironment
+import MartletNodeSettings
+import MartletBytes
+import MartletDigests
+import MartletEncryption
+import MartletEnvironment
+import MartletGroups
+import MartletJournal
+import MartletKeyspace
+import MartletModel
+import MartletRaftCore
+import MartletSystemEnvironment
 
 /// The verified content of a snapshot file.
 struct SavedKeyspace {

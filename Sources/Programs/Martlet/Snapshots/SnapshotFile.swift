@@ -1,14 +1,15 @@
-import Bcrypt
-import Bytes
-import Client
-import Environment
-import EtcdSnapshot
-import Groups
-import Keyspace
-import KeyspaceModel
-import Model
-import NodeSettings
-import SystemEnvironment
+import MartletBackup
+import MartletBcrypt
+import MartletBytes
+import MartletClientCore
+import MartletEnvironment
+import MartletEtcdSnapshot
+import MartletGroups
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeSettings
+import MartletSystemEnvironment
 
 /// An open snapshot file of Martlet or etcd, whose digest has been verified.
 final class SnapshotFile {

@@ -1,8 +1,8 @@
-import Digests
-import NodeSettings
-import Bytes
-import Environment
-import SystemEnvironment
+import MartletDigests
+import MartletNodeSettings
+import MartletBytes
+import MartletEnvironment
+import MartletSystemEnvironment
 
 /// Writes a snapshot under a temporary name, and renames it once it is complete and durable.
 final class SnapshotWriter {

@@ -1,11 +1,11 @@
-import NodeSettings
-import DiagnosticReports
+import MartletNodeSettings
+import MartletDiagnosticReports
 import Dispatch
 import Glibc
 import NIOSSL
 import Synchronization
-import Telemetry
-import Transport
+import MartletTelemetry
+import MartletTransport
 
 /// A node's TLS contexts, kept up to date with the PEM files that they were built from.
 ///

@@ -1,7 +1,7 @@
-import NodeSettings
+import MartletNodeSettings
 import NIOSSL
 import Synchronization
-import Transport
+import MartletTransport
 
 /// The TLS context of a client listener.
 ///

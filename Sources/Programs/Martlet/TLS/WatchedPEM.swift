@@ -1,5 +1,5 @@
-import NodeSettings
-import DiagnosticReports
+import MartletNodeSettings
+import MartletDiagnosticReports
 import FoundationEssentials
 import Glibc
 import NIOSSL

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Sessions
+internal import MartletBytes
+internal import MartletSessions
 
 /// A TCP connection from a client to a real session, which delays, fragments and breaks.
 ///

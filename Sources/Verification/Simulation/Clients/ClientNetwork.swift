@@ -1,5 +1,5 @@
-internal import Checkers
-internal import Sessions
+internal import MartletCheckers
+internal import MartletSessions
 
 /// Opens the connections between clients and nodes, and closes them when a node goes away.
 final class ClientNetwork: SimulationComponent, NodeObserver, Workload {

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Checkers
-internal import EtcdWire
-internal import HTTP2Wire
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// An etcd client library: it keeps a connection per node, makes unary calls and logs in.
 final class EtcdClient: SimulationComponent {

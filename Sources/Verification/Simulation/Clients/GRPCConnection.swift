@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Checkers
-internal import EtcdWire
-internal import HTTP2Wire
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
 
 /// How a gRPC call ended.
 enum GRPCOutcome {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Checkers
-internal import Coordinators
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletCoordinators
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// A Kafka client library: it discovers leaders and coordinators over the wire, batches requests
 /// per broker, and leaves retries to its caller.

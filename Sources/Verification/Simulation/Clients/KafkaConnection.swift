@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Checkers
-internal import Credentials
 internal import DequeModule
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletCredentials
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// The client side of Kafka's protocol on one simulated connection: pipelined requests, whose
 /// responses must come in order, after a SASL login if there is a password.

@@ -1,4 +1,4 @@
-internal import KafkaWire
+internal import MartletKafkaWire
 
 /// A request message, with the type of its response.
 protocol KafkaRequest: KafkaMessage {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Checkers
-internal import EtcdWire
-internal import HTTP2Wire
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
+internal import MartletKeyspaceModel
 
 extension OperationRequest {
     /// The gRPC method and the encoded request.

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Credentials
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletCredentials
+internal import MartletKeyspaceModel
 
 /// The user with which Kafka clients log in, by SCRAM-SHA-256.
 ///

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Checkers
-internal import Coordinators
-internal import KafkaWire
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletCoordinators
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 
 /// A request of a simulated Kafka application to its client library.
 struct StreamsCall {

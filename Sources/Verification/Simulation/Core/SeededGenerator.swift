@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Chance from a seed: xoshiro256** (Blackman, Vigna 2018), filled by SplitMix64.
 ///

@@ -1,5 +1,5 @@
-internal import Groups
-internal import Model
+internal import MartletGroups
+internal import MartletModel
 
 extension ShardEvent {
     /// Tells it from others in a trace; a sentence would cost more than the turn that it comes of.

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Checkers
+internal import MartletBytes
+internal import MartletCheckers
 
 /// The state that all components of a run share: virtual time, the event queue and the trace.
 final class SimulationContext {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Environment
+internal import MartletBytes
+internal import MartletEnvironment
 
 /// A disk with a volatile cache, as pessimistic as a real one may be.
 ///

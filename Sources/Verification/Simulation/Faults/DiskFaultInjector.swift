@@ -1,6 +1,6 @@
-internal import Checkers
-internal import Groups
-internal import Model
+internal import MartletCheckers
+internal import MartletGroups
+internal import MartletModel
 
 /// Injects I/O errors, latency, lack of space and corruption into one volume of a node.
 final class DiskFaultInjector: SimulationComponent, NodeObserver {

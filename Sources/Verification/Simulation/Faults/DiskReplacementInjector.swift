@@ -1,7 +1,7 @@
-internal import Checkers
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletCheckers
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// Wipes a node's volumes, rolls all or one of them back, or damages the end of a journal.
 ///

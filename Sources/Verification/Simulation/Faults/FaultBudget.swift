@@ -1,6 +1,6 @@
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// Decides which faults the cluster is required to survive.
 ///

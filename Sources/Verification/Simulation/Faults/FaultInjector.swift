@@ -1,6 +1,6 @@
-internal import Checkers
-internal import Groups
-internal import Model
+internal import MartletCheckers
+internal import MartletGroups
+internal import MartletModel
 
 /// Injects one fault at a time, of the classes that the seed enables, until the faulty phase ends.
 final class FaultInjector: SimulationComponent {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Injects partitions and delays between nodes.
 final class NetworkFaultInjector: SimulationComponent {

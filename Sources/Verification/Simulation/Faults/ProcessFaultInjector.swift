@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Injects crashes, power losses, pauses and clock faults.
 final class ProcessFaultInjector: SimulationComponent {

@@ -1,6 +1,6 @@
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// Cuts the power of a whole rack, for a while or for good.
 ///

@@ -1,10 +1,10 @@
-internal import Controller
-internal import Coordinators
-internal import Groups
-internal import Keyspace
-internal import Model
-internal import RaftCore
-internal import Streams
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletStreams
 
 /// The Raft groups that exist in a run, and which of them `RaftMonitor` follows.
 final class GroupCatalog: SimulationComponent {

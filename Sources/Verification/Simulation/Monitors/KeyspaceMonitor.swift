@@ -1,12 +1,12 @@
-internal import Bytes
-internal import Checkers
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import Journal
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletJournal
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Compares the replicas of the clients' keyspaces after every turn, and checks their histories at the
 /// end of the run.

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Checkers
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletModel
+internal import MartletStreams
 
 extension ObservedBatch {
     /// A batch of the simulation's clients, what a compaction has left of one, or a marker.

@@ -1,8 +1,8 @@
-internal import Access
-internal import Checkers
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletAccess
+internal import MartletCheckers
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// What all replicas of one keyspace did, as seen from outside.
 final class ObservedKeyspace {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Checkers
-internal import Coordinators
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletCoordinators
+internal import MartletModel
+internal import MartletStreams
 
 /// What all replicas of one partition did, as seen from outside.
 final class ObservedPartition {
@@ -13,7 +13,7 @@ final class ObservedPartition {
 
     /// The remote segments and the local start at the highest index that any replica has applied.
     private(set) var remote = (
-        index: LogIndex.zero, log: Streams.Partition().remote, localStart: Offset.zero
+        index: LogIndex.zero, log: MartletStreams.Partition().remote, localStart: Offset.zero
     )
 
     /// When it was asked to be compacted how far, and for how long deletions are to be seen.
@@ -37,7 +37,7 @@ final class ObservedPartition {
     ///
     /// Where batches are, in memory or in segments, is a replica's own affair.
     func compare(
-        _ partition: Streams.Partition,
+        _ partition: MartletStreams.Partition,
         at index: LogIndex,
         on node: NodeID,
         boot: UInt64,
@@ -137,7 +137,7 @@ final class ObservedPartition {
     }
 
     /// Everything but batches, as a snapshot has it.
-    private static func outline(of partition: Streams.Partition) -> UInt32 {
+    private static func outline(of partition: MartletStreams.Partition) -> UInt32 {
         var partition = partition
         // Each replica compacts when it likes, and then forgets who was aborted there; that decides, too,
         // when it forgets those before the log start, of whom nobody is told.

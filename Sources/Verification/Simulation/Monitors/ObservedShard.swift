@@ -1,5 +1,5 @@
-internal import Groups
-internal import Model
+internal import MartletGroups
+internal import MartletModel
 
 /// What the monitors last saw of one shard of one process, so that they can skip what is unchanged.
 struct ObservedShard {

@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Checkers
-internal import Controller
-internal import Groups
-internal import Journal
-internal import Model
-internal import PeerWire
-internal import RaftCore
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletController
+internal import MartletGroups
+internal import MartletJournal
+internal import MartletModel
+internal import MartletPeerWire
+internal import MartletRaftCore
 
 /// Reports what replicas write, send and apply to `RaftObserver`, which checks Raft's invariants.
 final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {

@@ -1,9 +1,9 @@
-internal import Checkers
-internal import Environment
-internal import Groups
-internal import Journal
-internal import Model
-internal import RaftCore
+internal import MartletCheckers
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
 
 /// Checks that recovery and the scrubber report damage only where some was injected.
 final class StorageMonitor: SimulationComponent, NodeObserver, TurnObserver {

@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Checkers
-internal import Controller
-internal import Coordinators
-internal import Groups
-internal import Journal
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletJournal
+internal import MartletModel
+internal import MartletStreams
 
 /// Follows the placement of partitions and coordinators, and compares their replicas after every
 /// turn.

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Checkers
-internal import Model
-internal import NodeRuntime
-internal import PeerWire
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletPeerWire
 
 /// The transport between nodes: it carries frames over simulated links and connections.
 final class PeerNetwork: SimulationComponent {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// A node's monotonic clock: begins anywhere, runs a little fast or slow, stands still for a while or
 /// leaps ahead, as after a virtual machine was asleep; it never goes back.

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import PeerWire
+internal import MartletBytes
+internal import MartletPeerWire
 
 /// The receiving ends of the links: streams of bytes, which production's `FrameAssembler` cuts.
 ///

@@ -1,6 +1,6 @@
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// The nodes of a run, and what an outside observer can tell about them.
 final class Cluster: SimulationComponent {

@@ -1,7 +1,7 @@
-internal import Checkers
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletCheckers
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// Starts and stops the processes of all nodes, as their machines and service managers would.
 final class NodeHost: SimulationComponent {

@@ -1,5 +1,5 @@
-internal import Checkers
-internal import Groups
+internal import MartletCheckers
+internal import MartletGroups
 
 /// A component that is told when processes start and stop.
 protocol NodeObserver: AnyObject {

@@ -1,9 +1,9 @@
-internal import Controller
-internal import Groups
-internal import Model
-internal import NodeRuntime
-internal import PeerWire
-internal import Sessions
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletPeerWire
+internal import MartletSessions
 
 /// One run of a node's process, from recovery to its crash.
 final class NodeProcess {

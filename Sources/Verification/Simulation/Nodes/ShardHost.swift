@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Checkers
-internal import Environment
-internal import Groups
-internal import Keyspace
-internal import Model
-internal import NodeRuntime
-internal import Sessions
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletSessions
 
 /// The thread of one shard: it decides when the real `ShardRuntime` ticks, runs a turn and reads its
 /// mailbox.
@@ -143,7 +143,7 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
 }
 
 /// The clocks, randomness and scheduler of one shard.
-private final class ShardDevices: ShardScheduler, Environment.Clock, WallClock, RandomSource {
+private final class ShardDevices: ShardScheduler, MartletEnvironment.Clock, WallClock, RandomSource {
     private unowned let host: ShardHost
     private var random: SeededGenerator
 

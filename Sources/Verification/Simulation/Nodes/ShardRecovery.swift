@@ -1,10 +1,10 @@
-internal import Controller
-internal import Environment
-internal import Groups
-internal import Journal
-internal import Keyspace
-internal import Model
-internal import RaftCore
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletJournal
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletRaftCore
 
 /// A shard as recovery has built it from its volume, and what recovery found there.
 struct ShardRecovery {

@@ -1,10 +1,10 @@
-internal import Coordinators
-internal import EtcdFront
-internal import HTTP2Wire
-internal import KafkaFront
-internal import Model
-internal import NodeRuntime
-internal import Sessions
+internal import MartletCoordinators
+internal import MartletEtcdFront
+internal import MartletHTTP2Wire
+internal import MartletKafkaFront
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletSessions
 
 /// The real etcd and Kafka fronts, with timeouts and buffers scaled down to the size of a run.
 enum SimulatedFronts {

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import Keyspace
-internal import Model
+internal import MartletController
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletModel
 
 /// A machine: its disks and clock, which outlast the process, and the process while it runs.
 final class SimulatedNode {

@@ -1,5 +1,5 @@
-internal import Environment
-internal import Model
+internal import MartletEnvironment
+internal import MartletModel
 internal import Synchronization
 
 /// A worker pool whose jobs run when the simulation says so.

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Checkers
 internal import DequeModule
-internal import Groups
-internal import Journal
-internal import Model
-internal import NodeRuntime
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletGroups
+internal import MartletJournal
+internal import MartletModel
+internal import MartletNodeRuntime
 
 /// The journal and snapshot threads of one shard.
 ///

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Groups
-internal import Journal
-internal import Model
-internal import RaftCore
+internal import MartletBytes
+internal import MartletGroups
+internal import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
 
 // One-line descriptions of storage jobs for verbose runs.
 extension SnapshotJob {

@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Checkers
-internal import Controller
-internal import Environment
-internal import Groups
-internal import Model
-internal import NodeRuntime
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletNodeRuntime
 
 /// Shows every turn of a shard to the observers, forwards its frames, and crashes the process at the
 /// fault points within a turn.

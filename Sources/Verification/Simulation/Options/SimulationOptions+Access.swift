@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Checkers
+internal import MartletBytes
+internal import MartletCheckers
 
 // Users, of one keyspace.
 extension SimulationOptions {

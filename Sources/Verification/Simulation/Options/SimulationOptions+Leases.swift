@@ -1,5 +1,5 @@
-internal import Controller
-internal import Groups
+internal import MartletController
+internal import MartletGroups
 
 extension SimulationOptions {
     /// A run without faults, with production settings and a varying write load, in which leases must

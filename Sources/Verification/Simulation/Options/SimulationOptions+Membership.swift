@@ -1,4 +1,4 @@
-internal import Controller
+internal import MartletController
 
 // Members that come and go.
 extension SimulationOptions {

@@ -1,6 +1,6 @@
-internal import Controller
-internal import Groups
-internal import RaftCore
+internal import MartletController
+internal import MartletGroups
+internal import MartletRaftCore
 
 extension SimulationOptions {
     /// A run in which a cluster of up to 15 nodes grows, shrinks and loses racks under load.

@@ -1,6 +1,6 @@
-internal import Controller
-internal import Groups
-internal import RaftCore
+internal import MartletController
+internal import MartletGroups
+internal import MartletRaftCore
 
 extension SimulationOptions {
     /// A run with Kafka clients in which the three founders are replaced while transfers are slow.

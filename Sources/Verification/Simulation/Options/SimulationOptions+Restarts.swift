@@ -1,6 +1,6 @@
-internal import Groups
-internal import RaftCore
-internal import Segments
+internal import MartletGroups
+internal import MartletRaftCore
+internal import MartletSegments
 
 // What an operator may change between two starts of a node.
 extension SimulationOptions {

@@ -1,5 +1,5 @@
-internal import Controller
-internal import Tiering
+internal import MartletController
+internal import MartletTiering
 
 extension SimulationOptions {
     /// A streams run whose topics are tiered to a faulty object store.

@@ -1,6 +1,6 @@
-internal import Groups
-internal import Keyspace
-internal import RaftCore
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletRaftCore
 
 // Tunables that are drawn each by a generator of its own: a new one leaves the rest of a seed as it was.
 extension SimulationOptions {
@@ -40,7 +40,7 @@ extension SimulationOptions {
     /// than a cluster may take to heal.
     private var slowSnapshotBytesPerSecond: Int {
         let chunks = snapshotChunkBytes < 10_000 ? 32 : 4
-        return chunks * Groups.Limits.snapshotChunkBytes
+        return chunks * MartletGroups.Limits.snapshotChunkBytes
             * Int(1_000_000_000 / shard.tickNanoseconds)
     }
 }

@@ -1,8 +1,8 @@
-internal import Controller
-public import Groups
-internal import Journal
-internal import Keyspace
-internal import RaftCore
+internal import MartletController
+public import MartletGroups
+internal import MartletJournal
+internal import MartletKeyspace
+internal import MartletRaftCore
 
 /// Everything that a run varies, drawn from its seed, extremes included.
 public struct SimulationOptions: Sendable {

@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import Segments
-internal import Streams
+internal import MartletController
+internal import MartletGroups
+internal import MartletSegments
+internal import MartletStreams
 
 /// What a run varies of Kafka's side, by a generator of its own; none without partitions.
 struct StreamsOptions: Sendable {

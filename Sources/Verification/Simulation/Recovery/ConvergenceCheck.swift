@@ -1,8 +1,8 @@
-internal import Checkers
-internal import Controller
-internal import Groups
-internal import Keyspace
-internal import Model
+internal import MartletCheckers
+internal import MartletController
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletModel
 
 /// Tells whether the replicas of all groups have converged after the faults have ended.
 ///

@@ -1,6 +1,6 @@
-internal import Checkers
-internal import Controller
-internal import Model
+internal import MartletCheckers
+internal import MartletController
+internal import MartletModel
 
 /// Judges the final placement of partitions and coordinators without the planner's help.
 struct PlacementCheck {

@@ -1,7 +1,7 @@
-internal import Checkers
-internal import Groups
-internal import Model
-internal import RaftCore
+internal import MartletCheckers
+internal import MartletGroups
+internal import MartletModel
+internal import MartletRaftCore
 
 /// Ends the faults and checks liveness: the cluster must recover within a bounded time.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
+internal import MartletBytes
+internal import MartletTiering
 internal import Synchronization
-internal import Tiering
 
 /// The nodes' end of the store, which must be `Sendable` and so cannot reach the event queue.
 final class StoreRequests: RemoteStore {

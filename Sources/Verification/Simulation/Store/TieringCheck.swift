@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Checkers
-internal import Controller
-internal import Model
-internal import Streams
-internal import Tiering
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletController
+internal import MartletModel
+internal import MartletStreams
+internal import MartletTiering
 
 /// Checks that every object that a partition references exists, and in the end that no other does.
 final class TieringCheck: SimulationComponent, Workload {

@@ -1,5 +1,5 @@
-internal import Checkers
-internal import Groups
+internal import MartletCheckers
+internal import MartletGroups
 
 /// A family of clients or operators that sends requests to the cluster.
 protocol Workload: AnyObject {

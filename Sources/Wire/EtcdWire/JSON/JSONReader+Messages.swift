@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// JSON by a message's fields, written as protobuf.
 extension JSONReader {

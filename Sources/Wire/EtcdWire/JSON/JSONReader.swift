@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// One pass over a JSON text.
 public struct JSONReader {

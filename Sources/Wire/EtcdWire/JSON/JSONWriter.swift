@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Writes protobuf's bytes as JSON.
 struct JSONWriter {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 // What of protobuf's `descriptor.proto` the schema needs; the tags are its numbers and wire types.
 

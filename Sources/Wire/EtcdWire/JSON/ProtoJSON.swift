@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 // ProtoJSON: etcd's messages in protobuf's JSON, to and from the bytes of the wire.
 //

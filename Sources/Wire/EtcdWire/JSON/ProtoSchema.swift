@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// The messages of Protocols/etcd and their fields, for those who write them in JSON.
 ///

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 extension HTTP2Connection {
     func receiveHeaders<Sink: HTTP2EventSink>(

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 // What a server says. Each returns whether the stream took it; a stream that is gone does not.
 extension HTTP2Connection {

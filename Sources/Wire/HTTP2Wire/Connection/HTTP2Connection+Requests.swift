@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 // What a client says.
 extension HTTP2Connection {

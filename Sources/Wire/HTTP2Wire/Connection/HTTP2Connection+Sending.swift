@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 // Flow control on the way out (RFC 9113, section 5.2): what windows and room allow goes to the
 // output at once, the rest waits in its stream's outbox. Streams take turns, a frame each.

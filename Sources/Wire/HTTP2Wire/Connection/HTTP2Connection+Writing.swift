@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 extension HTTP2Connection {
     func writeFrameHeader(_ type: FrameType, _ flags: FrameFlags, stream: UInt32, length: Int) {

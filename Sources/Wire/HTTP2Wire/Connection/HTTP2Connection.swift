@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// One HTTP/2 connection (RFC 9113) with HPACK (RFC 7541), server or client, without I/O.
 ///

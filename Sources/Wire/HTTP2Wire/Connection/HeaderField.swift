@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// A header's name, in lower case, and its value.
 public struct HeaderField: Sendable, Hashable {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Bytes of one stream that wait for a window; exists only while there are some.
 final class Outbox {

@@ -1,4 +1,4 @@
-public import Bytes
+public import MartletBytes
 
 /// A gRPC call as a client opens it.
 public struct OutgoingRequest: Sendable {

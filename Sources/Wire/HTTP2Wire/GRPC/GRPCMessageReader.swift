@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Cuts a stream's body into gRPC messages: a flag, a length of four bytes, the message.
 ///

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// How `grpc-message` carries any text: visible ASCII but `%` as it is, other bytes as `%XX`.
 public enum PercentEncoding {

@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Decodes header blocks (RFC 7541) into entries that point into one arena of bytes.
 ///

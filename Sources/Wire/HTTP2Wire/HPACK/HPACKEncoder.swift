@@ -1,4 +1,4 @@
-internal import Bytes
+internal import MartletBytes
 
 /// Encodes header blocks (RFC 7541): the static table, a dynamic table, Huffman where shorter.
 ///

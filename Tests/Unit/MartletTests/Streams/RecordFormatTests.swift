@@ -1,8 +1,8 @@
-import NodeSettings
-import Bytes
-import Client
-import Model
-import Streams
+import MartletNodeSettings
+import MartletBytes
+import MartletClientCore
+import MartletModel
+import MartletStreams
 import Testing
 
 @testable import Martlet

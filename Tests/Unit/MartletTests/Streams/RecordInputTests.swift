@@ -1,6 +1,6 @@
-import Bytes
-import Client
-import NodeSettings
+import MartletBytes
+import MartletClientCore
+import MartletNodeSettings
 import Testing
 
 @testable import Martlet

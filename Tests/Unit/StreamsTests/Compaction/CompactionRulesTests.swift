@@ -1,5 +1,5 @@
-import Model
-import Streams
+import MartletModel
+import MartletStreams
 import Testing
 
 @Suite struct CompactionRulesTests {

@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import Streams
+import MartletBytes
+import MartletModel
+import MartletStreams
 import Testing
 
 /// ListOffsets: the record, not only its batch.

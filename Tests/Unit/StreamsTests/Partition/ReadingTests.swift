@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import Streams
+import MartletBytes
+import MartletModel
+import MartletStreams
 import Testing
 
 /// What readers get, and where the log begins and ends for them.

@@ -1,6 +1,6 @@
-import Bytes
-import Model
-import Streams
+import MartletBytes
+import MartletModel
+import MartletStreams
 import Testing
 
 /// Out as chunks, and back.

@@ -1,10 +1,10 @@
-internal import Bytes
-public import ControlPlane
-public import Controller
-internal import Coordinators
-internal import Journal
-public import Model
-internal import RaftCore
+internal import MartletBytes
+public import MartletControlPlane
+public import MartletController
+internal import MartletCoordinators
+internal import MartletJournal
+public import MartletModel
+internal import MartletRaftCore
 
 /// Why a node's data cannot become a cluster.
 public enum ForcedRecoveryError: Error, Sendable, Equatable, CustomStringConvertible {

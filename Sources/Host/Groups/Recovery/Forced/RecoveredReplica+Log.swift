@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import RaftCore
+internal import MartletBytes
+internal import MartletModel
+internal import MartletRaftCore
 
 // What a replica's whole log says, including the entries that are not known to be committed.
 extension RecoveredReplica {

@@ -1,4 +1,4 @@
-public import Model
+public import MartletModel
 
 /// What a forced recovery has made of each group.
 public struct RecoveryReport: Sendable, Equatable {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Environment
-internal import Journal
-internal import Model
-internal import RaftCore
+internal import MartletBytes
+internal import MartletEnvironment
+internal import MartletJournal
+internal import MartletModel
+internal import MartletRaftCore
 
 /// What a forced recovery changes in one shard's storage.
 ///

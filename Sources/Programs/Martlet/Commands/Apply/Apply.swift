@@ -1,6 +1,6 @@
 import ArgumentParser
-import NodeSettings
-import Resources
+import MartletNodeSettings
+import MartletResources
 
 /// The options that `apply` and `diff` share.
 struct ManifestOptions: ParsableArguments {

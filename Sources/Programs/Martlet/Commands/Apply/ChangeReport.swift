@@ -1,5 +1,5 @@
-import NodeSettings
-import Resources
+import MartletNodeSettings
+import MartletResources
 
 /// Prints the changes of `apply` and `diff`.
 struct ChangeReport {

@@ -1,7 +1,7 @@
 import FoundationEssentials
-import KeyspaceModel
-import NodeSettings
-import Resources
+import MartletKeyspaceModel
+import MartletNodeSettings
+import MartletResources
 
 /// Reads the YAML files of `martlet apply`; docs/operations/apply.md describes them.
 struct ManifestFile {

@@ -1,8 +1,8 @@
 import ArgumentParser
-import Backup
-import BackupService
-import NodeSettings
-import ObjectStorage
+import MartletBackup
+import MartletBackupService
+import MartletNodeSettings
+import MartletObjectStorage
 
 // The subcommands that need only the object store.
 extension BackupCommand {

@@ -1,8 +1,8 @@
 import ArgumentParser
-import Backup
-import BackupService
-import Client
-import NodeSettings
+import MartletBackup
+import MartletBackupService
+import MartletClientCore
+import MartletNodeSettings
 
 struct BackupCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Client
-import NodeSettings
+import MartletClientCore
+import MartletNodeSettings
 
 struct Bench: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

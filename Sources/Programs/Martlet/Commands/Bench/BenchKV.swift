@@ -1,9 +1,9 @@
 import ArgumentParser
-import Bytes
-import Client
-import EtcdWire
-import KeyspaceModel
-import NodeSettings
+import MartletBytes
+import MartletClientCore
+import MartletEtcdWire
+import MartletKeyspaceModel
+import MartletNodeSettings
 
 struct BenchKV: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

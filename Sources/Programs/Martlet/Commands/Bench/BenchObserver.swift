@@ -1,5 +1,5 @@
+import MartletWorkloads
 import Synchronization
-import Workloads
 
 /// Shows a workload run's progress, and reads the nodes' metrics around its measurement.
 final class BenchObserver: WorkloadObserver {

@@ -1,4 +1,4 @@
-import Client
+import MartletClientCore
 
 /// The result of `bench kv`.
 struct BenchReport {

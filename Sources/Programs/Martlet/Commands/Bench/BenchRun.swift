@@ -1,7 +1,7 @@
 import ArgumentParser
-import Client
-import NodeSettings
-import Workloads
+import MartletClientCore
+import MartletNodeSettings
+import MartletWorkloads
 
 struct BenchRun: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,7 +1,7 @@
-import NodeSettings
+import MartletNodeSettings
 import ArgumentParser
-import Client
-import Streams
+import MartletClientCore
+import MartletStreams
 
 struct BenchStream: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -76,7 +76,7 @@ struct BenchStream: AsyncParsableCommand {
         plan.recordsPerBatch = try Bench.within(1...100_000, batchRecords, "--batch-records")
         let batchBytes = recordBytes * batchRecords
         _ = try Bench.within(
-            0...Limits.batchBytesMax,
+            0...RecordLimits.batchBytesMax,
             batchBytes,
             "--record-bytes × --batch-records"
         )

@@ -1,14 +1,14 @@
 import AsyncHTTPClient
-import Bytes
-import Client
-import EtcdWire
-import KeyspaceModel
+import MartletBytes
+import MartletClientCore
+import MartletEtcdWire
+import MartletKeyspaceModel
+import MartletNodeSettings
+import MartletWorkloads
 import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NIOSSL
-import NodeSettings
-import Workloads
 
 /// Measures what the nodes spend during a benchmark, from their `/metrics` before and after it.
 actor NodeMeter {

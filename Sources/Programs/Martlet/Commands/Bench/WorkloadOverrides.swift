@@ -1,6 +1,6 @@
 import ArgumentParser
-import NodeSettings
-import Workloads
+import MartletNodeSettings
+import MartletWorkloads
 
 /// The options that change a workload file, for `bench run` and `plan`.
 struct WorkloadOverrides: ParsableArguments {

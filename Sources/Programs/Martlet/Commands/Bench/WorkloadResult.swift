@@ -1,6 +1,6 @@
-import Client
-import NodeSettings
-import Workloads
+import MartletClientCore
+import MartletNodeSettings
+import MartletWorkloads
 
 /// The result of `bench run`, whose JSON and YAML forms `BenchResult` reads.
 struct WorkloadResult {

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Glibc
-import NodeSettings
-import PKI
+import MartletNodeSettings
+import MartletPKI
 
 /// The files of one `martlet certs` command, which are written together or not at all.
 struct CertificateFiles {

@@ -1,9 +1,9 @@
-import Controller
-import Model
+import MartletController
+import MartletModel
+import MartletNodeSettings
+import MartletPKI
+import MartletTransport
 import NIOSSL
-import NodeSettings
-import PKI
-import Transport
 
 /// The validated nodes and clients of `martlet certs issue`.
 struct CertificateSubjects {

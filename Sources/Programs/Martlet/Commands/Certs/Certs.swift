@@ -1,7 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
-import NodeSettings
-import PKI
+import MartletNodeSettings
+import MartletPKI
 
 struct Certs: ParsableCommand {
     static let configuration = CommandConfiguration(

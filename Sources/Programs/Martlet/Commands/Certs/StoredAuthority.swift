@@ -1,8 +1,8 @@
 import ArgumentParser
 import FoundationEssentials
+import MartletNodeSettings
+import MartletPKI
 import NIOSSL
-import NodeSettings
-import PKI
 
 /// The two CAs of a cluster, which are separate so that no client's key can act as a node.
 enum AuthorityRole: String, CaseIterable {

@@ -1,7 +1,7 @@
 import ArgumentParser
-import Client
-import NodeSettings
-import KafkaWire
+import MartletClientCore
+import MartletNodeSettings
+import MartletKafkaWire
 
 struct ClusterConfig: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

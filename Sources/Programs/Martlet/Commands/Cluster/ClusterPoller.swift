@@ -1,5 +1,5 @@
 import ArgumentParser
-import Client
+import MartletClientCore
 
 /// The `--wait` option of a command that follows work that the cluster does by itself.
 struct WaitOption: ParsableArguments {

@@ -1,7 +1,7 @@
 import ArgumentParser
-import Client
-import KeyspaceModel
-import NodeSettings
+import MartletClientCore
+import MartletKeyspaceModel
+import MartletNodeSettings
 
 extension Cluster {
     struct Rebalance: AsyncParsableCommand {

@@ -1,8 +1,8 @@
 import ArgumentParser
-import Client
-import NodeSettings
-import EtcdWire
-import KeyspaceModel
+import MartletClientCore
+import MartletNodeSettings
+import MartletEtcdWire
+import MartletKeyspaceModel
 
 extension Cluster {
     struct Remove: AsyncParsableCommand {

@@ -1,9 +1,9 @@
 import ArgumentParser
-import Client
-import NodeSettings
-import Controller
-import EtcdWire
-import KeyspaceModel
+import MartletClientCore
+import MartletNodeSettings
+import MartletController
+import MartletEtcdWire
+import MartletKeyspaceModel
 
 extension Cluster {
     /// Each step checks whether it is already done, so an interrupted command can be run again.

@@ -1,8 +1,8 @@
 import ArgumentParser
-import Client
-import EtcdWire
-import KeyspaceModel
-import NodeSettings
+import MartletClientCore
+import MartletEtcdWire
+import MartletKeyspaceModel
+import MartletNodeSettings
 
 struct ClusterSecure: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,7 +1,7 @@
 import ArgumentParser
-import Client
-import EtcdWire
-import KeyspaceModel
+import MartletClientCore
+import MartletEtcdWire
+import MartletKeyspaceModel
 
 extension Cluster {
     struct Status: AsyncParsableCommand {

@@ -1,5 +1,5 @@
-import KeyspaceModel
-import NodeSettings
+import MartletKeyspaceModel
+import MartletNodeSettings
 
 /// The output of `cluster health`.
 struct HealthReport {

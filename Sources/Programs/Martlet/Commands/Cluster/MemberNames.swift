@@ -1,4 +1,4 @@
-import KeyspaceModel
+import MartletKeyspaceModel
 
 /// The names by which output refers to members: the node's name, or else its ID in hexadecimal.
 struct MemberNames {

@@ -1,8 +1,8 @@
-import Client
-import NodeSettings
-import Controller
-import EtcdWire
-import KeyspaceModel
+import MartletClientCore
+import MartletNodeSettings
+import MartletController
+import MartletEtcdWire
+import MartletKeyspaceModel
 
 /// The peer address and start command of a member that is being added.
 struct NewMember {

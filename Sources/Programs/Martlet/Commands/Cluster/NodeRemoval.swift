@@ -1,8 +1,8 @@
-import NodeSettings
+import MartletNodeSettings
 import ArgumentParser
-import Client
-import EtcdWire
-import KeyspaceModel
+import MartletClientCore
+import MartletEtcdWire
+import MartletKeyspaceModel
 
 /// Starts a member's removal and follows it until every replica has been handed over.
 struct NodeRemoval {

@@ -1,6 +1,6 @@
 import ArgumentParser
-import KeyspaceModel
-import NodeSettings
+import MartletKeyspaceModel
+import MartletNodeSettings
 
 /// The options that pin a topic or keyspace to regions.
 ///

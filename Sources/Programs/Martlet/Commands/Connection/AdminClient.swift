@@ -1,10 +1,10 @@
 import ArgumentParser
 import AsyncHTTPClient
-import Client
 import FoundationEssentials
+import MartletClientCore
+import MartletNodeSettings
 import NIOCore
 import NIOHTTP1
-import NodeSettings
 
 /// Calls the admin API of one node, and converts its errors to messages and exit codes.
 struct AdminClient {

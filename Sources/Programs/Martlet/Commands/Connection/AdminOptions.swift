@@ -1,6 +1,6 @@
 import ArgumentParser
-import Client
-import NodeSettings
+import MartletClientCore
+import MartletNodeSettings
 
 /// The connection options of etcd-port commands that never act in a keyspace.
 struct AdminOptions: ParsableArguments {

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Client
-import NodeSettings
+import MartletClientCore
+import MartletNodeSettings
 
 /// Connection settings with their files loaded, and the errors that both protocols share.
 struct Connection {

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Client
-import NodeSettings
+import MartletClientCore
+import MartletNodeSettings
 
 /// Explains why no endpoint accepted a connection, probing an endpoint if the error alone is ambiguous.
 struct ConnectionDiagnosis {

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Client
-import NodeSettings
+import MartletClientCore
+import MartletNodeSettings
 
 /// The options that all client commands share, and how they combine with a context.
 struct ConnectionOptions: ParsableArguments {

@@ -1,5 +1,5 @@
-import Client
-import NodeSettings
+import MartletClientCore
+import MartletNodeSettings
 
 /// Where and how a command connects, after flags and context are combined.
 ///

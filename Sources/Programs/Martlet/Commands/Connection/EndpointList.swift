@@ -1,5 +1,5 @@
-import Client
-import NodeSettings
+import MartletClientCore
+import MartletNodeSettings
 
 /// The ports that commands connect to.
 enum Service: String, CaseIterable {

@@ -1,8 +1,8 @@
 import ArgumentParser
-import Client
-import NodeSettings
-import Controller
-import EtcdFront
+import MartletClientCore
+import MartletNodeSettings
+import MartletController
+import MartletEtcdFront
 
 /// The connection options of commands that use the etcd port.
 struct EtcdOptions: ParsableArguments {

@@ -1,7 +1,7 @@
 import ArgumentParser
-import Client
-import Controller
-import NodeSettings
+import MartletClientCore
+import MartletController
+import MartletNodeSettings
 
 /// A cluster's etcd port and a keyspace.
 struct EtcdTarget {

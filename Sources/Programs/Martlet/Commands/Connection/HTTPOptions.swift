@@ -1,9 +1,9 @@
 import ArgumentParser
 import AsyncHTTPClient
-import Client
+import MartletClientCore
+import MartletNodeSettings
 import NIOCore
 import NIOPosix
-import NodeSettings
 
 /// The connection options of commands that use the admin API.
 struct HTTPOptions: ParsableArguments {

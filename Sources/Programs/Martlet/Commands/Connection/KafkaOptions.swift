@@ -1,8 +1,8 @@
 import ArgumentParser
-import Bytes
-import Client
-import NodeSettings
-import KafkaWire
+import MartletBytes
+import MartletClientCore
+import MartletNodeSettings
+import MartletKafkaWire
 
 /// The connection options of commands that use the Kafka port.
 struct KafkaOptions: ParsableArguments {

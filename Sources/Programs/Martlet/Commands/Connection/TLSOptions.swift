@@ -1,8 +1,8 @@
 import ArgumentParser
-import NodeSettings
+import MartletNodeSettings
 import FoundationEssentials
 import NIOSSL
-import Transport
+import MartletTransport
 
 /// The TLS options of client commands, named like etcdctl's.
 struct TLSOptions: ParsableArguments {

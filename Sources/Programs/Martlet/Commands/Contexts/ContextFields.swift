@@ -1,5 +1,5 @@
 import ArgumentParser
-import NodeSettings
+import MartletNodeSettings
 import FoundationEssentials
 
 /// The options of `context create` and `context set`, one per field.

@@ -1,5 +1,5 @@
-import NodeSettings
-import YAML
+import MartletNodeSettings
+import MartletYAML
 
 /// The content of the contexts file.
 struct ContextList: Equatable {

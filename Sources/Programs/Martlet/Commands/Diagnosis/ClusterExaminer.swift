@@ -1,7 +1,7 @@
-import Client
-import Doctor
-import EtcdWire
-import KeyspaceModel
+import MartletClientCore
+import MartletDoctor
+import MartletEtcdWire
+import MartletKeyspaceModel
 
 /// Reads as much of a cluster's state as it can, also with nodes down and without a quorum.
 struct ClusterExaminer {

@@ -1,9 +1,9 @@
 import ArgumentParser
-import Bytes
-import Client
-import Doctor
 import Glibc
-import NodeSettings
+import MartletBytes
+import MartletClientCore
+import MartletDoctor
+import MartletNodeSettings
 
 struct DebugCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,7 +1,7 @@
 import ArgumentParser
-import Client
-import Doctor
-import NodeSettings
+import MartletClientCore
+import MartletDoctor
+import MartletNodeSettings
 
 struct DoctorCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,11 +1,11 @@
-import DiagnosticReports
-import Diagnostics
-import Doctor
 import Glibc
-import Model
-import NodeSettings
-import SystemEnvironment
-import Telemetry
+import MartletDiagnosticReports
+import MartletDiagnostics
+import MartletDoctor
+import MartletModel
+import MartletNodeSettings
+import MartletSystemEnvironment
+import MartletTelemetry
 
 /// Measures this machine as a node with a given data directory would find it.
 struct LocalHostProbe {

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Doctor
-import NodeSettings
+import MartletDoctor
+import MartletNodeSettings
 
 /// The options that change when `martlet doctor` reports a problem.
 struct ThresholdOptions: ParsableArguments {

@@ -1,9 +1,9 @@
 import ArgumentParser
-import Client
-import DiagnosticReports
-import Doctor
 import Glibc
-import NodeSettings
+import MartletClientCore
+import MartletDiagnosticReports
+import MartletDoctor
+import MartletNodeSettings
 
 struct Top: AsyncParsableCommand {
     enum Rate: String, ExpressibleByArgument, CaseIterable { case bytes, requests }

@@ -1,4 +1,4 @@
-import Doctor
+import MartletDoctor
 
 /// The output of `martlet top`.
 extension Traffic {

@@ -1,7 +1,7 @@
 import ArgumentParser
-import Encryption
-import NodeSettings
-import SystemEnvironment
+import MartletEncryption
+import MartletNodeSettings
+import MartletSystemEnvironment
 
 struct EncryptionCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

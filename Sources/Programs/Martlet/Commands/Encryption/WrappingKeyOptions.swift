@@ -1,5 +1,5 @@
 import ArgumentParser
-import NodeSettings
+import MartletNodeSettings
 
 /// The `--encryption-*` settings of a node, for commands that open its data directory.
 struct WrappingKeyOptions: ParsableArguments {

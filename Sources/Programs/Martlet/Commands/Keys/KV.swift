@@ -1,9 +1,9 @@
 import ArgumentParser
-import Bytes
-import Client
-import NodeSettings
-import EtcdWire
-import KeyspaceModel
+import MartletBytes
+import MartletClientCore
+import MartletNodeSettings
+import MartletEtcdWire
+import MartletKeyspaceModel
 
 struct KV: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,5 @@
 import ArgumentParser
-import Bytes
+import MartletBytes
 
 /// A key or a prefix, as a range in etcd's notation.
 struct KeySelection: ParsableArguments {

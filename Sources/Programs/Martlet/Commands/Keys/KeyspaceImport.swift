@@ -1,6 +1,7 @@
 import ArgumentParser
-import Client
-import KeyspaceModel
+import MartletBackup
+import MartletClientCore
+import MartletKeyspaceModel
 
 extension Keyspaces {
     struct Import: AsyncParsableCommand {

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Client
-import KeyspaceModel
+import MartletClientCore
+import MartletKeyspaceModel
 
 extension Keyspaces {
     /// The placement options of `create` and `set`.

@@ -1,9 +1,9 @@
 import ArgumentParser
-import Client
-import NodeSettings
-import Controller
-import EtcdWire
-import KeyspaceModel
+import MartletClientCore
+import MartletNodeSettings
+import MartletController
+import MartletEtcdWire
+import MartletKeyspaceModel
 
 struct Keyspaces: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

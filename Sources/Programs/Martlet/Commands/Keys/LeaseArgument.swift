@@ -1,7 +1,7 @@
 import ArgumentParser
-import Client
-import EtcdWire
-import KeyspaceModel
+import MartletClientCore
+import MartletEtcdWire
+import MartletKeyspaceModel
 
 /// A lease ID: hexadecimal if it has a letter or `0x`, and otherwise decimal.
 ///

@@ -1,12 +1,12 @@
 import ArgumentParser
-import Bytes
-import Client
-import NodeSettings
-import Controller
-import EtcdWire
-import Keyspace
-import KeyspaceModel
-import Model
+import MartletBytes
+import MartletClientCore
+import MartletNodeSettings
+import MartletController
+import MartletEtcdWire
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
 
 struct Snapshot: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,8 +1,8 @@
 import ArgumentParser
-import Bytes
-import Controller
-import Metering
-import NodeSettings
+import MartletBytes
+import MartletController
+import MartletMetering
+import MartletNodeSettings
 
 struct Audit: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

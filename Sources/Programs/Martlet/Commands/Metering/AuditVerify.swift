@@ -1,9 +1,9 @@
 import ArgumentParser
-import Bytes
-import Client
-import Controller
-import Metering
-import NodeSettings
+import MartletBytes
+import MartletClientCore
+import MartletController
+import MartletMetering
+import MartletNodeSettings
 
 extension Audit {
     struct Verify: AsyncParsableCommand {

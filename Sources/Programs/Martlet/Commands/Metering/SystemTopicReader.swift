@@ -1,8 +1,8 @@
-import Bytes
-import Client
-import KafkaWire
-import Model
-import Streams
+import MartletBytes
+import MartletClientCore
+import MartletKafkaWire
+import MartletModel
+import MartletStreams
 
 /// Reads the audit or the usage topic up to its current end.
 struct SystemTopicReader {
@@ -43,7 +43,7 @@ struct SystemTopicReader {
         }
     }
 
-    private func offset(of query: Client.OffsetQuery) async throws -> Int64 {
+    private func offset(of query: MartletClientCore.OffsetQuery) async throws -> Int64 {
         do throws(KafkaClientError) {
             return try await client.offsets(of: query, in: topic, partitions: [0])[0] ?? 0
         } catch {

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Controller
-import Metering
+import MartletController
+import MartletMetering
 
 struct TenantUsage: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

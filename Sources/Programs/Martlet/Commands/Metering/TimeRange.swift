@@ -1,5 +1,5 @@
 import ArgumentParser
-import Client
+import MartletClientCore
 
 /// A time on the command line, in milliseconds since 1970.
 struct TimeArgument: ExpressibleByArgument {

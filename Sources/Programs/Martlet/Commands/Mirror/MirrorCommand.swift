@@ -1,6 +1,6 @@
 import ArgumentParser
-import Mirroring
-import NodeSettings
+import MartletMirroring
+import MartletNodeSettings
 
 struct MirrorCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

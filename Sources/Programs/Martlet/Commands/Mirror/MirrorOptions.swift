@@ -1,6 +1,6 @@
 import ArgumentParser
-import Mirroring
-import NodeSettings
+import MartletMirroring
+import MartletNodeSettings
 
 /// The options that all `mirror` commands share.
 struct MirrorOptions: ParsableArguments {

@@ -1,5 +1,5 @@
-import Mirroring
-import NodeSettings
+import MartletMirroring
+import MartletNodeSettings
 
 extension MirrorReport {
     static func read(_ settings: MirrorSettings, _ target: MirrorSide) async throws -> MirrorReport

@@ -1,9 +1,9 @@
 import ArgumentParser
 import HTTPTypes
 import Hummingbird
-import Mirroring
+import MartletMirroring
+import MartletNodeSettings
 import NIOCore
-import NodeSettings
 
 #if canImport(Glibc)
 import Glibc

@@ -1,7 +1,7 @@
 import ArgumentParser
-import Client
-import Mirroring
-import NodeSettings
+import MartletClientCore
+import MartletMirroring
+import MartletNodeSettings
 
 /// One cluster of a mirror: a context, with the flags that override its fields.
 struct MirrorSide {

@@ -1,6 +1,6 @@
 import ArgumentParser
-import NodeSettings
-import ObjectStorage
+import MartletNodeSettings
+import MartletObjectStorage
 
 struct ObjectStoreCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

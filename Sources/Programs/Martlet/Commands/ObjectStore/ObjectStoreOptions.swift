@@ -1,7 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
-import NodeSettings
-import ObjectStorage
+import MartletNodeSettings
+import MartletObjectStorage
 
 /// The `--object-store…` settings of a node, for commands that open a store themselves.
 struct ObjectStoreOptions: ParsableArguments {

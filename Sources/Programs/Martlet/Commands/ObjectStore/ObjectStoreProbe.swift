@@ -1,7 +1,7 @@
 import ArgumentParser
-import Bytes
-import NodeSettings
-import ObjectStorage
+import MartletBytes
+import MartletNodeSettings
+import MartletObjectStorage
 
 /// Exercises each operation of a store below a random prefix, and removes what it wrote.
 struct ObjectStoreProbe {

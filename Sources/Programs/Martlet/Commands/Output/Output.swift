@@ -1,6 +1,6 @@
 import ArgumentParser
-import Bytes
-import NodeSettings
+import MartletBytes
+import MartletNodeSettings
 
 #if canImport(Glibc)
 import Glibc

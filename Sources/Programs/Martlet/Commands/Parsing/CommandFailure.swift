@@ -1,5 +1,5 @@
 import ArgumentParser
-import NodeSettings
+import MartletNodeSettings
 
 /// An error with its exit code.
 ///

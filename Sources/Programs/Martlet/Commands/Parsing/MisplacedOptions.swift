@@ -1,5 +1,5 @@
 import ArgumentParser
-import NodeSettings
+import MartletNodeSettings
 
 /// Handles options that ArgumentParser would reject with a misleading error.
 enum MisplacedOptions {

@@ -1,6 +1,6 @@
 import ArgumentParser
-import NodeSettings
-import Workloads
+import MartletNodeSettings
+import MartletWorkloads
 
 struct Plan: ParsableCommand {
     static let configuration = CommandConfiguration(

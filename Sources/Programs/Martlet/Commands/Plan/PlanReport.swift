@@ -1,5 +1,5 @@
-import NodeSettings
-import Workloads
+import MartletNodeSettings
+import MartletWorkloads
 
 /// The output of `martlet plan`.
 struct PlanReport {

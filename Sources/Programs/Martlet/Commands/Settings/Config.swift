@@ -1,5 +1,5 @@
 import ArgumentParser
-import NodeSettings
+import MartletNodeSettings
 
 struct Config: ParsableCommand {
     static let configuration = CommandConfiguration(

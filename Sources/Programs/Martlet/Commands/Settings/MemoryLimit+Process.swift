@@ -1,5 +1,5 @@
-import NodeSettings
-import SystemEnvironment
+import MartletNodeSettings
+import MartletSystemEnvironment
 
 extension MemoryLimit {
     /// The process's cgroup limit, or else the machine's memory.

@@ -1,5 +1,5 @@
 import ArgumentParser
-import NodeSettings
+import MartletNodeSettings
 import FoundationEssentials
 
 /// The settings flags of `start` and `config show`.

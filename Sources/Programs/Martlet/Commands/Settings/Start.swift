@@ -1,5 +1,5 @@
 import ArgumentParser
-import NodeSettings
+import MartletNodeSettings
 
 struct Start: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

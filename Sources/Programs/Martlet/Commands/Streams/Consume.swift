@@ -1,10 +1,10 @@
-import NodeSettings
+import MartletNodeSettings
 import ArgumentParser
-import Bytes
-import Client
-import KafkaWire
-import Model
-import Streams
+import MartletBytes
+import MartletClientCore
+import MartletKafkaWire
+import MartletModel
+import MartletStreams
 import Synchronization
 
 struct Consume: AsyncParsableCommand {

@@ -1,8 +1,8 @@
-import NodeSettings
+import MartletNodeSettings
 import ArgumentParser
-import Bytes
-import Client
-import KafkaWire
+import MartletBytes
+import MartletClientCore
+import MartletKafkaWire
 
 struct ConsumerGroups: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,9 +1,9 @@
 import ArgumentParser
-import Bytes
-import Client
-import NodeSettings
-import KafkaWire
-import Streams
+import MartletBytes
+import MartletClientCore
+import MartletNodeSettings
+import MartletKafkaWire
+import MartletStreams
 
 #if canImport(Glibc)
 import Glibc

@@ -1,9 +1,9 @@
-import NodeSettings
-import Bytes
-import Client
-import EtcdWire
-import Model
-import Streams
+import MartletNodeSettings
+import MartletBytes
+import MartletClientCore
+import MartletEtcdWire
+import MartletModel
+import MartletStreams
 
 /// How `consume` prints a record.
 enum RecordFormat: Equatable {

@@ -1,6 +1,6 @@
 public import ArgumentParser
-public import Client
-import NodeSettings
+public import MartletClientCore
+import MartletNodeSettings
 
 extension RecordPosition: ExpressibleByArgument {
     static let syntax =

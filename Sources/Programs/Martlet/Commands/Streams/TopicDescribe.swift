@@ -1,7 +1,7 @@
 import ArgumentParser
-import Client
-import KafkaWire
-import KeyspaceModel
+import MartletClientCore
+import MartletKafkaWire
+import MartletKeyspaceModel
 
 extension Topics {
     struct Describe: AsyncParsableCommand {

@@ -1,7 +1,7 @@
 import ArgumentParser
-import KeyspaceModel
+import MartletKeyspaceModel
+import MartletNodeSettings
 import NIOCore
-import NodeSettings
 
 /// The options that describe ACLs: those to add, or a filter for listing and removing.
 struct ACLOptions: ParsableArguments {

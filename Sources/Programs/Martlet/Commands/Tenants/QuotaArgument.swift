@@ -1,6 +1,6 @@
-import Controller
-import KeyspaceModel
-import NodeSettings
+import MartletController
+import MartletKeyspaceModel
+import MartletNodeSettings
 
 /// Reads and writes quotas as `NAME=VALUE`.
 enum QuotaArgument {

@@ -1,8 +1,8 @@
 import ArgumentParser
-import Client
-import Controller
-import KeyspaceModel
-import NodeSettings
+import MartletClientCore
+import MartletController
+import MartletKeyspaceModel
+import MartletNodeSettings
 
 struct QuotaCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

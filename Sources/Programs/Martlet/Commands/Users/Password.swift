@@ -1,4 +1,4 @@
-import NodeSettings
+import MartletNodeSettings
 
 #if canImport(Glibc)
 import Glibc

@@ -1,10 +1,10 @@
-import NodeSettings
+import MartletNodeSettings
 import ArgumentParser
-import Bytes
-import Client
-import Credentials
-import EtcdWire
-import KeyspaceModel
+import MartletBytes
+import MartletClientCore
+import MartletCredentials
+import MartletEtcdWire
+import MartletKeyspaceModel
 
 struct Users: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,10 +1,10 @@
-import EtcdFront
-import HTTPFront
 import HTTPTypes
 import Hummingbird
-import Model
+import MartletEtcdFront
+import MartletHTTPFront
+import MartletModel
+import MartletNodeRuntime
 import NIOCore
-import NodeRuntime
 
 /// Answers the HTTP port's probes by asking the etcd front on the home shard.
 struct HomeShardProbes: NodeProbes {

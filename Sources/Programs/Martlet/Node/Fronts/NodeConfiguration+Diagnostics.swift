@@ -1,10 +1,10 @@
-import DiagnosticReports
-import Diagnostics
-import Environment
 import Glibc
-import NodeSettings
-import SystemEnvironment
-import Telemetry
+import MartletDiagnosticReports
+import MartletDiagnostics
+import MartletEnvironment
+import MartletNodeSettings
+import MartletSystemEnvironment
+import MartletTelemetry
 
 extension NodeConfiguration {
     /// Connects the node's diagnostic reports to its process, disk and certificates.

@@ -1,7 +1,7 @@
-import Diagnostics
-import EtcdFront
-import NodeSettings
-import Sessions
+import MartletDiagnostics
+import MartletEtcdFront
+import MartletNodeSettings
+import MartletSessions
 
 extension NodeConfiguration {
     func etcdFront(_ diagnostics: DiagnosticsService) -> FrontFactory {

@@ -1,10 +1,10 @@
-import AdminAPI
-import BackupService
-import HTTPFront
-import KafkaFront
-import NodeClient
-import NodeRuntime
-import NodeSettings
+import MartletAdminAPI
+import MartletBackupService
+import MartletHTTPFront
+import MartletKafkaFront
+import MartletNodeClient
+import MartletNodeRuntime
+import MartletNodeSettings
 
 extension NodeConfiguration {
     /// The node as its in-process clients see it.

@@ -1,8 +1,8 @@
-import KafkaFront
-import NodeSettings
-import Sessions
-import Telemetry
-import Tiering
+import MartletKafkaFront
+import MartletNodeSettings
+import MartletSessions
+import MartletTelemetry
+import MartletTiering
 
 extension NodeConfiguration {
     func kafkaFront(tiering: TieringSettings) -> FrontFactory {

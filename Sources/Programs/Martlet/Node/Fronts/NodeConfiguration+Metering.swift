@@ -1,6 +1,6 @@
-import Metering
-import NodeSettings
-import Sessions
+import MartletMetering
+import MartletNodeSettings
+import MartletSessions
 
 extension NodeConfiguration {
     var meteringFront: FrontFactory {

@@ -1,9 +1,9 @@
-internal import Access
-internal import Bytes
-internal import EtcdWire
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletAccess
+internal import MartletBytes
+internal import MartletEtcdWire
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Creates users and roles in the default keyspace, enables authentication, and keeps changing
 /// permissions and passwords.

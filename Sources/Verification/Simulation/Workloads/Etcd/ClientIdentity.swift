@@ -1,5 +1,5 @@
-internal import Checkers
-internal import KeyspaceModel
+internal import MartletCheckers
+internal import MartletKeyspaceModel
 
 /// The user that a client calls as, in runs with authentication.
 struct ClientIdentity {

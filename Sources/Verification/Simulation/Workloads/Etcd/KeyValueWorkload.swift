@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Checkers
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Runs the clients of keys, transactions, leases and locks, and records their history.
 final class KeyValueWorkload: SimulationComponent, Workload {

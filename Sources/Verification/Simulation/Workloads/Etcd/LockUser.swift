@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Checkers
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletKeyspaceModel
 
 /// A client's use of the one lock of its keyspace.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Checkers
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletKeyspaceModel
 
 /// Generates the requests of one client from what its earlier responses told it.
 struct SimulatedClient {

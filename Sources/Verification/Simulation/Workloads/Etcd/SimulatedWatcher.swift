@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Checkers
-internal import KeyspaceModel
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletKeyspaceModel
 
 /// One watcher: follows some keys, and resumes on another node when it is cut off.
 struct SimulatedWatcher {

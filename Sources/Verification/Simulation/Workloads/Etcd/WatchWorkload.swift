@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Checkers
-internal import EtcdWire
-internal import HTTP2Wire
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletEtcdWire
+internal import MartletHTTP2Wire
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Runs watchers that stall, request progress and move between nodes, and checks what they receive.
 final class WatchWorkload: SimulationComponent, Workload {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Checkers
-internal import Coordinators
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletCoordinators
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// A member of a group of the consumer protocol (KIP-848): one request after the other says what it
 /// holds and hears what it may, and it commits how far it has come.

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Checkers
-internal import Coordinators
-internal import KafkaWire
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletCoordinators
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 
 /// A producer for the topic that acknowledges before the disks have synced.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Checkers
-internal import KafkaWire
-internal import Model
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletKafkaWire
+internal import MartletModel
 
 /// Initializes ever new transactional IDs, each of which must get a producer ID of its own.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import CoordinatorService
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletCoordinatorService
+internal import MartletModel
+internal import MartletStreams
 
 /// The topics of a run, and the records that clients write to them.
 enum SimulatedTopic {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Checkers
-internal import KafkaWire
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 
 /// Runs Kafka's producers and consumers, each with a client library of its own.
 final class StreamWorkload: SimulationComponent, Workload {

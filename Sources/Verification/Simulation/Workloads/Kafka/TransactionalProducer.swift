@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Checkers
-internal import KafkaWire
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletStreams
 
 /// A producer that writes to several partitions, and commits an offset, all or nothing.
 ///

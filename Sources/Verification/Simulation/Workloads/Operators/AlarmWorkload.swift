@@ -1,8 +1,8 @@
-internal import EtcdWire
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Raises alarms, and disarms them together with those that a full keyspace raises by itself.
 final class AlarmWorkload: SimulationComponent, Workload {

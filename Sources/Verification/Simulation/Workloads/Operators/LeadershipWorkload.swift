@@ -1,7 +1,7 @@
-internal import Checkers
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletCheckers
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// Transfers leadership as an operator or a graceful shutdown would.
 final class LeadershipWorkload: SimulationComponent, Workload, NodeObserver, TurnObserver {

@@ -1,6 +1,6 @@
-internal import Checkers
-internal import Groups
-internal import Model
+internal import MartletCheckers
+internal import MartletGroups
+internal import MartletModel
 
 /// Aims partitions and leadership transfers at membership changes, which random faults rarely hit.
 final class MembershipDisruptor: SimulationComponent, TurnObserver {

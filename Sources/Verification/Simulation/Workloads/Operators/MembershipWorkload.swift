@@ -1,9 +1,9 @@
-internal import Checkers
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import KeyspaceModel
-internal import Model
+internal import MartletCheckers
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Adds, promotes and removes members without waiting for earlier changes to finish.
 ///

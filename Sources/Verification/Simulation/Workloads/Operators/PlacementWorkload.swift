@@ -1,7 +1,7 @@
-internal import Checkers
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletCheckers
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// Adds, removes and drains nodes, changes placement policies and fails racks, and leaves all moves to the
 /// reconciler.

@@ -1,12 +1,12 @@
-internal import Bytes
-internal import Controller
-internal import Coordinators
-internal import Credentials
-internal import EtcdWire
-internal import KafkaWire
-internal import KeyspaceModel
-internal import Model
-internal import Streams
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletCredentials
+internal import MartletEtcdWire
+internal import MartletKafkaWire
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletStreams
 
 /// Creates what clients need through the administrative APIs: a keyspace, a Kafka user and topics.
 ///

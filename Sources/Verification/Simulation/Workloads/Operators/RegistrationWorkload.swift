@@ -1,7 +1,7 @@
-internal import Controller
-internal import Groups
-internal import Model
-internal import NodeRuntime
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletNodeRuntime
 
 /// Writes node records to the control group, which gives runs without clients a log.
 final class RegistrationWorkload: SimulationComponent, Workload {

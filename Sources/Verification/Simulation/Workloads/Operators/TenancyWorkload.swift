@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Controller
-internal import Groups
-internal import Model
+internal import MartletBytes
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
 
 /// Changes ACLs and rate quotas while clients run, so that requests are delayed and rejected amid the faults.
 ///

@@ -1,11 +1,11 @@
-internal import Bytes
-internal import Checkers
-internal import Controller
-internal import EtcdWire
-internal import Groups
-internal import Keyspace
-internal import KeyspaceModel
-internal import Model
+internal import MartletBytes
+internal import MartletCheckers
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletGroups
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Creates, writes, reads and drops keyspaces, and checks that they stay isolated from each other.
 final class TransientKeyspaceWorkload: SimulationComponent, Workload, TurnObserver {

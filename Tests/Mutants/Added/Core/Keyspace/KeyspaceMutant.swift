@@ -1,6 +1,6 @@
-internal import Access
-internal import KeyspaceModel
-internal import Model
+internal import MartletAccess
+internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Bugs planted for the tests to find; no other build contains them.
 public enum KeyspaceMutant: Int, CaseIterable, Sendable {

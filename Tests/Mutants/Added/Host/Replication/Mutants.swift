@@ -1,6 +1,6 @@
-public import Bytes
-internal import Model
-internal import RaftCore
+public import MartletBytes
+internal import MartletModel
+internal import MartletRaftCore
 
 /// Bugs planted for the simulator to find; no other build contains them.
 public enum GroupsMutant: Int, CaseIterable, Sendable {

@@ -1,6 +1,6 @@
-internal import Checkers
 internal import Glibc
-internal import Simulation
+internal import MartletCheckers
+internal import MartletSimulation
 
 /// Plants each mutant and counts the seeds until it is found, from ten different seeds on; prints
 /// Markdown.

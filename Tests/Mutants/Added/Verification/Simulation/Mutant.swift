@@ -1,12 +1,12 @@
-internal import Controller
-public import Coordinators
-public import EtcdFront
-public import Groups
-public import Journal
-public import KafkaFront
-public import Keyspace
-public import RaftCore
-public import Streams
+internal import MartletController
+public import MartletCoordinators
+public import MartletEtcdFront
+public import MartletGroups
+public import MartletJournal
+public import MartletKafkaFront
+public import MartletKeyspace
+public import MartletRaftCore
+public import MartletStreams
 
 /// A bug planted in one of the modules; each must be found, or the simulation proves little.
 public enum Mutant: Sendable {

@@ -1,7 +1,7 @@
-import Bytes
-import Client
-import NodeSettings
-import EtcdWire
+import MartletBytes
+import MartletClientCore
+import MartletNodeSettings
+import MartletEtcdWire
 
 /// Parses a record as `consume -o json` prints it.
 ///

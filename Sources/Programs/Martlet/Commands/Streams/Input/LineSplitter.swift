@@ -1,4 +1,4 @@
-import NodeSettings
+import MartletNodeSettings
 
 /// Splits chunks of input into lines.
 ///

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Bytes
-import Client
+import MartletBytes
+import MartletClientCore
 
 /// Converts lines to records.
 struct RecordInput {

@@ -1,4 +1,4 @@
-internal import Model
+internal import MartletModel
 
 /// Bugs planted for the tests to find; no other build contains them.
 public enum PartitionMutant: Int, CaseIterable, Sendable {

@@ -1,0 +1,44 @@
+public import MartletBytes
+public import MartletCredentials
+internal import MartletEtcdWire
+public import MartletKeyspaceModel
+
+// The Users service. A cluster admin names another tenant's user as `acme/alice`.
+extension EtcdClient {
+    /// Lists the users that the caller administers, by name.
+    public func users() async throws(ClientError) -> [UserSummary] {
+        let response: ListUsersResponse = try await call(.listUsers, ListUsersRequest())
+        return response.users
+    }
+
+    /// Creates a user or changes its password; only the derived SCRAM credentials are sent.
+    public func setUser(
+        _ name: String,
+        password: ByteSlice,
+        iterations: Int = SCRAMCredential.iterationsByDefault,
+        isNew: Bool
+    ) async throws(ClientError) {
+        let credentials = SCRAMMechanism.allCases.map { mechanism in
+            let salt = (0..<SCRAMCredential.saltBytes).map { _ in UInt8.random(in: 0...255) }
+            let credential = SCRAMCredential(
+                mechanism: mechanism,
+                iterations: iterations,
+                salt: ByteSlice(salt),
+                password: password
+            )
+            return UserCredential(
+                mechanism: UInt32(mechanism.rawValue),
+                iterations: UInt32(iterations),
+                salt: credential.salt,
+                storedKey: credential.storedKey,
+                serverKey: credential.serverKey
+            )
+        }
+        let request = SetUserRequest(name: name, credentials: credentials, isNew: isNew)
+        let _: SetUserResponse = try await call(.setUser, request)
+    }
+
+    public func deleteUser(_ name: String) async throws(ClientError) {
+        let _: DeleteUserResponse = try await call(.deleteUser, DeleteUserRequest(name: name))
+    }
+}
