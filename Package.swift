@@ -46,6 +46,12 @@ let protobuf = Target.Dependency.product(name: "SwiftProtobuf", package: "swift-
 let crypto = Target.Dependency.product(name: "Crypto", package: "swift-crypto")
 let cryptoExtras = Target.Dependency.product(name: "CryptoExtras", package: "swift-crypto")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
+let coreMetrics = Target.Dependency.product(name: "CoreMetrics", package: "swift-metrics")
+let tracing = Target.Dependency.product(name: "Tracing", package: "swift-distributed-tracing")
+let serviceLifecycle = Target.Dependency.product(
+    name: "ServiceLifecycle",
+    package: "swift-service-lifecycle"
+)
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
 let hummingbird = Target.Dependency.product(name: "Hummingbird", package: "hummingbird")
@@ -417,7 +423,8 @@ let modules: [Module] = [
         name: "Backup",
         layer: .client,
         uses: [
-            "Bytes", "ClientCore", "Controller", "Digests", "EtcdWire", "KafkaWire", "KeyspaceModel",
+            "Bytes", "ClientCore", "Controller", "Digests", "EtcdWire", "KafkaWire",
+            "KeyspaceModel",
             "KeyspaceWire", "Model", "ObjectStorage", "Streams",
         ],
         packages: [crypto]
@@ -434,6 +441,15 @@ let modules: [Module] = [
         testPackages: [nioEmbedded]
     ),
     Module(
+        name: "Client",
+        layer: .client,
+        uses: [
+            "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
+            "Records",
+        ],
+        packages: [coreMetrics, deque, logging, nioCore, nioSSL, serviceLifecycle, tracing]
+    ),
+    Module(
         name: "Doctor",
         layer: .client,
         uses: [
@@ -445,7 +461,8 @@ let modules: [Module] = [
         name: "Workloads",
         layer: .client,
         uses: [
-            "Bytes", "ClientCore", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model", "NodeSettings",
+            "Bytes", "ClientCore", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
+            "NodeSettings",
             "Streams",
         ]
     ),
@@ -689,6 +706,19 @@ if needs(crypto, cryptoExtras) {
 }
 if needs(logging) {
     dependencies.append(.package(url: "https://github.com/apple/swift-log", from: "1.16.2"))
+}
+if needs(coreMetrics) {
+    dependencies.append(.package(url: "https://github.com/apple/swift-metrics.git", from: "2.13.0"))
+}
+if needs(tracing) {
+    dependencies.append(
+        .package(url: "https://github.com/apple/swift-distributed-tracing.git", from: "1.7.3")
+    )
+}
+if needs(serviceLifecycle) {
+    dependencies.append(
+        .package(url: "https://github.com/swift-server/swift-service-lifecycle.git", from: "2.13.0")
+    )
 }
 if needs(deque, heap) {
     dependencies.append(.package(url: "https://github.com/apple/swift-collections", from: "1.6.0"))
