@@ -429,6 +429,7 @@ let modules: [Module] = [
         ],
         packages: [crypto]
     ),
+    Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging], hasTests: false),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
     Module(
         name: "ClientCore",
@@ -519,6 +520,13 @@ let modules: [Module] = [
         layer: .programs,
         uses: ["Bytes", "Checkers", "EtcdWire", "KeyspaceModel"],
         packages: [argumentParser]
+    ),
+    Module(
+        name: "SDKBenchmark",
+        layer: .programs,
+        uses: ["Resilience"],
+        packages: [argumentParser],
+        hasTests: false
     ),
     Module(
         name: "GenerateEtcdWire",

@@ -1,0 +1,33 @@
+/// A fixed limit on concurrent calls, with a bounded first-in, first-out queue.
+///
+/// A call that finds the queue full fails with ``ResilienceError/Code/bulkheadFull``. Put a
+/// ``Deadline`` outside the bulkhead to limit the time in the queue.
+public struct Bulkhead: ResiliencePolicy {
+    private let permits: PermitPool
+
+    /// Creates a bulkhead.
+    ///
+    /// - Parameters:
+    ///   - maxConcurrent: The most calls that run at once; at least 1.
+    ///   - maxQueued: The most calls that wait for their turn.
+    public init(maxConcurrent: Int, maxQueued: Int = 0) {
+        precondition(maxConcurrent >= 1, "maxConcurrent must be at least 1")
+        permits = PermitPool(limit: maxConcurrent, maxQueued: maxQueued)
+    }
+
+    /// The number of calls that are running.
+    public var running: Int { permits.inUse }
+
+    /// The number of calls that are waiting.
+    public var queued: Int { permits.queued }
+
+    /// Runs the operation when fewer than the maximum are running.
+    public func execute<Value: Sendable>(
+        _ call: CallContext,
+        _ operation: @escaping @Sendable (CallContext) async throws -> Value
+    ) async throws -> Value {
+        guard try await permits.acquire() else { throw call.reject(.bulkheadFull) }
+        defer { permits.release() }
+        return try await operation(call)
+    }
+}

@@ -1,0 +1,78 @@
+internal import Synchronization
+
+/// A counting semaphore with an adjustable limit and a bounded first-in, first-out queue.
+final class PermitPool: Sendable {
+    private struct State {
+        var limit: Int
+        var inUse = 0
+
+        /// Not empty only while `inUse >= limit`.
+        var queue = WaiterHeap()
+    }
+
+    private enum Admission {
+        case granted
+        case queued(Waiter)
+        case rejected
+    }
+
+    private let maxQueued: Int
+    private let state: Mutex<State>
+
+    init(limit: Int, maxQueued: Int) {
+        precondition(maxQueued >= 0, "maxQueued must not be negative")
+        self.maxQueued = maxQueued
+        state = Mutex(State(limit: limit))
+    }
+
+    var inUse: Int { state.withLock { $0.inUse } }
+    var queued: Int { state.withLock { $0.queue.count } }
+
+    /// Takes a permit, or returns `false` if the queue is full.
+    ///
+    /// A task that is cancelled gets `CancellationError` and holds no permit.
+    func acquire() async throws -> Bool {
+        try Task.checkCancellation()
+        switch admit() {
+        case .granted:
+            return true
+        case .rejected:
+            return false
+        case .queued(let waiter):
+            let isGranted = await withTaskCancellationHandler {
+                await waiter.wait()
+            } onCancel: {
+                // A waiter that has left the queue is about to be granted its permit.
+                if state.withLock({ $0.queue.remove(waiter) }) { waiter.finish(fired: false) }
+            }
+            if isGranted && !Task.isCancelled { return true }
+            if isGranted { release() }
+            throw CancellationError()
+        }
+    }
+
+    /// Returns a permit, and sets the limit to the result of `newLimit`, which runs under the lock.
+    func release(newLimit: () -> Int? = { nil }) {
+        let granted = state.withLock { state in
+            state.inUse -= 1
+            state.limit = newLimit() ?? state.limit
+            let granted = state.queue.removeDue(limit: state.limit - state.inUse)
+            state.inUse += granted.count
+            return granted
+        }
+        for waiter in granted { waiter.finish(fired: true) }
+    }
+
+    private func admit() -> Admission {
+        state.withLock { state in
+            guard state.inUse >= state.limit else {
+                state.inUse += 1
+                return .granted
+            }
+            guard state.queue.count < maxQueued else { return .rejected }
+            let waiter = Waiter()
+            state.queue.insert(waiter)
+            return .queued(waiter)
+        }
+    }
+}

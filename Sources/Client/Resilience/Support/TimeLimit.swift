@@ -1,0 +1,62 @@
+internal import Synchronization
+
+/// The task-local time limit of a running ``Deadline`` or ``AttemptTimeout``.
+final class TimeLimit: Sendable {
+    @TaskLocal static var innermost: TimeLimit?
+
+    private let clock: ResilienceClock
+    private let expiry: Duration
+    private let parent: TimeLimit?
+
+    /// An unstructured task inherits task-local values, but must not be bound by a finished call.
+    private let hasEnded = Atomic(false)
+
+    private init(clock: ResilienceClock, expiry: Duration, parent: TimeLimit?) {
+        self.clock = clock
+        self.expiry = expiry
+        self.parent = parent
+    }
+
+    /// The earliest limit of the current task: an inner limit is never later than an outer one.
+    private static var current: TimeLimit? {
+        var limit = innermost
+        while limit?.hasEnded.load(ordering: .relaxed) == true { limit = limit?.parent }
+        return limit
+    }
+
+    static var remaining: Duration? { current?.remaining }
+    static var hasExpired: Bool { remaining == .zero }
+
+    private var remaining: Duration { max(.zero, expiry - clock.now) }
+
+    /// Runs an operation, and cancels it after `timeout` or at the inherited limit if that is earlier.
+    static func enforce<Value: Sendable>(
+        _ timeout: Duration,
+        code: ResilienceError.Code,
+        _ call: CallContext,
+        _ operation: @escaping @Sendable (CallContext) async throws -> Value
+    ) async throws -> Value {
+        try Task.checkCancellation()
+        let parent = current
+        let allowed = min(timeout, parent?.remaining ?? timeout)
+        let code = allowed < timeout ? .deadlineExceeded : code
+        guard allowed > .zero else { throw call.reject(code) }
+
+        let clock = call.clock
+        let limit = TimeLimit(clock: clock, expiry: clock.now + allowed, parent: parent)
+        defer { limit.hasEnded.store(true, ordering: .relaxed) }
+        do {
+            return try await clock.cancelling(at: limit.expiry) {
+                try await $innermost.withValue(limit) { try await operation(call) }
+            }
+        } catch {
+            guard limit.remaining == .zero else { throw error }
+            // An inner limit with the same expiry has already reported it.
+            if (error as? ResilienceError)?.code == .deadlineExceeded, code == .deadlineExceeded {
+                throw error
+            }
+            call.report(.failed(code))
+            throw ResilienceError(interruption: code, of: error)
+        }
+    }
+}

@@ -1,0 +1,13 @@
+internal import ArgumentParser
+
+/// The Swift side of the SDK's benchmarks, which the scripts `Tests/Performance/sdk_*.py` drive.
+@main
+struct SDKBenchmark: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "SDKBenchmark",
+        abstract: "Generates load with the SDK and prints the results as JSON.",
+        subcommands: [
+            OverheadCommand.self
+        ]
+    )
+}
