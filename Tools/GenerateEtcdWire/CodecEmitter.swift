@@ -4,7 +4,9 @@ struct CodecEmitter {
     let recursive: Set<String>
 
     func source(of chapter: Chapter) -> String {
-        var lines = Lines(imports: ["public import MartletBytes", "public import MartletKeyspaceModel"])
+        var lines = Lines(imports: [
+            "public import MartletBytes", "public import MartletKeyspaceModel",
+        ])
         for enumeration in chapter.enumerations {
             emit(typeName(ofEnumeration: enumeration.name), into: &lines)
         }

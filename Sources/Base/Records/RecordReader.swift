@@ -57,7 +57,8 @@ public struct RecordReader: Sendable {
     private static func headers(from body: inout ByteReader) throws(DecodeError) -> RecordHeaders {
         let count = try body.zigzag()
         // A header has two lengths at least: a count that cannot be costs nothing.
-        guard count >= 0, count <= Int64(body.remaining / 2), count <= RecordLimits.headersPerRecordMax
+        guard count >= 0, count <= Int64(body.remaining / 2),
+            count <= RecordLimits.headersPerRecordMax
         else { throw .malformed("\(count) headers") }
         guard count > 0 else { return .none }
         let start = body.position

@@ -37,7 +37,8 @@ struct RecordScanner {
 
     private mutating func skipHeaders(in bytes: Span<UInt8>, before end: Int) throws(RecordFault) {
         let count = try zigzag(in: bytes, before: end)
-        guard count >= 0, count <= Int64((end - position) / 2), count <= RecordLimits.headersPerRecordMax
+        guard count >= 0, count <= Int64((end - position) / 2),
+            count <= RecordLimits.headersPerRecordMax
         else { throw .malformed }
         for _ in 0..<count {
             guard try skipBytes(in: bytes, before: end) else { throw .malformed }

@@ -126,7 +126,9 @@ struct ClientsBatch: CustomTestStringConvertible {
                 now: 0
             )
         }
-        let zeros = ByteSlice([UInt8](repeating: 0, count: MartletCompression.Limits.payloadBytesMax + 1))
+        let zeros = ByteSlice(
+            [UInt8](repeating: 0, count: MartletCompression.Limits.payloadBytesMax + 1)
+        )
         let bomb = try #require(CompressionCodec.zstd.compressed(zeros))
         let error = BatchError.recordsTooLarge(limit: MartletCompression.Limits.payloadBytesMax)
         #expect(throws: error) {

@@ -237,7 +237,7 @@ import Testing
     @Test func aPeersOldestConnectionClosesWhenItHasTooMany() async throws {
         let receiver = try await Station(second, peer: first)
         var clients: [any Channel] = []
-        for _ in 0...Transport.Limits.connectionsPerPeerMax {
+        for _ in 0...MartletTransport.Limits.connectionsPerPeerMax {
             let client = try await client(of: receiver.port)
             try await client.writeAndFlush(hello(from: first, to: second))
             var frames = ByteBuffer()

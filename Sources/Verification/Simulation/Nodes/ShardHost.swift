@@ -143,7 +143,8 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
 }
 
 /// The clocks, randomness and scheduler of one shard.
-private final class ShardDevices: ShardScheduler, MartletEnvironment.Clock, WallClock, RandomSource {
+private final class ShardDevices: ShardScheduler, MartletEnvironment.Clock, WallClock, RandomSource
+{
     private unowned let host: ShardHost
     private var random: SeededGenerator
 
