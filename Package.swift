@@ -4,7 +4,7 @@ import PackageDescription
 // The architecture: every module, its layer, and what it may use. An edge that does not point down
 // stops the build. Tests/Tidy holds each `import` to this table.
 
-enum Layer: Int { case base, core, wire, host, client, fronts, verification, programs }
+enum Layer: Int { case base, core, wire, host, client, fronts, server, verification, programs }
 
 struct Module {
     var name: String
@@ -469,6 +469,13 @@ let modules: [Module] = [
     ),
 
     Module(
+        name: "Node",
+        layer: .server,
+        uses: ["AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics", "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "EtcdWire", "Groups", "HTTPFront", "Journal", "KafkaFront", "Keyspace", "KeyspaceModel", "Metering", "Model", "NodeClient", "NodeRuntime", "NodeSettings", "OIDC", "OTLP", "ObjectStorage", "PeerWire", "RaftCore", "S3Storage", "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering", "Transport"],
+        packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
+    ),
+
+    Module(
         name: "Checkers",
         layer: .verification,
         uses: ["Bytes", "KeyspaceModel", "Model"]
@@ -502,7 +509,7 @@ let modules: [Module] = [
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
             "ObjectStorage", "S3Storage",
-            "Mirroring",
+            "Mirroring", "Node",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,

@@ -22,6 +22,7 @@ struct Tidy {
         "Host": ["Dispatch", "Glibc", "Synchronization"],
         "Fronts": ["Synchronization"],
         "Client": ["Glibc", "Synchronization"],
+        "Server": ["Dispatch", "Glibc", "Synchronization"],
         "Verification": ["Synchronization"],
         "Programs": ["Dispatch", "Glibc", "Synchronization"],
     ]

@@ -1,3 +1,4 @@
+import MartletNode
 import MartletNodeSettings
 import ArgumentParser
 import MartletClientCore

@@ -1,10 +1,8 @@
+import MartletNode
 import ArgumentParser
 import MartletEtcdFront
 
-/// The version of this build.
-enum Version {
-    static let number = "0.1.0"
-
+extension Version {
     static let text = "martlet \(number) (serves the etcd API as \(ServerVersion.etcd))"
 }
 

@@ -1,3 +1,4 @@
+import MartletNode
 import MartletNodeSettings
 import MartletBytes
 import MartletDigests

@@ -1,3 +1,4 @@
+import MartletNode
 import MartletController
 import MartletModel
 import MartletNodeSettings

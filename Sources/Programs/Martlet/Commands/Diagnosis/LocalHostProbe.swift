@@ -1,3 +1,4 @@
+import MartletNode
 import Glibc
 import MartletDiagnosticReports
 import MartletDiagnostics

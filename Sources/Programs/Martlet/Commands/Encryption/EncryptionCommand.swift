@@ -1,3 +1,4 @@
+import MartletNode
 import ArgumentParser
 import MartletEncryption
 import MartletNodeSettings

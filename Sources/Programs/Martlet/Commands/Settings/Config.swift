@@ -1,3 +1,4 @@
+import MartletNode
 import ArgumentParser
 import MartletNodeSettings
 
@@ -49,26 +50,17 @@ struct Config: ParsableCommand {
                 let cells = rows.map { row in
                     [
                         row.name, row.value?.text ?? "-",
-                        Self.source(row) + (row.isIgnored ? " (ignored)" : ""),
+                        row.source + (row.isIgnored ? " (ignored)" : ""),
                     ]
                 }
                 Table.show([["SETTING", "VALUE", "ORIGIN"]] + cells)
             }
         }
 
-        static func source(_ row: Settings.Row) -> String {
-            guard let value = row.value else { return "default" }
-            return switch value.origin {
-            case .flag, .environment: "\(value.origin) \(value.spelling)"
-            case .file: "file \(value.origin)"
-            case .builtIn: "default"
-            }
-        }
-
         private static func fields(_ row: Settings.Row) -> OutputValue {
             [
                 "name": .text(row.name), "value": row.value.map { .text($0.text) } ?? .null,
-                "origin": .text(source(row)), "ignored": .flag(row.isIgnored),
+                "origin": .text(row.source), "ignored": .flag(row.isIgnored),
             ]
         }
     }

@@ -1,0 +1,115 @@
+import MartletNode
+import MartletNodeSettings
+
+/// The summary that `martlet start` prints once the node listens.
+struct Banner: CustomStringConvertible {
+    let node: NodeConfiguration
+
+    var description: String {
+        let title = "Martlet \(Version.number)  node \(node.name)  data \(node.dataDirectory)"
+        return (["\(title)  (\(membership))"] + table + suggestions).joined(separator: "\n")
+    }
+
+    private var membership: String {
+        if !node.foundsAlone, node.admission != nil { return "joined a cluster" }
+        let count = node.firstPeers.count + 1
+        return count == 1 ? "single node" : Count.of(count, "node")
+    }
+
+    private var table: [String] {
+        var rows = node.listeners.map { listener in
+            [
+                title(of: listener), "\(listener.address)", security(of: listener),
+                note(on: listener),
+            ]
+        }
+        if let peer = node.peer {
+            let advertised = node.peerAdvertised.flatMap {
+                $0 == peer ? nil : "advertised as \($0)"
+            }
+            let security = node.peerTLS == nil ? "plain text" : "mutual TLS"
+            rows.append(["Peers", "\(peer)", security, advertised ?? ""])
+        }
+        let widths = (0..<4).map { column in rows.map { $0[column].count }.max() ?? 0 }
+        return rows.map { row in
+            var line = ""
+            for (cell, width) in zip(row, widths) {
+                line += "  " + cell + String(repeating: " ", count: width - cell.count)
+            }
+            while line.last == " " { line.removeLast() }
+            return line
+        }
+    }
+
+    private func title(of listener: ListenerConfiguration) -> String {
+        let service =
+            switch listener.service {
+            case .etcd: "etcd v3 API"
+            case .kafka: "Kafka API"
+            case .http: "HTTP"
+            }
+        let isNamed = !listener.name.hasPrefix(ListenerConfiguration.defaultName)
+        return isNamed ? "\(service) (\(listener.name))" : service
+    }
+
+    private func security(of listener: ListenerConfiguration) -> String {
+        var parts = [listener.tls == nil ? "plain text" : "TLS"]
+        if listener.tls?.clientAuthority != nil { parts.append("client certificate") }
+        if listener.requiresPassword { parts.append("SASL password") }
+        let takesTokens =
+            listener.service != .http && (listener.tls != nil || listener.address.isLoopback)
+        if node.oidc != nil, takesTokens { parts.append("OIDC token") }
+        return parts.joined(separator: ", ")
+    }
+
+    private func note(on listener: ListenerConfiguration) -> String {
+        if listener.service == .http {
+            let probes = "/livez /readyz /health /version /metrics"
+            return node.adminAPI.mode == .off ? probes : "console at /, /api/v1 " + probes
+        }
+        let addresses = advertised(by: listener)
+        guard !addresses.isEmpty, addresses != [listener.address] else { return "" }
+        return "advertised as " + addresses.map(\.description).joined(separator: ", ")
+    }
+
+    /// etcd's advertised URLs belong to the node, so they are matched to listeners by scheme.
+    private func advertised(by listener: ListenerConfiguration) -> [Address] {
+        if let advertised = listener.advertised { return [advertised] }
+        guard listener.service == .etcd, !node.clientURLs.contains(listener.url) else { return [] }
+        let taken = node.listeners(of: .etcd).map(\.url)
+        return node.clientURLs
+            .filter { !taken.contains($0) }
+            .filter { $0.hasPrefix(Address.secureScheme) == (listener.tls != nil) }
+            .compactMap { Address(Address.authority($0[...])) }
+    }
+
+    /// Commands for this host.
+    ///
+    /// The node does not know which CA signed its certificate, so a command that needs no files is
+    /// preferred.
+    private var suggestions: [String] {
+        let etcd = node.listeners(of: .etcd)
+        if let plain = etcd.first(where: { $0.tls == nil }) {
+            let endpoints = "--endpoints \(local(plain))"
+            return [
+                "Ready. Try:  martlet kv put \(endpoints) hello world",
+                "             etcdctl \(endpoints) get hello",
+            ]
+        }
+        let health = node.listeners(of: .http).first { $0.tls == nil }
+        let first = health.map { "Ready. Try:  curl http://\(local($0))/readyz" } ?? "Ready."
+        guard let secure = etcd.first else { return [first] }
+        let address = advertised(by: secure).first ?? local(secure)
+        let identity = secure.tls?.clientAuthority == nil ? "" : " --cert CERT_FILE --key KEY_FILE"
+        return [
+            first,
+            "With your TLS files:  martlet kv put --endpoints https://\(address) "
+                + "--cacert CA_FILE\(identity) hello world",
+        ]
+    }
+
+    private func local(_ listener: ListenerConfiguration) -> Address {
+        let address = listener.address
+        return address.isWildcard ? Address(host: "127.0.0.1", port: address.port) : address
+    }
+}

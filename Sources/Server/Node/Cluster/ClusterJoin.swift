@@ -1,0 +1,229 @@
+internal import MartletClientCore
+internal import MartletNodeSettings
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import NIOCore
+internal import NIOPosix
+internal import NIOSSL
+internal import MartletPeerWire
+internal import MartletTransport
+
+/// Asks a running cluster for the IDs and peers of a node that was added to it.
+///
+/// `--join` may name client ports or peer ports; `--initial-cluster-state existing` knows only the latter.
+struct ClusterJoin {
+    let node: NodeConfiguration
+    let tls: PeerTLS?
+
+    /// A peer may be restarting, or may not have applied the addition yet.
+    ///
+    /// Until it has, it omits this node from its member list and may reject its certificate.
+    private static let retryPeriod = Duration.seconds(3)
+    private static let retryInterval = Duration.milliseconds(500)
+
+    func admission() async throws(CLIError) -> JoinedMembership { try await retrying(attempt) }
+
+    /// Asks the other members how their Kafka listeners authenticate; nil if none reports a mode.
+    func kafkaAuthModes(of admission: JoinedMembership) async throws(CLIError) -> KafkaAuthModes? {
+        func query() async throws(CLIError) -> KafkaAuthModes? {
+            let replies = await ask(admission.peers.map(\.address))
+            return try kafkaAuthModes(from: replies, of: admission.cluster)
+        }
+        // A node without a Kafka listener may be given one later, but need not wait for an answer.
+        if node.listeners(of: .kafka).isEmpty { return try? await query() }
+        guard node.inheritsKafkaAuth, !admission.peers.isEmpty else { return nil }
+        return try await retrying(query)
+    }
+
+    /// Fails if no member has answered, because guessing could open the cluster to anonymous clients.
+    func kafkaAuthModes(
+        from replies: [Reply],
+        of cluster: ClusterID
+    ) throws(CLIError) -> KafkaAuthModes? {
+        let answers = replies.compactMap { try? $0.result.get() }.filter { $0.cluster == cluster }
+        let isAnswered =
+            !answers.isEmpty || replies.contains { $0.result == .failure(.unsupported) }
+        let text = answers.map(\.inheritedSettings).joined(separator: ",")
+        guard isAnswered, let modes = KafkaAuthModes(text) else {
+            throw CLIError(
+                failure: "cannot get the Kafka authentication mode from the other nodes",
+                cause: replies.map(Self.problem).joined(separator: "; "),
+                fix: "check that their peer ports are reachable, and that all nodes use the same "
+                    + "peer CA or none; or set --kafka-auth"
+            )
+        }
+        return modes.text.isEmpty ? nil : modes
+    }
+
+    private func retrying<Value>(
+        _ attempt: () async throws(CLIError) -> Value
+    ) async throws(CLIError) -> Value {
+        let deadline = ContinuousClock.now + Self.retryPeriod
+        while ContinuousClock.now < deadline {
+            do {
+                return try await attempt()
+            } catch {
+                try? await Task.sleep(for: Self.retryInterval)
+            }
+        }
+        return try await attempt()
+    }
+
+    private func attempt() async throws(CLIError) -> JoinedMembership {
+        guard node.join.isEmpty else { return try await join() }
+        let others = node.members.filter { $0.name != node.name }.compactMap(\.peer)
+        guard !others.isEmpty else {
+            throw CLIError(
+                failure: "--initial-cluster-state existing requires other members to join",
+                cause: "\(node.dataDirectory) holds no data, and --initial-cluster lists only "
+                    + "this node",
+                fix: "use the --initial-cluster that 'etcdctl member add' printed, or correct "
+                    + "--data-dir"
+            )
+        }
+        return try admission(from: await ask(others))
+    }
+
+    private func join() async throws(CLIError) -> JoinedMembership {
+        let list: MemberListResponse
+        do {
+            list = try await memberList()
+        } catch {
+            let replies = await ask(node.join)
+            guard replies.contains(where: { (try? $0.result.get()) != nil }) else { throw error }
+            return try admission(from: replies)
+        }
+        return try admission(from: list)
+    }
+
+    typealias Reply = (peer: Address, result: Result<MemberQuery.Answer, MemberQuery.Failure>)
+
+    private func ask(_ peers: [Address]) async -> [Reply] {
+        let loop = MultiThreadedEventLoopGroup.singleton.next()
+        let replies = await withTaskGroup(of: Reply.self, returning: [Reply].self) { [tls] group in
+            for peer in peers {
+                group.addTask {
+                    let (host, port) = (peer.host, peer.port)
+                    return (peer, await MemberQuery.ask(host: host, port: port, tls: tls, on: loop))
+                }
+            }
+            var replies: [Reply] = []
+            for await reply in group { replies.append(reply) }
+            return replies
+        }
+        return replies.sorted { $0.peer.description < $1.peer.description }
+    }
+
+    /// Uses the newest member list, because a lagging node may still list a predecessor at this address.
+    func admission(from replies: [Reply]) throws(CLIError) -> JoinedMembership {
+        let answers = replies.compactMap { try? $0.result.get() }
+        guard let newest = answers.max(by: { $0.roster.appliedIndex < $1.roster.appliedIndex })
+        else { throw unanswered(replies) }
+        guard answers.allSatisfy({ $0.cluster == newest.cluster }) else {
+            throw CLIError(
+                failure: "the nodes to join belong to different clusters",
+                cause: "they report different cluster IDs",
+                fix: "use the --initial-cluster that 'etcdctl member add' printed"
+            )
+        }
+        return try admission(to: newest.cluster, members: newest.roster.members)
+    }
+
+    private static func problem(with reply: Reply) -> String {
+        switch reply.result {
+        case .failure(.failed(let reason)): "\(reply.peer): \(reason)"
+        case .failure(.unsupported): "\(reply.peer): runs an older version"
+        case .success: "\(reply.peer): belongs to another cluster, or runs a newer version"
+        }
+    }
+
+    private func unanswered(_ replies: [Reply]) -> CLIError {
+        let reasons = replies.map(Self.problem)
+        let isUnsupported = replies.contains { $0.result == .failure(.unsupported) }
+        return CLIError(
+            failure: "cannot get the member list from the nodes in --initial-cluster",
+            cause: reasons.joined(separator: "; "),
+            fix: isUnsupported
+                ? "upgrade them, or replace the --initial-* settings with --join and their client URLs"
+                : "check that they are running, and that all nodes use the same peer CA or none"
+        )
+    }
+
+    private func memberList() async throws(CLIError) -> MemberListResponse {
+        do {
+            var client = node.joinsByTLS ? tls?.client.configuration : nil
+            client?.applicationProtocols = ["h2"]
+            return try await EtcdClient.withConnection(
+                to: node.join.map { Endpoint(host: $0.host, port: $0.port) },
+                ClientAccess(tls: try client.map { try NIOSSLContext(configuration: $0) })
+            ) { try await $0.call(.memberList, MemberListRequest(linearizable: true)) }
+        } catch {
+            throw CLIError(
+                failure: "cannot get the member list from \(endpoints)",
+                cause: "\(error)",
+                fix: node.joinsByTLS
+                    ? "check that they are running; if --peer-ca-file did not sign their "
+                        + "--cert-file, give --join their peer addresses instead"
+                    : "check that they are running; if their client ports use TLS, give --join "
+                        + "their peer addresses, with the --peer-*-file settings that they use"
+            )
+        }
+    }
+
+    private var endpoints: String {
+        let scheme = node.joinsByTLS ? Address.secureScheme : ""
+        return node.join.map { scheme + "\($0)" }.joined(separator: ",")
+    }
+
+    func admission(from response: MemberListResponse) throws(CLIError) -> JoinedMembership {
+        let members = response.members.flatMap { member in
+            member.peerURLs.map {
+                MemberRoster.Member(id: NodeID(member.id), name: member.name, peerURL: $0)
+            }
+        }
+        return try admission(to: ClusterID(response.header?.clusterID ?? 0), members: members)
+    }
+
+    /// This node is the member that has its advertised peer address.
+    private func admission(
+        to cluster: ClusterID,
+        members: [MemberRoster.Member]
+    ) throws(CLIError) -> JoinedMembership {
+        let entries = members.compactMap { member in
+            PeerURL(member.peerURL).map {
+                PeerEntry(node: member.id, address: Address(host: $0.host, port: $0.port))
+            }
+        }
+        let address = node.peerAdvertised ?? node.peer
+        guard let own = entries.first(where: { $0.address == address }) else {
+            throw notAdded(address?.description ?? "HOST:PORT")
+        }
+        let id = own.node.hex
+        let name = members.first { $0.id == own.node }?.name ?? ""
+        // A founder's ID derives from its name. It is a voter from the beginning, started or not.
+        guard name.isEmpty, own.node != node.id else {
+            throw CLIError(
+                failure: "member \(id) has started before, as '\(name.isEmpty ? node.name : name)'",
+                cause:
+                    "\(node.dataDirectory) does not hold its data, and it must not vote without it",
+                fix:
+                    "correct --data-dir, or run 'martlet cluster remove \(id)' and add the node again"
+            )
+        }
+        let peers = entries.filter { $0.node != own.node }
+        return JoinedMembership(cluster: cluster, node: own.node, peers: peers)
+    }
+
+    private func notAdded(_ address: String) -> CLIError {
+        let scheme = tls == nil ? "http" : "https"
+        return CLIError(
+            failure: "the cluster has no member at \(address)",
+            cause: "a node must be added with its peer address before it can join",
+            fix: node.join.isEmpty
+                ? "etcdctl member add \(node.name) --peer-urls \(scheme)://\(address)"
+                : "martlet cluster add \(address) --endpoints \(endpoints)"
+        )
+    }
+}

@@ -1,0 +1,84 @@
+internal import MartletNodeSettings
+internal import MartletModel
+internal import MartletSystemEnvironment
+internal import MartletTelemetry
+internal import MartletTransport
+
+extension NodeConfiguration {
+    /// Adds the membership that the data directory records or, on a first start, that the cluster grants.
+    func admitted(tls: PeerTLS?) async throws(CLIError) -> NodeConfiguration {
+        let recorded: RecordedMembership?
+        do throws(DataDirectoryError) {
+            recorded = try DataDirectory.membership(in: dataDirectory)
+        } catch {
+            throw error.complaint
+        }
+        if let recorded { return try resuming(recorded) }
+        guard !forcesNewCluster else {
+            throw CLIError(
+                failure: "--force-new-cluster needs the data directory of a former member",
+                cause: "\(dataDirectory) holds no data",
+                fix: "correct --data-dir, or remove --force-new-cluster to start a new node"
+            )
+        }
+        guard !join.isEmpty || etcdBootstrap?.joinsExisting == true else { return self }
+        var configuration = self
+        let cluster = ClusterJoin(node: self, tls: tls)
+        let admission = try await cluster.admission()
+        configuration.admission = admission
+        guard let modes = try await cluster.kafkaAuthModes(of: admission) else {
+            if inheritsKafkaAuth {
+                let message =
+                    "the other nodes did not report a Kafka authentication mode to inherit"
+                let fix = "if they run an older version with --kafka-auth, set it on this node too"
+                log.open(node: name).tell(LogRecord(.warn, message, [.text("fix", fix)]))
+            }
+            return configuration
+        }
+        return try configuration.inheriting(modes)
+    }
+
+    /// Fails if peers that verify member IDs, as this node does, would reject its certificate.
+    func checkMemberID(in tls: PeerTLS?) throws(CLIError) {
+        guard let tls, let files = peerTLS, tls.verifiesMemberID, !tls.isIssued(for: id) else {
+            return
+        }
+        let host = (peerAdvertised ?? peer)?.host ?? "HOST"
+        throw CLIError(
+            failure: "\(files.certificate) was not issued for member \(id.hex)",
+            cause: "--peer-verify-member-id requires the URI \(PeerTLS.uri(of: id)) "
+                + "among its subject alternative names",
+            fix: "martlet certs issue --node \(name)=\(host) --member-id \(id.hex) --force"
+        )
+    }
+
+    /// Applies what a used data directory records; `DataDirectory.open` rejects any mismatch that remains.
+    func resuming(_ recorded: RecordedMembership) throws(CLIError) -> NodeConfiguration {
+        var configuration = completed(origin: recorded.origin, joiners: recorded.others)
+        configuration.formerClusters = recorded.formerClusters
+        if let text = recorded.kafkaAuth {
+            guard let modes = KafkaAuthModes(text) else {
+                throw DataDirectoryError.malformed("\(dataDirectory)/node.json").complaint
+            }
+            configuration = try configuration.inheriting(modes)
+        }
+        if let peers = recorded.peers {
+            configuration.admission = JoinedMembership(
+                cluster: recorded.cluster,
+                node: recorded.node,
+                peers: JoinedMembership.peers(from: peers)
+            )
+        } else if !join.isEmpty {
+            throw CLIError(
+                failure: "--join cannot be used with \(dataDirectory)",
+                cause: "the directory belongs to a node that founded a cluster",
+                fix: "start it with its original settings, or join with an empty --data-dir"
+            )
+        }
+        guard etcdBootstrap != nil else { return configuration }
+        return configuration.ignoringInitialSettings(
+            cluster: recorded.cluster,
+            members: recorded.members
+        )
+    }
+}

@@ -1,0 +1,49 @@
+internal import MartletNodeSettings
+internal import MartletModel
+internal import NIOCore
+internal import MartletNodeRuntime
+internal import MartletSystemEnvironment
+internal import MartletTransport
+
+extension PeerTransport {
+    /// Returns nil for a node without a peer address.
+    static func make(
+        for configuration: NodeConfiguration,
+        tls: PeerTLS?,
+        on group: any EventLoopGroup,
+        runtime: NodeRuntime,
+        home: ShardLoop
+    ) -> PeerTransport? {
+        guard let listen = configuration.peer else { return nil }
+        let peers = configuration.firstPeers.map { peer in
+            PeerAddress(node: peer.node, host: peer.address.host, port: peer.address.port)
+        }
+        var settings = PeerTransportSettings(
+            cluster: configuration.cluster,
+            own: configuration.id,
+            host: listen.host,
+            port: listen.port,
+            peers: peers,
+            tls: tls
+        )
+        settings.formerClusters = configuration.formerClusters
+        settings.connectionsMax = Descriptors.budget.peerConnections
+        settings.inheritedSettings = KafkaAuthModes(of: configuration).text
+        settings.roster = { home.loop.submit { home.runtime.roster } }
+        return PeerTransport(
+            settings,
+            on: group,
+            deliver: { node, frame in runtime.receive(frame, from: node, isVerified: true) },
+            tell: { runtime.report($0) }
+        )
+    }
+
+    /// Listens and starts to dial.
+    func listen(on address: Address) async throws(CLIError) {
+        do {
+            _ = try await start()
+        } catch {
+            throw .cannotListen(on: address, for: "peer", error)
+        }
+    }
+}

@@ -1,0 +1,70 @@
+internal import MartletClusterMetrics
+internal import MartletController
+internal import MartletDiagnostics
+internal import MartletModel
+internal import MartletNodeClient
+internal import MartletNodeRuntime
+internal import MartletNodeSettings
+internal import MartletSessions
+internal import MartletTiering
+
+extension NodeConfiguration {
+    var runtimeSettings: RuntimeSettings {
+        let scheme = peerTLS == nil ? "http" : "https"
+        let initialMembers = members.map { member in
+            ClusterMember(
+                id: member.id,
+                name: member.name,
+                peerURLs: member.peer.map { ["\(scheme)://\($0)"] } ?? [],
+                clientURLs: []
+            )
+        }
+        var settings = RuntimeSettings(
+            cluster: cluster,
+            record: record,
+            initialMembers: initialMembers,
+            foundsCluster: admission == nil
+        )
+        settings.region = region
+        settings.holdsFeatureLevel = holdsFeatureLevel
+        settings.metrics = metricsSettings
+        return settings
+    }
+
+    private var metricsSettings: MetricsSettings {
+        var settings = MetricsSettings()
+        if let metricsNamesMax { settings.namesMax = metricsNamesMax }
+        settings.hasPublicNames = hasPublicMetricNames
+        settings.hasSecuredListener = listeners.contains {
+            $0.requiresPassword || $0.tls?.clientAuthority != nil
+        }
+        settings.dataDirectory = dataDirectory
+        return settings
+    }
+
+    /// The protocols that the node serves.
+    func fronts(with diagnostics: DiagnosticsService, tiering: TieringSettings) -> [FrontFactory] {
+        [
+            etcdFront(diagnostics), kafkaFront(tiering: tiering), meteringFront, diagnostics.front,
+            { TunnelFront($0) },
+        ]
+    }
+
+    private var record: NodeRecord {
+        let endpoints = listeners(of: .kafka).map {
+            KafkaEndpoint(name: $0.name, address: "\($0.advertisedAddress)")
+        }
+        var record = NodeRecord(
+            id: id,
+            name: name,
+            peerAddress: peer.map { "\($0)" } ?? "",
+            clientURLs: clientURLs,
+            kafkaAddress: endpoints.first?.address ?? "",
+            rack: rack
+        )
+        // `kafkaAddress` alone describes a single default listener, in a form that every version reads.
+        if record.advertisedKafkaEndpoints != endpoints { record.kafkaEndpoints = endpoints }
+        record.replicaCapacity = memory.replicaCapacity
+        return record
+    }
+}

@@ -1,0 +1,61 @@
+internal import MartletNodeSettings
+internal import MartletSystemEnvironment
+internal import MartletTelemetry
+
+/// The resources that decide how many shards a new data directory gets by default.
+struct ShardCapacity {
+    /// Peer frames pass through the home shard, so more shards than this need `--shards`.
+    static let defaultShardsMax = 8
+
+    /// What each shard should have for its journal files, buffers and descriptors.
+    private static let diskBytesPerShard = 512 << 20
+    private static let memoryBytesPerShard = 256 << 20
+    private static let descriptorsPerShard = 512
+
+    var cpuCount: Int
+    var memoryBytes: Int
+    var descriptorLimit: Int
+
+    /// Nil if the file system reports no size.
+    var diskBytes: Int?
+
+    var shardCount: Int {
+        let bounds = [
+            Self.defaultShardsMax, cpuCount, memoryBytes / Self.memoryBytesPerShard,
+            descriptorLimit / Self.descriptorsPerShard,
+            (diskBytes ?? .max) / Self.diskBytesPerShard,
+        ]
+        return max(1, bounds.min() ?? 1)
+    }
+}
+
+extension NodeConfiguration {
+    /// The shards to ask the data directory for; the process's `nodeCount` nodes share its resources.
+    func shardRequest(nodeCount: Int) -> ShardRequest {
+        // More shards are a newer format, which an older version could not open after a rollback.
+        if holdsFeatureLevel { return .automatic(1) }
+        if let shardCount { return .exactly(shardCount) }
+        let limits = ResourceLimits.read()
+        let capacity = ShardCapacity(
+            cpuCount: limits.cpuCount / nodeCount,
+            memoryBytes: min(memory.limit.bytes, limits.memoryBytes / nodeCount),
+            descriptorLimit: Descriptors.budget.limit,
+            diskBytes: diskBytes
+        )
+        return .automatic(capacity.shardCount)
+    }
+
+    /// The size of the file system that the data directory is on, or will be created on.
+    private var diskBytes: Int? {
+        var path = dataDirectory[...]
+        while let slash = path.lastIndex(of: "/"), DiskStatistics(of: String(path)) == nil {
+            guard slash > path.startIndex else { return Self.size(of: "/") }
+            path = path[..<slash]
+        }
+        return Self.size(of: DiskStatistics(of: String(path)) == nil ? "." : String(path))
+    }
+
+    private static func size(of path: String) -> Int? {
+        DiskStatistics(of: path).flatMap { $0.totalBytes > 0 ? Int(clamping: $0.totalBytes) : nil }
+    }
+}

@@ -1,0 +1,76 @@
+internal import FoundationEssentials
+internal import MartletModel
+internal import MartletNodeSettings
+internal import MartletOTLP
+internal import MartletSessions
+internal import MartletTelemetry
+internal import MartletTransport
+internal import NIOSSL
+
+extension NodeConfiguration {
+    /// Starts to export spans if the `OTEL_*` variables ask for it.
+    ///
+    /// Invalid variables and unreadable files are logged, and never stop the node.
+    func startTracing(log: Log) -> (shared: NodeTracing, exporter: OTLPExporter)? {
+        let (settings, warnings) = OTLPSettings.read(from: ProcessInfo.processInfo.environment)
+        for warning in warnings {
+            log.tell(LogRecord(.warn, warning.message, [.text("setting", warning.variable)]))
+        }
+        guard let settings else { return nil }
+        let tls: TLSConfiguration
+        do {
+            tls = try settings.tlsConfiguration()
+        } catch {
+            let reason = (error as? CLIError).map { "\($0.failure): \($0.cause)" } ?? "\(error)"
+            let message = "tracing is off because its TLS files cannot be used"
+            log.tell(LogRecord(.warn, message, [.text("reason", reason)]))
+            return nil
+        }
+        let resource = [
+            (key: "service.name", value: "martlet"), ("service.version", Version.number),
+            ("service.instance.id", name), ("martlet.node.id", id.hex),
+            ("martlet.cluster.id", cluster.hex),
+        ]
+        let exporter = OTLPExporter(
+            settings,
+            tls: tls,
+            resource: resource,
+            version: Version.number,
+            log: log
+        )
+        log.tell(LogRecord(.info, "tracing is on", [.text("endpoint", settings.endpointLabel)]))
+        let shared = NodeTracing(
+            sampler: settings.sampler,
+            queue: exporter.queue,
+            requestsPerSecond: tracedRequestsPerSecond
+        )
+        return (shared, exporter)
+    }
+}
+
+extension OTLPSettings {
+    fileprivate func tlsConfiguration() throws -> TLSConfiguration {
+        var tls = TLSConfiguration.makeClientConfiguration()
+        TLSPolicy.enableKeyTypes(in: &tls)
+        if let file = authorityFile {
+            let authorities = try PEMFile.certificates(at: file.path, option: file.variable)
+            tls.trustRoots = try TLSPolicy.trustRoots(authorities)
+        }
+        guard clientCertificateFile != nil || clientKeyFile != nil else { return tls }
+        guard let certificate = clientCertificateFile, let key = clientKeyFile else {
+            throw CLIError(
+                failure: "the client certificate for the collector is incomplete",
+                cause: "it needs OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and _CLIENT_KEY",
+                fix: "set both variables, or neither"
+            )
+        }
+        let identity = try PEMFile.identity(
+            certificate: certificate.path,
+            key: key.path,
+            options: (certificate.variable, key.variable)
+        )
+        tls.certificateChain = identity.chain.map { .certificate($0) }
+        tls.privateKey = .privateKey(identity.key)
+        return tls
+    }
+}

@@ -1,0 +1,39 @@
+internal import MartletNodeSettings
+internal import MartletSystemEnvironment
+internal import MartletTelemetry
+internal import MartletTransport
+internal import NIOCore
+
+/// A node's limits on open connections, which follow from its file descriptor budget.
+struct ConnectionGates: Sendable {
+    let clients: ConnectionGate
+
+    /// A separate limit, so that the HTTP port works when clients have used up theirs.
+    private let monitoring: ConnectionGate
+
+    init(shardCount: Int, log: Log) {
+        clients = Self.gate(log) { Descriptors.budget.withShards(shardCount).clientConnections }
+        monitoring = Self.gate(log) { Descriptors.budget.httpConnections }
+    }
+
+    /// The gate that the next connection of a service counts against.
+    func gate(for service: ListenerConfiguration.Service) -> ConnectionGate {
+        service == .http && !monitoring.isFull ? monitoring : clients
+    }
+
+    /// The admin API's own connections leave the reserve to health checks for as long as they can.
+    func admitInternal(_ channel: any Channel) throws {
+        try (clients.isFull ? monitoring : clients).admit(channel, on: "admin API")
+    }
+
+    private static func gate(_ log: Log, limit: @escaping @Sendable () -> Int) -> ConnectionGate {
+        ConnectionGate(limit: limit) { rejection in
+            let fields: [LogRecord.Field] = [
+                .text("listener", rejection.listener),
+                .text("client", rejection.source?.ipAddress ?? "unknown"),
+                .text("reason", rejection.reason),
+            ]
+            log.tell(LogRecord(.warn, "rejected a connection", fields))
+        }
+    }
+}

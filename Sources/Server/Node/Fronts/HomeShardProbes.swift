@@ -1,0 +1,41 @@
+internal import HTTPTypes
+internal import Hummingbird
+internal import MartletEtcdFront
+internal import MartletHTTPFront
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import NIOCore
+
+/// Answers the HTTP port's probes by asking the etcd front on the home shard.
+struct HomeShardProbes: NodeProbes {
+    let runtime: NodeRuntime
+
+    func respond(to request: HTTPRequest) async -> Response {
+        let host = request.authority.map { [(name: "host", value: $0)] } ?? []
+        let probe = ProbeRequest(
+            method: request.method.rawValue,
+            target: request.path ?? "/",
+            headers: host + request.headerFields.map { ($0.name.canonicalName, $0.value) }
+        )
+        // Unlike a continuation, a stream also ends on cancellation, when the shard has stopped.
+        let (replies, continuation) = AsyncStream.makeStream(of: ProbeResponse.self)
+        runtime.execute(on: .home, with: EtcdFront.self) { front in
+            front.probe(probe) { continuation.yield($0) }
+        }
+        for await reply in replies { return Response(reply) }
+        return Response(status: .serviceUnavailable)
+    }
+}
+
+extension Response {
+    fileprivate init(_ reply: ProbeResponse) {
+        let fields = reply.headers.compactMap { header in
+            HTTPField.Name(header.name).map { HTTPField(name: $0, value: header.value) }
+        }
+        self.init(
+            status: HTTPResponse.Status(integerLiteral: reply.status),
+            headers: HTTPFields(fields),
+            body: ResponseBody(byteBuffer: ByteBuffer(string: reply.body))
+        )
+    }
+}

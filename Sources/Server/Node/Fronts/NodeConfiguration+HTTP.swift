@@ -1,0 +1,47 @@
+internal import MartletAdminAPI
+internal import MartletBackupService
+internal import MartletHTTPFront
+internal import MartletKafkaFront
+internal import MartletNodeClient
+internal import MartletNodeRuntime
+internal import MartletNodeSettings
+
+extension NodeConfiguration {
+    /// The node as its in-process clients see it.
+    func localNode(home: ShardLoop, gates: ConnectionGates) -> LocalNode {
+        let kafka = listeners(of: .kafka)
+        return LocalNode(
+            loop: home.loop,
+            kafka: kafka.first.map {
+                KafkaListener(
+                    name: $0.name,
+                    isEncrypted: true,
+                    requiresPassword: kafka.allSatisfy(\.requiresPassword)
+                )
+            },
+            home: { home.runtime },
+            admit: gates.admitInternal
+        )
+    }
+
+    /// What the HTTP ports serve besides health checks and metrics.
+    func httpServices(
+        of runtime: NodeRuntime,
+        node: LocalNode,
+        backups: BackupJobs
+    ) -> [any HTTPService] {
+        guard adminAPI.mode != .off, !listeners(of: .http).isEmpty else { return [] }
+        let ownHosts = listeners.flatMap { [$0.address.host, $0.advertisedAddress.host] }
+        let options = AdminService.Options(
+            nodeName: name,
+            version: Version.number,
+            allowsAnonymous: adminAPI.mode == .anonymous,
+            hosts: adminAPI.hosts + ownHosts.map { $0.lowercased() }
+        )
+        let tokens = runtime.settings.tokens
+        return [
+            AdminService(node, options, audit: runtime.audit, tokens: tokens, backups: backups),
+            WebConsole(),
+        ]
+    }
+}

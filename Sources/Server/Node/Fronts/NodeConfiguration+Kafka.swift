@@ -1,0 +1,25 @@
+internal import MartletKafkaFront
+internal import MartletNodeSettings
+internal import MartletSessions
+internal import MartletTelemetry
+internal import MartletTiering
+
+extension NodeConfiguration {
+    func kafkaFront(tiering: TieringSettings) -> FrontFactory {
+        var settings = kafkaSettings
+        settings.bufferBytesMax = memory.kafkaBufferBytes
+        settings.responseBytesMax = memory.kafkaResponseBytes
+        settings.pendingBatchBytesMax = min(settings.pendingBatchBytesMax, memory.kafkaBufferBytes)
+        return KafkaFront.factory(settings: settings, tiering: tiering)
+    }
+
+    /// Does not contact the object store.
+    func tieringSettings(log: Log) throws(CLIError) -> TieringSettings {
+        var settings = TieringSettings(store: TieringStore(store: try openObjectStore()))
+        settings.isStoreShared = objectStore.isShared
+        settings.encrypts = wrappingKey != nil
+        settings.cacheBytes = recordMemoryBytes / 2
+        settings.warn = { log.tell(LogRecord(.warn, "tiered storage", [.text("problem", $0)])) }
+        return settings
+    }
+}

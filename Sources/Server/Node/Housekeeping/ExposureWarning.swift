@@ -1,0 +1,63 @@
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletNodeSettings
+internal import MartletTelemetry
+
+/// Warns about what the node leaves open, at its start and when the cluster's requirement changes.
+struct ExposureWarning {
+    private let node: NodeConfiguration
+
+    /// Whether the cluster required authentication when the node was last assessed.
+    private var assessedRequirement: Bool?
+
+    init(_ node: NodeConfiguration) { self.node = node }
+
+    mutating func tick(_ shard: Shard) -> LogRecord? {
+        guard let isRequired = shard.metadata?.tenancy.requiresAuthentication,
+            isRequired != assessedRequirement, Self.isCaughtUp(shard)
+        else { return nil }
+        assessedRequirement = isRequired
+        return record(isAuthenticationRequired: isRequired)
+    }
+
+    /// Returns nil if there is nothing to warn about, as for a single node on loopback.
+    func record(isAuthenticationRequired: Bool) -> LogRecord? {
+        if node.peer == nil, node.listeners.allSatisfy(\.address.isLoopback) { return nil }
+        let openPeerPort = node.peerTLS == nil ? node.peer : nil
+        guard !isAuthenticationRequired else {
+            guard let openPeerPort, !openPeerPort.isLoopback else { return nil }
+            return LogRecord(
+                .warn,
+                "the peer port has no TLS, so anyone who can reach it bypasses authentication",
+                [.text("open", "peer \(openPeerPort)"), .text("fix", "enable peer TLS")]
+            )
+        }
+        var open = node.listeners.compactMap(Self.exposure)
+        if let openPeerPort { open.append("peer \(openPeerPort): anyone can act as a node") }
+        if open.isEmpty { open = ["authenticated clients may do whatever no ACL covers"] }
+        let fix = "martlet cluster secure --admin NAME; see docs/operations/certificates.md"
+        return LogRecord(
+            .warn,
+            "the cluster does not require authentication",
+            [.text("open", open.joined(separator: "; ")), .text("fix", fix)]
+        )
+    }
+
+    private static func exposure(of listener: ListenerConfiguration) -> String? {
+        guard !listener.requiresPassword, listener.tls?.clientAuthority == nil else { return nil }
+        switch listener.service {
+        case .etcd:
+            return
+                "etcd \(listener.address): anyone can use the keyspaces without etcd authentication"
+        case .kafka: return "kafka \(listener.address): anyone can read, write and delete topics"
+        case .http: return nil
+        }
+    }
+
+    /// A node that replays or receives the log passes through states from before the requirement was set.
+    private static func isCaughtUp(_ shard: Shard) -> Bool {
+        guard let status = shard.status(.control), status.leader != nil else { return false }
+        return status.appliedIndex >= status.lastIndex && shard.metadata?.node(shard.node) != nil
+    }
+}

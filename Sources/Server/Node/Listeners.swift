@@ -1,0 +1,146 @@
+internal import MartletHTTPFront
+internal import MartletNodeSettings
+internal import MartletEtcdFront
+internal import MartletEtcdHTTP
+internal import MartletKafkaFront
+internal import NIOCore
+internal import NIOPosix
+internal import NIOSSL
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletSessions
+internal import MartletSessionsNIO
+internal import MartletTransport
+
+/// Opens the ports that clients connect to, and sets up each accepted connection.
+struct Listeners: Sendable {
+    private let shards: [ShardLoop]
+    private let http: HTTPFront
+    private let placements: [ListenerConfiguration.Service: ConnectionPlacement]
+    private let gates: ConnectionGates
+
+    /// The most that is read from a client at once: a typical 64 KiB produce batch with its framing.
+    private static let readBytesMax = 128 << 10
+
+    init(shards: [ShardLoop], http: HTTPFront, gates: ConnectionGates) {
+        self.gates = gates
+        self.http = http
+        self.shards = shards
+        placements = Dictionary(
+            uniqueKeysWithValues: ListenerConfiguration.Service.allCases.map {
+                ($0, ConnectionPlacement(for: $0, shardCount: shards.count))
+            }
+        )
+    }
+
+    func open(
+        _ listeners: [(configuration: ListenerConfiguration, tls: ServerTLS?)]
+    ) async throws(CLIError) -> [any Channel] {
+        var channels: [any Channel] = []
+        for (listener, tls) in listeners {
+            channels.append(try await open(listener, tls: tls))
+        }
+        return channels
+    }
+
+    private func open(
+        _ listener: ListenerConfiguration,
+        tls: ServerTLS?
+    ) async throws(CLIError) -> any Channel {
+        let home = shards[ShardID.home.number]
+        let bootstrap = ServerBootstrap.connections(on: home.loop, readBytesMax: Self.readBytesMax)
+        {
+            try place($0, on: listener, tls: tls)
+        }
+        let address = listener.address
+        do {
+            let channel = try await bootstrap.bind(host: address.host, port: address.port).get()
+            if listener.service == .kafka { channel.stopPacing(ifLoopback: channel.localAddress) }
+            return channel
+        } catch {
+            throw .cannotListen(on: address, for: listener.service.rawValue, error)
+        }
+    }
+
+    /// Accepts a connection on the home shard's loop, or moves it to the shard that it is assigned to.
+    private func place(
+        _ channel: any Channel,
+        on listener: ListenerConfiguration,
+        tls: ServerTLS?
+    ) throws {
+        let home = shards[ShardID.home.number]
+        guard let placement = placements[listener.service], !gates.clients.isFull else {
+            return try accept(channel, on: listener, tls: tls, shard: home.runtime)
+        }
+        let shard = shards[placement.assign().number]
+        if shard !== home, shard.isReady,
+            let moved = channel.move(
+                to: shard.loop,
+                readBytesMax: Self.readBytesMax,
+                { try accept($0, on: listener, tls: tls, shard: shard.runtime) }
+            )
+        {
+            moved.flatMap(\.closeFuture).whenComplete { _ in placement.release(shard.id) }
+            throw ConnectionMoved()
+        }
+        channel.closeFuture.whenComplete { _ in placement.release(shard.id) }
+        try accept(channel, on: listener, tls: tls, shard: home.runtime)
+    }
+
+    private func accept(
+        _ channel: any Channel,
+        on listener: ListenerConfiguration,
+        tls: ServerTLS?,
+        shard: ShardRuntime
+    ) throws {
+        let service = listener.service
+        let gate = gates.gate(for: service)
+        try gate.admit(channel, on: service.rawValue)
+        let session = try tls.map {
+            try gate.secure(channel, on: service.rawValue, with: $0.context)
+        }
+        let pipeline = channel.pipeline.syncOperations
+        let identifying = listener.identifiesUserByCertificate ? session : nil
+        switch service {
+        case .etcd:
+            let handler = EtcdPortHandler(shard.front(EtcdFront.self)) {
+                identifying?.peerCommonName
+            }
+            try pipeline.addHandler(handler)
+        case .kafka:
+            let kafka = KafkaListener(
+                name: listener.name,
+                isEncrypted: tls != nil,
+                requiresPassword: listener.requiresPassword
+            )
+            let session = KafkaSession(shard.front(KafkaFront.self), listener: kafka)
+            if let identifying, listener.tls?.clientAuthority != nil {
+                session.identifyByCertificate { [weak identifying] in identifying?.peerCommonName }
+            }
+            try pipeline.addHandler(SessionHandler(session))
+        case .http:
+            var client = HTTPConnection(
+                host: channel.remoteAddress?.ipAddress ?? "",
+                isLoopback: channel.remoteAddress?.isLoopback == true,
+                isEncrypted: tls != nil
+            )
+            if identifying != nil, listener.tls?.clientAuthority != nil {
+                client.certificateName = { [weak channel] in
+                    guard let channel else { return nil }
+                    return try? await channel.eventLoop.submit {
+                        try channel.pipeline.syncOperations.handler(type: NIOSSLServerHandler.self)
+                            .peerCommonName
+                    }.get()
+                }
+            }
+            try http.accept(channel, from: client)
+        }
+    }
+}
+
+extension NIOSSLServerHandler {
+    /// The common name of the client's verified certificate, once the handshake has completed.
+    fileprivate var peerCommonName: String? {
+        peerCertificate?.subjectName.first { $0.type == .commonName }?.value
+    }
+}

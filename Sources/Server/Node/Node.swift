@@ -1,0 +1,179 @@
+internal import MartletBackupService
+internal import MartletDiagnostics
+internal import MartletEnvironment
+internal import MartletGroups
+internal import NIOCore
+public import MartletNodeSettings
+internal import MartletOIDC
+internal import MartletModel
+internal import MartletSystemEnvironment
+public import MartletTelemetry
+internal import MartletTransport
+
+/// Why a node stops by itself.
+public enum NodeEnding: Sendable, Equatable {
+    /// A write or sync failed, so its storage cannot be trusted.
+    case storageFailed(String)
+
+    /// Its disk was wiped or rolled back to an older copy.
+    case diskRefused(String)
+
+    /// A newer version has written data that this one does not understand.
+    case outdated
+
+    /// It was removed from the cluster.
+    case removed
+}
+
+/// A running node: its data directory, its shards and its listeners.
+///
+/// It changes nothing that belongs to the whole process, such as signal handlers, resource limits or logging.
+public final class Node: Sendable {
+    public let configuration: NodeConfiguration
+    public let log: Log
+    private let certificates: CertificateStore
+    private let directory: DataDirectory
+    private let host: ShardHost
+    private let listeners: [any Channel]
+
+    /// Checks the TLS files, joins a cluster if needed, recovers from disk and starts to listen.
+    ///
+    /// `nodeCount` is the number of nodes that share this process.
+    public static func start(
+        _ given: NodeConfiguration,
+        nodeCount: Int,
+        onEnd: @escaping @Sendable (NodeEnding) -> Void
+    ) async throws(CLIError) -> Node {
+        let timeline = EventTimeline()
+        let log = given.log.open(node: given.name).recording(in: timeline)
+        for warning in given.warnings {
+            log.tell(LogRecord(.warn, warning.message, [.text("setting", warning.setting)]))
+        }
+        let certificates = try CertificateStore(given, log: log)
+        let tokens = try await given.startTokenVerifier(log: log)
+        // Before joining, so that a key that cannot be used changes nothing in the cluster either.
+        let keys = try await UnlockedKeys.forNode(given)
+        let given = try await given.admitted(tls: certificates.peer)
+        try given.checkMemberID(in: certificates.peer)
+        try certificates.use(given.listeners)
+        let directory = try DataDirectory.open(
+            for: given,
+            shards: given.shardRequest(nodeCount: nodeCount),
+            keys: keys?.directoryKeys
+        )
+        if let keys { log.tell(keys.logRecord) }
+        let cipher = keys?.cipher
+        let configuration = try await ForcedStart(
+            configuration: given.completed(origin: directory.origin, joiners: directory.others),
+            directory: directory,
+            cipher: cipher,
+            tls: certificates.peer,
+            log: log
+        ).run()
+        let recovered = try await NodeStorage.recover(
+            for: configuration,
+            in: directory,
+            cipher: cipher,
+            log: log
+        )
+        do {
+            let node = try await Node(
+                configuration,
+                certificates,
+                tokens,
+                directory,
+                recovered,
+                log,
+                timeline,
+                onEnd
+            )
+            beginLogging(to: log, configuration, storage: recovered)
+            return node
+        } catch {
+            throw error as? CLIError
+                ?? CLIError(
+                    failure: "node \(given.name) cannot start",
+                    cause: "\(error)",
+                    fix: "see 'martlet start --help'"
+                )
+        }
+    }
+
+    private init(
+        _ configuration: NodeConfiguration,
+        _ certificates: CertificateStore,
+        _ tokens: OIDCVerifier?,
+        _ directory: DataDirectory,
+        _ recovered: NodeStorage,
+        _ log: Log,
+        _ timeline: EventTimeline,
+        _ onEnd: @escaping @Sendable (NodeEnding) -> Void
+    ) async throws {
+        let host = ShardHost(
+            configuration,
+            log: log,
+            timeline: timeline,
+            recovered: recovered,
+            certificates: certificates,
+            tokens: tokens,
+            tiering: try configuration.tieringSettings(log: log),
+            backupOptions: try configuration.backupOptions()
+        )
+        for shard in recovered.map.shards {
+            let onEnd = directory.noting(onEnd)
+            try await host.start(shard, from: recovered, in: directory, log: log, onEnd: onEnd)
+        }
+        listeners = try await Listeners(shards: host.shards, http: host.http, gates: host.gates)
+            .open(
+                certificates.listeners
+            )
+        if let peer = configuration.peer { try await host.transport?.listen(on: peer) }
+        if let schedule = configuration.backupSchedule {
+            let interval = Duration.nanoseconds(schedule.intervalNanoseconds)
+            await host.backups.schedule(every: interval, keeping: schedule.keptCount)
+        }
+        self.configuration = configuration
+        self.certificates = certificates
+        self.log = log
+        self.directory = directory
+        self.host = host
+    }
+
+    private static func beginLogging(
+        to log: Log,
+        _ configuration: NodeConfiguration,
+        storage: NodeStorage
+    ) {
+        log.tell(configuration.started(shardCount: storage.map.count))
+        log.tell(configuration.memory.logRecord)
+        for damage in storage.shards.flatMap(\.damages) {
+            log.tell(LogRecord(.error, "found corrupt data on disk", [.text("what", "\(damage)")]))
+        }
+    }
+
+    /// Reads the TLS files again, whether or not they seem to have changed.
+    public func reloadCertificates() { certificates.reload() }
+
+    /// Stops accepting connections, transfers leadership, finishes requests, syncs and closes.
+    public func stop(handsOver: Bool) async {
+        for listener in listeners {
+            // It may be closed already.
+            _ = try? await listener.close()
+        }
+        await host.stop(transfersLeadership: handsOver)
+        log.tell(LogRecord(.info, "stopped"))
+    }
+}
+
+extension DataDirectory {
+    /// Wraps `onEnd` so that a rejection of the disk is recorded first.
+    fileprivate func noting(
+        _ onEnd: @escaping @Sendable (NodeEnding) -> Void
+    ) -> @Sendable (NodeEnding) -> Void {
+        { ending in
+            // If this write fails, the next start asks the peers again.
+            if case .diskRefused(let reason) = ending { try? self.refuse(reason) }
+            onEnd(ending)
+        }
+    }
+}

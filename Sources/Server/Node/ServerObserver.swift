@@ -1,0 +1,122 @@
+internal import MartletGroups
+internal import MartletHTTPFront
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletNodeSettings
+internal import MartletPeerWire
+internal import MartletSystemEnvironment
+internal import MartletTelemetry
+internal import MartletTransport
+
+/// Logs a shard's events, stops the node on the fatal ones, and adds the process's metrics.
+final class ServerObserver: ShardObserver {
+    /// The node-wide housekeeping, which runs on the home shard's ticks.
+    struct Housekeeping {
+        let peers: PeerDirectory
+        let transport: PeerTransport?
+        let http: HTTPFront
+        let certificates: CertificateStore
+        var trimmer: HeapTrimmer
+        var memory: MemoryMonitor
+        var exposure: ExposureWarning
+    }
+
+    private let shardLabel: String
+    private let dataDirectory: String
+    private let log: Log
+    private let loop: LoopWatch
+    private var housekeeping: Housekeeping?
+    private let onEnd: @Sendable (NodeEnding) -> Void
+
+    /// `onEnd` is called when the node must stop.
+    init(
+        of shard: ShardID,
+        dataDirectory: String,
+        log: Log,
+        loop: LoopWatch,
+        housekeeping: Housekeeping?,
+        onEnd: @escaping @Sendable (NodeEnding) -> Void
+    ) {
+        shardLabel = Exposition.labels([("shard", "\(shard)")])
+        self.dataDirectory = dataDirectory
+        self.log = log
+        self.loop = loop
+        self.housekeeping = housekeeping
+        self.onEnd = onEnd
+    }
+
+    func didTick(_ shard: Shard) {
+        housekeeping?.peers.passTick(of: shard)
+        // Trimming blocks the loop, which would otherwise wait for the allocator's lock anyway.
+        housekeeping?.trimmer.passTick(
+            recordBytes: shard.recordBytes,
+            residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
+            trim: Heap.trim
+        )
+        let warnings = housekeeping?.memory.tick(
+            replicas: { shard.assignedReplicaCount },
+            residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) }
+        )
+        for warning in warnings ?? [] { log.tell(warning) }
+        if let warning = housekeeping?.exposure.tick(shard) { log.tell(warning) }
+    }
+
+    func report(_ event: RuntimeEvent) {
+        switch event {
+        case .shard(let fact):
+            log.tell(fact.record)
+            if case .storageFailed(let reason) = fact { onEnd(.storageFailed(reason)) }
+            if case .diskRefused(let reason) = fact { onEnd(.diskRefused(reason)) }
+            if case .outdated = fact { onEnd(.outdated) }
+        case .peer(let fact):
+            if let record = fact.record { log.tell(record) }
+            if case .removed = fact { onEnd(.removed) }
+        case .diskPressureChanged(let pressure, let availableBytes):
+            logChange(to: pressure, availableBytes: availableBytes)
+        case .outdated:
+            log.tell(LogRecord(.error, "stopping because the cluster requires a newer version"))
+            onEnd(.outdated)
+        case .nodeDead(let name):
+            let message = "node is dead, rebuilding its replicas where possible"
+            log.tell(LogRecord(.warn, message, [.text("peer", name)]))
+        case .movesStarted(let count, let reason):
+            let fields: [LogRecord.Field] = [
+                .number("moves", UInt64(count)), .text("reason", reason),
+            ]
+            log.tell(LogRecord(.info, "starting replica moves", fields))
+        case .kafkaListenerMissing:
+            let message = "the cluster has topics, but this node has no Kafka listener: add --kafka"
+            log.tell(LogRecord(.error, message))
+        }
+    }
+
+    func writeMetrics(of shard: Shard, into page: inout Exposition) {
+        page.write(.loopHolds, loop.histogram)
+        page.write(.shardCPU) { $0.add(shardLabel, real: SystemClock.threadCPUSeconds) }
+        guard let housekeeping else { return }
+        page.write(.build, labelled: Version.number)
+        page.writeDroppedFrames(to: shard.peers) {
+            housekeeping.transport?.droppedFrameCount(for: $0) ?? 0
+        }
+        housekeeping.memory.writeMetrics(of: shard, into: &page)
+        housekeeping.certificates.writeMetrics(into: &page)
+        page.writeProcess()
+        // The etcd front has written its own connections to this metric, and merging adds to them.
+        var http = Exposition()
+        http.write(.connections, UInt64(housekeeping.http.connectionCount))
+        page.merge(http)
+    }
+
+    private func logChange(to pressure: DiskPressure, availableBytes: UInt64) {
+        let (level, message): (LogLevel, String) =
+            switch pressure {
+            case .normal: (.info, "disk space recovered, accepting records")
+            case .low: (.warn, "disk space is low, rejecting producers")
+            case .exhausted: (.error, "disk reserve is exhausted, not replicating records")
+            }
+        let fields: [LogRecord.Field] = [
+            .text("path", dataDirectory), .number("free_bytes", availableBytes),
+        ]
+        log.tell(LogRecord(level, message, fields))
+    }
+}

@@ -1,0 +1,193 @@
+internal import MartletBackupService
+internal import MartletDiagnostics
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletHTTPFront
+internal import MartletKafkaFront
+internal import MartletModel
+internal import MartletNodeClient
+internal import MartletNodeRuntime
+internal import MartletNodeSettings
+internal import MartletOIDC
+internal import MartletOTLP
+internal import MartletSessions
+internal import MartletSystemEnvironment
+internal import MartletTelemetry
+internal import MartletTiering
+internal import MartletTransport
+internal import NIOCore
+internal import NIOPosix
+
+/// The threads of a node, and the runtime that runs on them.
+///
+/// Each shard has an event loop and two storage threads. The worker pools and the peer transport are shared.
+final class ShardHost: Sendable {
+    let runtime: NodeRuntime
+    let group: MultiThreadedEventLoopGroup
+
+    /// Indexed by shard.
+    let shards: [ShardLoop]
+    let transport: PeerTransport?
+    let http: HTTPFront
+    let gates: ConnectionGates
+    let backups: BackupJobs
+    private let configuration: NodeConfiguration
+    private let certificates: CertificateStore
+    private let storage: [StorageThreads]
+    private let watermarks: JournalWatermarks?
+    private let exporter: OTLPExporter?
+    private let watch = LoopWatch()
+    private let workers = WorkerPool(name: "work")
+    private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
+    private let reportWorkers = WorkerPool(name: "report", isBackground: false)
+
+    init(
+        _ configuration: NodeConfiguration,
+        log: Log,
+        timeline: EventTimeline,
+        recovered: NodeStorage,
+        certificates: CertificateStore,
+        tokens: OIDCVerifier?,
+        tiering: TieringSettings,
+        backupOptions: BackupJobs.Options
+    ) {
+        self.configuration = configuration
+        self.certificates = certificates
+        storage = recovered.shards.map(\.storage)
+        watermarks = recovered.watermarks
+        group = MultiThreadedEventLoopGroup(numberOfThreads: storage.count, metricsDelegate: watch)
+        let shards = group.makeIterator().enumerated().map { ShardLoop(ShardID($0), on: $1) }
+        self.shards = shards
+        var settings = configuration.runtimeSettings
+        settings.tokens = tokens
+        let tracing = configuration.startTracing(log: log)
+        exporter = tracing?.exporter
+        settings.tracing = tracing?.shared
+        settings.slowRequests = SlowRequestLog(
+            thresholdNanoseconds: configuration.slowRequestNanoseconds,
+            log: log
+        )
+        let backupMetrics = BackupMetrics()
+        let diagnostics = configuration.diagnostics(
+            timeline: timeline,
+            certificates: certificates,
+            storage: recovered,
+            workers: reportWorkers
+        )
+        runtime = NodeRuntime(
+            settings,
+            shardCount: shards.count,
+            fronts: configuration.fronts(with: diagnostics, tiering: tiering) + [
+                backupMetrics.front
+            ]
+        ) { shards[$0.number].wake() }
+        let home = shards[ShardID.home.number]
+        gates = ConnectionGates(shardCount: shards.count, log: log)
+        let node = configuration.localNode(home: home, gates: gates)
+        backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
+        http = HTTPFront(
+            probes: HomeShardProbes(runtime: runtime),
+            services: configuration.httpServices(of: runtime, node: node, backups: backups),
+            logger: log.logger
+        )
+        // Every received frame goes to the home shard, so a connection on another loop costs wake-ups.
+        // That pays off if it takes encryption or bulk traffic away from the home shard.
+        let spreadsPeers =
+            certificates.peer != nil || shards.count >= ShardMap.shardsForDedicatedHome
+        transport = PeerTransport.make(
+            for: configuration,
+            tls: certificates.peer,
+            on: spreadsPeers ? group : home.loop,
+            runtime: runtime,
+            home: home
+        )
+    }
+
+    /// Starts a shard from its recovered state; `onEnd` is called if the shard stops the node.
+    func start(
+        _ id: ShardID,
+        from recovered: NodeStorage,
+        in directory: DataDirectory,
+        log: Log,
+        onEnd: @escaping @Sendable (NodeEnding) -> Void
+    ) async throws {
+        try await shards[id.number].start { [self] scheduler in
+            Scheduler.hasten()
+            let path = configuration.dataDirectory
+            let environment = ShardEnvironment(
+                scheduler: scheduler,
+                storage: ThreadedStorage(
+                    storage[id.number],
+                    records: RecordWorkers(
+                        root: path,
+                        shard: id,
+                        cipher: storage[id.number].cipher,
+                        workers: workers
+                    ),
+                    in: path,
+                    mailbox: runtime.mailbox(of: id)
+                ),
+                network: transport,
+                clock: SystemClock(),
+                wallClock: SystemWallClock(),
+                random: SystemRandomSource(),
+                workers: workers,
+                codecWorkers: codecWorkers,
+                observer: ServerObserver(
+                    of: id,
+                    dataDirectory: path,
+                    log: log,
+                    loop: watch,
+                    housekeeping: id == .home ? housekeeping(in: directory) : nil,
+                    onEnd: onEnd
+                )
+            )
+            let shard = recovered.shards[id.number].shard(
+                of: configuration,
+                map: recovered.map,
+                resources: recovered.resources
+            )
+            let started = ShardRuntime(shard, of: runtime, environment: environment)
+            started.front(TunnelFront.self).kafka = started.front(KafkaFront.self)
+            return started
+        }
+    }
+
+    /// Transfers leadership if asked to, answers pending requests, syncs, and stops every thread.
+    func stop(transfersLeadership: Bool) async {
+        await backups.stop()
+        await withCheckedContinuation { continuation in
+            runtime.beginShutdown(transfersLeadership: transfersLeadership) {
+                continuation.resume()
+            }
+        }
+        await http.shutdown()
+        for shard in shards { await shard.stopTicking() }
+        if let transport { _ = try? await transport.stop().get() }
+        runtime.close()
+        for threads in storage { threads.stop() }
+        watermarks?.sync()
+        workers.stop()
+        codecWorkers.stop()
+        reportWorkers.stop()
+        _ = try? await group.shutdownGracefully()
+        await exporter?.stop()
+    }
+
+    private func housekeeping(in directory: DataDirectory) -> ServerObserver.Housekeeping {
+        let peers = PeerDirectory(configuration, transport) { [workers] joiners in
+            // A failed write is retried when the peers change. Until then, a node with a damaged disk
+            // may not find peers to repair from.
+            _ = workers.submit(.fresh) { try? directory.note(others: joiners) }
+        }
+        return ServerObserver.Housekeeping(
+            peers: peers,
+            transport: transport,
+            http: http,
+            certificates: certificates,
+            trimmer: HeapTrimmer(recordMemoryBytes: configuration.recordMemoryBytes),
+            memory: MemoryMonitor(configuration.memory),
+            exposure: ExposureWarning(configuration)
+        )
+    }
+}

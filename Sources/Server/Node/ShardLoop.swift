@@ -1,0 +1,75 @@
+internal import MartletGroups
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import NIOCore
+internal import Synchronization
+
+/// Runs one shard's runtime on an event loop.
+final class ShardLoop: Sendable {
+    /// Turns requests for a turn into tasks of the event loop.
+    private final class Scheduler: ShardScheduler {
+        /// Long enough that the task is not ready yet when the loop looks for further ones.
+        private static let pause = TimeAmount.microseconds(10)
+
+        private let shard: ShardLoop
+
+        init(_ shard: ShardLoop) { self.shard = shard }
+
+        func scheduleTurn(afterIO: Bool) {
+            let state = shard.state
+            guard afterIO else { return shard.loop.execute { state.value?.runtime.runTurn() } }
+            shard.loop.scheduleTask(in: Self.pause) { state.value?.runtime.runTurn() }
+        }
+    }
+
+    private struct Running {
+        let runtime: ShardRuntime
+        let ticker: RepeatedTask
+    }
+
+    let id: ShardID
+    let loop: any EventLoop
+
+    /// Nil until the shard has started.
+    private let state: NIOLoopBoundBox<Running?>
+    private let hasMetadata = Atomic(false)
+
+    init(_ id: ShardID, on loop: any EventLoop) {
+        self.id = id
+        self.loop = loop
+        state = NIOLoopBoundBox.makeEmptyBox(valueType: Running.self, eventLoop: loop)
+    }
+
+    /// The runtime of a started shard; it may be used only on the loop.
+    var runtime: ShardRuntime {
+        guard let running = state.value else { preconditionFailure("shard \(id) has not started") }
+        return running.runtime
+    }
+
+    /// Whether the shard can serve connections; it may be read on any thread.
+    var isReady: Bool { hasMetadata.load(ordering: .relaxed) }
+
+    /// Creates the runtime on the loop and starts its ticks.
+    func start(_ make: @escaping @Sendable (any ShardScheduler) -> ShardRuntime) async throws {
+        try await loop.submit { [self] in
+            let runtime = make(Scheduler(self))
+            let ticker = loop.scheduleRepeatedTask(
+                initialDelay: .zero,
+                delay: .nanoseconds(Int64(runtime.shard.tickNanoseconds))
+            ) { [self] _ in
+                state.value?.runtime.tick()
+                hasMetadata.store(state.value?.runtime.shard.isReady == true, ordering: .relaxed)
+            }
+            state.value = Running(runtime: runtime, ticker: ticker)
+            // Messages that arrived before the start have had their wake-up.
+            wake()
+        }.get()
+    }
+
+    /// Makes the loop drain the shard's mailbox; it may be called on any thread.
+    func wake() { loop.execute { [state] in state.value?.runtime.drainMailbox() } }
+
+    func stopTicking() async {
+        _ = try? await loop.submit { [state] in state.value?.ticker.cancel() }.get()
+    }
+}

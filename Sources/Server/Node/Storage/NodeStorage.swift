@@ -1,0 +1,121 @@
+internal import MartletEncryption
+internal import MartletGroups
+internal import MartletModel
+internal import MartletNodeSettings
+internal import MartletSystemEnvironment
+internal import MartletTelemetry
+
+/// The recovered storage of all of a node's shards.
+struct NodeStorage: Sendable {
+    let map: ShardMap
+
+    /// Indexed by shard.
+    let shards: [RecoveredStorage]
+    let resources: NodeResources
+
+    /// Nil for a single shard, which has no other journal to disagree with.
+    let watermarks: JournalWatermarks?
+
+    /// Recovers the shards in parallel, and adds new ones if the configuration asks for more.
+    static func recover(
+        for configuration: NodeConfiguration,
+        in directory: DataDirectory,
+        cipher: DataCipher?,
+        log: Log
+    ) async throws(CLIError) -> NodeStorage {
+        let recorded = ShardMap(directory.shards)
+        let count = max(recorded.count, configuration.shardCount ?? 1)
+        let plan = RecoveryPlan(
+            configuration: configuration,
+            directory: directory,
+            cipher: cipher,
+            map: recorded,
+            shardCount: count,
+            layout: DiskLayout(configuration, shardCount: count),
+            watermarks: count > 1 ? try openWatermarks(in: directory, log: log) : nil
+        )
+        var shards = try await recover(0..<recorded.count, by: plan)
+        if count > recorded.count {
+            try grow(directory, to: count, from: shards)
+            let fields: [LogRecord.Field] = [
+                .number("from", UInt64(recorded.count)), .number("to", UInt64(count)),
+            ]
+            log.tell(LogRecord(.info, "added shards", fields))
+            shards += try await recover(recorded.count..<count, by: plan)
+        }
+        return NodeStorage(
+            map: ShardMap(directory.shards),
+            shards: shards,
+            resources: NodeResources(shardCount: count, diskReserveBytes: plan.layout.reserveBytes),
+            watermarks: plan.watermarks
+        )
+    }
+
+    /// If several shards fail, the error is that of the lowest.
+    private static func recover(
+        _ numbers: Range<Int>,
+        by plan: RecoveryPlan
+    ) async throws(CLIError) -> [RecoveredStorage] {
+        let tasks = numbers.map { number in
+            Task { () -> Result<RecoveredStorage, CLIError> in
+                do throws(CLIError) {
+                    return .success(try await RecoveredStorage.recover(ShardID(number), by: plan))
+                } catch {
+                    return .failure(error)
+                }
+            }
+        }
+        var results: [Result<RecoveredStorage, CLIError>] = []
+        for task in tasks { results.append(await task.value) }
+        return try results.map { (result) throws(CLIError) in try result.get() }
+    }
+
+    private static func openWatermarks(
+        in directory: DataDirectory,
+        log: Log
+    ) throws(CLIError) -> JournalWatermarks {
+        do throws(DataDirectoryError) {
+            let watermarks = try JournalWatermarks(in: directory)
+            if watermarks.wasReset, directory.boots > 1, directory.shards.shardCount > 1 {
+                let message =
+                    "the watermarks file is missing or invalid, so the journals are not checked"
+                log.tell(LogRecord(.warn, message, [.text("path", directory.path)]))
+            }
+            return watermarks
+        } catch {
+            throw error.complaint
+        }
+    }
+
+    private static func grow(
+        _ directory: DataDirectory,
+        to count: Int,
+        from shards: [RecoveredStorage]
+    ) throws(CLIError) {
+        // A group that the damage has hidden would start empty on another shard, and could vote.
+        guard !shards.contains(where: \.isDamaged) else {
+            throw CLIError(
+                failure: "cannot add shards to \(directory.path)",
+                cause: "it has damaged data, so not all of its groups are known",
+                fix: "start with --shards \(shards.count) until the node is repaired "
+                    + "and a start no longer reports corrupt data, or replace the node; "
+                    + "see docs/operations/shards.md"
+            )
+        }
+        do throws(DataDirectoryError) {
+            try directory.grow(to: count, after: shards.map(\.lastGroup).reduce(.lastReserved, max))
+        } catch {
+            throw error.complaint
+        }
+    }
+}
+
+extension ShardMap {
+    fileprivate init(_ layout: ShardLayout) {
+        let ranges = layout.ranges.map {
+            ShardMap.Range(firstGroup: $0.firstGroup, shardCount: $0.shardCount)
+        }
+        guard let map = ShardMap(ranges: ranges) else { preconditionFailure("invalid \(layout)") }
+        self = map
+    }
+}

@@ -1,0 +1,213 @@
+internal import MartletNodeSettings
+internal import MartletController
+internal import MartletEncryption
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletJournal
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletSegments
+internal import MartletSystemEnvironment
+internal import MartletTelemetry
+
+/// What a shard finds on disk, and the threads that go on writing there.
+struct RecoveredStorage: Sendable {
+    let id: ShardID
+    let storage: StorageThreads
+    let replicas: [RecoveredReplica]
+    let held: HeldReplicas
+    let boots: UInt64
+    let life: NodeLife
+    let layout: DiskLayout
+
+    /// What was found damaged, repaired since or not.
+    let damages: [StorageError]
+
+    /// Whether any group has lost data, now or in an earlier run, that is not repaired yet.
+    let isDamaged: Bool
+
+    /// The highest group that the shard stores, or that its snapshot of the metadata has assigned.
+    let lastGroup: GroupID
+
+    func shard(
+        of configuration: NodeConfiguration,
+        map: ShardMap,
+        resources: NodeResources
+    ) -> Shard {
+        var settings = ShardSettings()
+        settings.quotaBytes = configuration.quotaBytes
+        settings.historyRetention = configuration.historyRetention
+        settings.recordMemoryBytes = configuration.recordMemoryBytes
+        settings.snapshotBytes = configuration.memory.logBytes
+        settings.diskReserveBytes = layout.reserveBytes
+        settings.apply(configuration.raftTiming)
+        if id == .home { Self.reportRounding(of: configuration) }
+        return Shard(
+            node: configuration.id,
+            peers: configuration.firstPeers.map(\.node),
+            boots: boots,
+            settings: settings,
+            recovered: replicas,
+            held: held,
+            life: life,
+            seed: SystemRandomSource().next(),
+            id: id,
+            map: map,
+            resources: resources
+        )
+    }
+
+    private static func reportRounding(of configuration: NodeConfiguration) {
+        let timing = configuration.raftTiming
+        let (heartbeat, election) = (timing.heartbeatMilliseconds, timing.electionMilliseconds)
+        guard
+            (configuration.heartbeatMilliseconds ?? heartbeat) != heartbeat
+                || (configuration.electionMilliseconds ?? election) != election
+        else { return }
+        let record = LogRecord(
+            .warn,
+            "rounded the heartbeat interval or election timeout to the timer resolution",
+            [.number("heartbeat_ms", UInt64(heartbeat)), .number("election_ms", UInt64(election))]
+        )
+        configuration.log.open(node: configuration.name).tell(record)
+    }
+
+    /// Opens a shard's journal and snapshots on the threads that will own them.
+    static func recover(
+        _ id: ShardID,
+        by plan: RecoveryPlan
+    ) async throws(CLIError) -> RecoveredStorage {
+        do {
+            return try await open(id, by: plan)
+        } catch {
+            throw error as? CLIError
+                ?? CLIError(
+                    failure: "cannot recover from \(plan.directory.path)",
+                    cause: "\(error)",
+                    fix: "do not change the directory; see docs/operations/damaged-data.md"
+                )
+        }
+    }
+
+    private static func open(_ id: ShardID, by plan: RecoveryPlan) async throws -> RecoveredStorage
+    {
+        let journal = IOThread<JournalThread<SystemDisk>?>(name: "journal-\(id)", isQuick: true) {
+            nil
+        }
+        let snapshots = IOThread<SnapshotThread<GroupsDisk>?>(name: "snapshots-\(id)") { nil }
+        let seeds = id == .home ? seeds(of: plan.configuration) : []
+        // In parallel, because one waits for the disk while the other decodes.
+        async let scanning = journal.open { try scanJournal(of: id, by: plan, into: &$0) }
+        async let loading = snapshots.open { try loadSnapshots(of: id, seeds, by: plan, into: &$0) }
+        let (index, journalDamages, batch) = try await scanning
+        let (loaded, folders) = try await loading
+        let (groups, found) = try await snapshots.open { thread in
+            var found = loaded
+            let groups = try thread?.replay(
+                index,
+                over: &found,
+                recordBytes: plan.configuration.recordMemoryBytes / plan.shardCount,
+                hasPeers: plan.hasPeers
+            )
+            return (groups ?? [], found)
+        }
+        let disk = DiskCondition(hasPeers: plan.hasPeers, isJournalDamaged: !journalDamages.isEmpty)
+        let replicas = try Recovery.replicas(
+            of: seeds,
+            journal: groups,
+            snapshots: found.loaded,
+            on: disk
+        )
+        var known = folders + groups.map(\.group)
+        for case .control(let image) in replicas.map(\.source) { known.append(image.lastGroup) }
+        let damages = journalDamages + found.damages
+        return RecoveredStorage(
+            id: id,
+            storage: StorageThreads(journal: journal, snapshots: snapshots, of: id, plan: plan),
+            replicas: replicas,
+            held: HeldReplicas(besides: seeds, journal: groups, snapshots: found, on: disk),
+            boots: plan.directory.boots,
+            life: NodeLife(incarnation: plan.directory.incarnation, batch: batch),
+            layout: plan.layout,
+            damages: damages,
+            isDamaged: !damages.isEmpty || groups.contains(where: \.isDamaged)
+                || replicas.contains(where: \.isDamaged),
+            lastGroup: known.max() ?? .lastReserved
+        )
+    }
+
+    /// Checks the journal against the other shards' before anything is replayed from it.
+    private static func scanJournal(
+        of id: ShardID,
+        by plan: RecoveryPlan,
+        into thread: inout JournalThread<SystemDisk>?
+    ) throws -> (index: JournalIndex, damages: [StorageError], durableBatch: UInt64) {
+        let (journal, index) = try Journal.scan(
+            on: SystemDisk(root: plan.directory.path),
+            in: id.journalFolder,
+            settings: journalSettings(plan)
+        )
+        try plan.checkJournal(
+            of: id,
+            durableBatch: journal.durableBatchNumber,
+            groups: index.groups.map(\.group),
+            isDamaged: !journal.damages.isEmpty
+        )
+        thread = JournalThread(journal)
+        return (index, journal.damages, journal.durableBatchNumber)
+    }
+
+    /// Also returns the groups that have a folder.
+    private static func loadSnapshots(
+        of id: ShardID,
+        _ seeds: [GroupSeed],
+        by plan: RecoveryPlan,
+        into thread: inout SnapshotThread<GroupsDisk>?
+    ) throws -> (LoadedSnapshots, [GroupID]) {
+        let disk = SystemDisk(root: plan.directory.path, floor: plan.layout.segmentFloor)
+        let store = try SnapshotStore(
+            on: id.groupsDisk(on: disk, cipher: plan.cipher),
+            in: id.groupsFolder,
+            settings: JournalSettings()
+        )
+        let folders = try store.groups()
+        try plan.checkOwner(of: folders, in: id.groupsFolder, is: id)
+        var segments = SegmentSettings()
+        segments.filesOpenMax = Descriptors.budget.withShards(plan.shardCount).openSegments
+        thread = SnapshotThread(store, segments: segments)
+        return (try Recovery.snapshots(of: seeds, in: store, hasPeers: plan.hasPeers), folders)
+    }
+
+    private static func journalSettings(_ plan: RecoveryPlan) -> JournalSettings {
+        var settings = JournalSettings()
+        // What no client can guess, no client can forge a batch of within a value.
+        settings.salt = SystemRandomSource().next()
+        settings.fileBytes = plan.layout.journalFileBytes
+        settings.isRepairable = plan.hasPeers
+        settings.cipher = plan.cipher
+        return settings
+    }
+
+    /// The groups of a new cluster: its metadata, and one keyspace.
+    private static func seeds(of configuration: NodeConfiguration) -> [GroupSeed] {
+        let voters = configuration.members.map { ReplicaID($0.id.number) }
+        // Who joins a running cluster is told by its leaders who belongs to the groups.
+        let group =
+            configuration.admission == nil ? GroupConfiguration(voters: voters) : .unknown
+        return GroupSeed.ofNewCluster(group)
+    }
+}
+
+extension IOThread {
+    /// Runs `body` on the thread, and hands over what it returns or throws.
+    func open<Value: Sendable>(
+        _ body: @escaping @Sendable (inout State) throws -> Value
+    ) async throws -> Value {
+        try await withCheckedThrowingContinuation { continuation in
+            submit { state in
+                continuation.resume(with: Result { try body(&state) })
+            }
+        }
+    }
+}

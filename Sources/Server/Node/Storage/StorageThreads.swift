@@ -1,0 +1,139 @@
+internal import MartletDiagnostics
+internal import MartletEncryption
+internal import MartletGroups
+internal import MartletJournal
+internal import MartletModel
+internal import MartletNodeRuntime
+internal import MartletSystemEnvironment
+internal import MartletTelemetry
+
+/// A shard's two storage threads: one syncs the journal, one reads and writes snapshots.
+struct StorageThreads: Sendable {
+    /// Nil until it is recovered; nothing is submitted before.
+    private let journal: IOThread<JournalThread<SystemDisk>?>
+    private let snapshots: IOThread<SnapshotThread<GroupsDisk>?>
+    private let shard: ShardID
+    private let concurrentSaves: Int
+    private let watermarks: JournalWatermarks?
+
+    /// Nil if the shard's files are not encrypted.
+    let cipher: DataCipher?
+    let syncs = SyncLatencyTracker()
+
+    init(
+        journal: IOThread<JournalThread<SystemDisk>?>,
+        snapshots: IOThread<SnapshotThread<GroupsDisk>?>,
+        of shard: ShardID,
+        plan: RecoveryPlan
+    ) {
+        self.shard = shard
+        concurrentSaves = Descriptors.budget.withShards(plan.shardCount).concurrentSaves
+        watermarks = plan.watermarks
+        cipher = plan.cipher
+        self.journal = journal
+        self.snapshots = snapshots
+    }
+
+    private static let bytesWrittenInHaste: UInt64 = 256 << 10
+
+    func carryOut(_ jobs: [JournalJob], for mailbox: ShardMailbox) {
+        journal.submit { thread in
+            guard let thread else { return }
+            let start = thread.writtenByteCount
+            for job in jobs {
+                guard let completion = run(job, on: thread, for: mailbox) else { continue }
+                mailbox.post(.storage(completion))
+            }
+            watermarks?.record(thread.durableBatchNumber, of: shard, at: SystemClock().now)
+            // Nobody waits now: the file that the journal will roll to can be made ready. Behind much that
+            // was written more is to come, and gains little by it.
+            guard thread.writtenByteCount - start < Self.bytesWrittenInHaste else { return }
+            if let completion = thread.rest() { mailbox.post(.storage(completion)) }
+        }
+    }
+
+    func carryOut(_ jobs: [SnapshotJob], for mailbox: ShardMailbox) {
+        for part in SnapshotJob.parted(jobs).flatMap(split) {
+            snapshots.submit { thread in
+                guard let thread else { return }
+                let start = SystemClock().now
+                let completions = thread.run(part)
+                let spent = SystemClock().now.number - start.number
+                for completion in completions {
+                    if case .snapshotSaved = completion {
+                        mailbox.post(.snapshotTiming(nanoseconds: spent))
+                    }
+                    mailbox.post(.storage(completion))
+                }
+            }
+        }
+    }
+
+    /// Splits jobs that run together, and keep their files open meanwhile, to fit the descriptor budget.
+    private func split(_ jobs: [SnapshotJob]) -> [[SnapshotJob]] {
+        stride(from: 0, to: jobs.count, by: concurrentSaves).map {
+            Array(jobs[$0...].prefix(concurrentSaves))
+        }
+    }
+
+    /// Runs the job; what an append took is told before its completion.
+    private func run(
+        _ job: JournalJob,
+        on thread: JournalThread<SystemDisk>,
+        for mailbox: ShardMailbox
+    ) -> StorageCompletion? {
+        guard case .append(let batch) = job, !batch.isEmpty else { return thread.run(job) }
+        let clock = SystemClock()
+        let start = clock.now
+        syncs.beginWrite(at: start)
+        if let failure = thread.begin(job) {
+            syncs.endWrite(syncNanoseconds: nil, at: start)
+            return failure
+        }
+        let written = clock.now
+        let completion = thread.finish(job)
+        let synced = clock.now
+        syncs.endWrite(syncNanoseconds: synced.number - written.number, at: synced)
+        mailbox.post(
+            .appendTiming(
+                AppendTiming(
+                    entryCount: batch.entries.count,
+                    writtenBytes: thread.writtenByteCount,
+                    writeNanoseconds: written.number - start.number,
+                    syncNanoseconds: synced.number - written.number
+                )
+            )
+        )
+        return completion
+    }
+
+    /// Nobody has written for a while: from now on damage to the last batch is known as damage.
+    func seal(for mailbox: ShardMailbox) {
+        journal.submit { thread in
+            watermarks?.flush()
+            guard let completion = thread?.seal() else { return }
+            mailbox.post(.storage(completion))
+        }
+    }
+
+    /// Measures on the journal's thread, so that the result reflects every append submitted so far.
+    func measureSpace(at path: String, for mailbox: ShardMailbox) {
+        journal.submit { _ in
+            mailbox.post(.diskSpace(availableBytes: DiskStatistics(of: path)?.usableBytes))
+        }
+    }
+
+    /// Carries out a shard's part of a forced recovery; durable on return.
+    func apply(_ rewrite: ShardRewrite) async throws {
+        try await snapshots.open { try $0?.apply(rewrite) }
+        try await journal.open { try $0?.apply(rewrite) }
+    }
+
+    /// Waits for what was submitted.
+    func stop() {
+        // Whether it could be sealed or not, there is nobody left to tell.
+        journal.submit { thread in _ = thread?.seal() }
+        journal.stop()
+        snapshots.stop()
+    }
+}

@@ -1,0 +1,267 @@
+internal import MartletNodeSettings
+internal import MartletDiagnosticReports
+internal import Dispatch
+internal import Glibc
+internal import NIOSSL
+internal import Synchronization
+internal import MartletTelemetry
+internal import MartletTransport
+
+/// A node's TLS contexts, kept up to date with the PEM files that they were built from.
+///
+/// Files are polled and read on a queue of the store's own, so a slow disk never stalls the event loop.
+/// Polling, unlike inotify, also sees symlink swaps and network file systems.
+final class CertificateStore: Sendable {
+    /// A client listener, with its context if it uses TLS.
+    typealias Listener = (configuration: ListenerConfiguration, tls: ServerTLS?)
+
+    var listeners: [Listener] { currentListeners.withLock { $0 } }
+
+    /// Nil if nodes connect in plain text.
+    let peer: PeerTLS?
+
+    private let configuration: NodeConfiguration
+    private let files: Mutex<TLSFiles>
+    private let currentListeners: Mutex<[Listener]>
+
+    /// A copy that can be read while `files` is locked for a slow disk.
+    private let expiries: Mutex<[(use: String, time: time_t)]>
+    private let log: Log
+    private let queue = DispatchQueue(label: "certificates")
+
+    private static let pollInterval = DispatchTimeInterval.seconds(1)
+
+    /// Reads every file, and watches them for as long as the store exists.
+    init(_ configuration: NodeConfiguration, log: Log) throws(CLIError) {
+        var files = TLSFiles(configuration)
+        let listeners: [Listener]
+        do {
+            listeners = try files.listeners(configuration.listeners)
+            peer = try configuration.peerTLS.map {
+                try PeerTLS(files.configuration(for: $0), verifiesMemberID: $0.verifiesMemberID)
+            }
+        } catch {
+            throw Self.explained(error)
+        }
+        for record in files.validityWarnings(at: time(nil)) { log.tell(record) }
+        let isEmpty = files.isEmpty
+        self.configuration = configuration
+        expiries = Mutex(files.expiries(of: listeners, peer: configuration.peerTLS))
+        self.files = Mutex(files)
+        currentListeners = Mutex(listeners)
+        self.log = log
+        if !isEmpty { schedulePoll() }
+    }
+
+    /// Replaces the listeners before they open, because a joined node may have inherited other security.
+    func use(_ configurations: [ListenerConfiguration]) throws(CLIError) {
+        guard configurations != configuration.listeners else { return }
+        do {
+            try files.withLock { files in
+                let listeners = try files.listeners(configurations)
+                currentListeners.withLock { $0 = listeners }
+                publishExpiries(of: files)
+            }
+        } catch {
+            throw Self.explained(error)
+        }
+    }
+
+    /// The validity of each file in use; it waits while the files are being read.
+    var reports: [CertificateReport] { files.withLock { $0.reports } }
+
+    /// Reads every file again, whether or not it seems to have changed.
+    func reload() { queue.async { self.poll(isForced: true) } }
+
+    func writeMetrics(into page: inout Exposition) {
+        var samples = Exposition.Samples()
+        for (use, time) in expiries.withLock({ $0 }) {
+            samples.add(Exposition.labels([("use", use)]), UInt64(clamping: time))
+        }
+        page.write(.certificateExpiry, samples: samples)
+    }
+
+    private func publishExpiries(of files: TLSFiles) {
+        let current = files.expiries(of: listeners, peer: configuration.peerTLS)
+        expiries.withLock { $0 = current }
+    }
+
+    private func schedulePoll() {
+        queue.asyncAfter(deadline: .now() + Self.pollInterval) { [weak self] in
+            self?.poll(isForced: false)
+            self?.schedulePoll()
+        }
+    }
+
+    private func poll(isForced: Bool) {
+        files.withLock { files in
+            let records = files.poll(isForced: isForced, now: time(nil))
+            do {
+                if records.contains(where: { $0.level == .info }) { try update(from: &files) }
+            } catch {
+                return log.tell(TLSFiles.rejection(Self.explained(error)))
+            }
+            for record in records { log.tell(record) }
+            if isForced, records.isEmpty { log.tell(LogRecord(.info, "TLS files are unchanged")) }
+        }
+    }
+
+    private func update(from files: inout TLSFiles) throws {
+        for listener in listeners {
+            guard let paths = listener.configuration.tls else { continue }
+            try listener.tls?.update(files.configuration(for: paths))
+        }
+        if let paths = configuration.peerTLS { try peer?.update(files.configuration(for: paths)) }
+        publishExpiries(of: files)
+    }
+
+    private static func explained(_ error: any Error) -> CLIError {
+        error as? CLIError
+            ?? CLIError(
+                failure: "cannot set up TLS",
+                cause: ConnectionFailure.sentence(of: error),
+                fix: "see docs/operations/certificates.md"
+            )
+    }
+}
+
+/// The PEM files of a node.
+///
+/// A file that several listeners share is read, and reported, once.
+private struct TLSFiles: Sendable {
+    private var identities: [WatchedPEM<TLSIdentity>] = []
+    private var bundles: [WatchedPEM<TrustBundle>] = []
+    private let restrictions: TLSRestrictions
+    private let usesEtcdFlags: Bool
+
+    init(_ configuration: NodeConfiguration) {
+        restrictions = configuration.tlsRestrictions
+        usesEtcdFlags = configuration.etcdBootstrap != nil
+    }
+
+    var isEmpty: Bool { identities.isEmpty }
+
+    var reports: [CertificateReport] { identities.map(\.report) + bundles.map(\.report) }
+
+    mutating func listeners(
+        _ configurations: [ListenerConfiguration]
+    ) throws -> [CertificateStore.Listener] {
+        try configurations.map { listener in
+            (listener, try listener.tls.map { try ServerTLS(configuration(for: $0)) })
+        }
+    }
+
+    mutating func configuration(for paths: ServerTLSFiles) throws -> TLSConfiguration {
+        let own = try identity(paths.certificate, paths.key, ("--cert-file", "--key-file"))
+        let option = usesEtcdFlags ? "--trusted-ca-file" : "--client-ca-file"
+        let authorities = try paths.clientAuthority.map { try bundle($0, option) }
+        return try ServerTLS.configuration(
+            chain: own.chain,
+            key: own.key,
+            clientAuthorities: authorities,
+            restrictions: restrictions
+        )
+    }
+
+    mutating func configuration(for paths: PeerTLSFiles) throws -> TLSConfiguration {
+        let options = ("--peer-cert-file", "--peer-key-file")
+        let own = try identity(paths.certificate, paths.key, options)
+        let option = usesEtcdFlags ? "--peer-trusted-ca-file" : "--peer-ca-file"
+        let authorities = try bundle(paths.authority, option)
+        return try PeerTLS.configuration(chain: own.chain, key: own.key, authorities: authorities)
+    }
+
+    /// Returns a record for each file that was reloaded (`info`) or rejected (`error`).
+    mutating func poll(isForced: Bool, now: time_t) -> [LogRecord] {
+        Self.poll(&identities, isForced, now) + Self.poll(&bundles, isForced, now)
+    }
+
+    /// An expired certificate does not stop a node from starting: its other listeners may still be useful.
+    func validityWarnings(at now: time_t) -> [LogRecord] {
+        let problems =
+            identities.map { ($0.paths, $0.contents.validityProblem(at: now)) }
+            + bundles.map { ($0.paths, $0.contents.validityProblem(at: now)) }
+        return problems.compactMap { paths, problem in
+            problem.map { LogRecord(.warn, $0, [.text("file", paths.first ?? "")]) }
+        }
+    }
+
+    /// The earliest expiry among the files of each use.
+    func expiries(
+        of listeners: [CertificateStore.Listener],
+        peer: PeerTLSFiles?
+    ) -> [(use: String, time: time_t)] {
+        let servers = listeners.compactMap { $0.configuration.tls }
+        let loaded =
+            identities.map { (path: $0.paths.first, isCA: false, expiry: $0.contents.expiry) }
+            + bundles.map { (path: $0.paths.first, isCA: true, expiry: $0.contents.expiry) }
+        let uses: [(name: String, isCA: Bool, paths: [String?])] = [
+            ("server", false, servers.map { $0.certificate }),
+            ("client_ca", true, servers.map { $0.clientAuthority }),
+            ("peer", false, [peer?.certificate]),
+            ("peer_ca", true, [peer?.authority]),
+        ]
+        return uses.compactMap { use in
+            let files = loaded.filter { $0.isCA == use.isCA && use.paths.contains($0.path) }
+            return files.map { $0.expiry }.min().map { (use.name, $0) }
+        }
+    }
+
+    static func rejection(_ error: CLIError) -> LogRecord {
+        LogRecord(
+            .error,
+            "TLS reload failed; the previous files stay in use",
+            [.text("reason", "\(error.failure): \(error.cause)"), .text("fix", error.fix)]
+        )
+    }
+
+    private static func poll<Contents>(
+        _ watched: inout [WatchedPEM<Contents>],
+        _ isForced: Bool,
+        _ now: time_t
+    ) -> [LogRecord] {
+        var records: [LogRecord] = []
+        for index in watched.indices {
+            switch watched[index].poll(isForced: isForced, now: now) {
+            case .reloaded(let contents):
+                let fields: [LogRecord.Field] = [
+                    .text("file", watched[index].paths.first ?? ""),
+                    .text("expires", Contents.timestamp(contents.expiry)),
+                ]
+                records.append(LogRecord(.info, "reloaded TLS file", fields))
+            case .rejected(let error): records.append(rejection(error))
+            case nil: continue
+            }
+        }
+        return records
+    }
+
+    private mutating func identity(
+        _ certificate: String,
+        _ key: String,
+        _ options: (String, String)
+    ) throws(CLIError) -> TLSIdentity {
+        let paths = [certificate, key]
+        if let known = identities.first(where: { $0.paths == paths }) { return known.contents }
+        let watched = try WatchedPEM(paths) { () throws(CLIError) -> TLSIdentity in
+            let read = try PEMFile.identity(certificate: certificate, key: key, options: options)
+            return TLSIdentity(chain: read.chain, key: read.key)
+        }
+        identities.append(watched)
+        return watched.contents
+    }
+
+    private mutating func bundle(
+        _ path: String,
+        _ option: String
+    ) throws(CLIError) -> [NIOSSLCertificate] {
+        if let known = bundles.first(where: { $0.paths == [path] }) {
+            return known.contents.certificates
+        }
+        let watched = try WatchedPEM([path]) { () throws(CLIError) -> TrustBundle in
+            TrustBundle(certificates: try PEMFile.certificates(at: path, option: option))
+        }
+        bundles.append(watched)
+        return watched.contents.certificates
+    }
+}

@@ -1,0 +1,56 @@
+internal import MartletNodeSettings
+internal import NIOSSL
+internal import Synchronization
+internal import MartletTransport
+
+/// The TLS context of a client listener.
+///
+/// An update applies to the connections accepted after it.
+final class ServerTLS: Sendable {
+    private let current: Mutex<NIOSSLContext>
+
+    init(_ configuration: TLSConfiguration) throws {
+        current = Mutex(try NIOSSLContext(configuration: configuration))
+    }
+
+    var context: NIOSSLContext { current.withLock { $0 } }
+
+    func update(_ configuration: TLSConfiguration) throws {
+        let context = try NIOSSLContext(configuration: configuration)
+        current.withLock { $0 = context }
+    }
+
+    /// With `clientAuthorities`, clients must present a certificate signed by one of them.
+    static func configuration(
+        chain: [NIOSSLCertificate],
+        key: NIOSSLPrivateKey,
+        clientAuthorities: [NIOSSLCertificate]?,
+        restrictions: TLSRestrictions
+    ) throws -> TLSConfiguration {
+        var configuration = TLSConfiguration.makeServerConfiguration(
+            certificateChain: chain.map { .certificate($0) },
+            privateKey: .privateKey(key)
+        )
+        configuration.minimumTLSVersion = version(restrictions.minimum)
+        configuration.maximumTLSVersion = version(restrictions.maximum)
+        if let suites = restrictions.cipherSuites {
+            configuration.cipherSuiteValues = suites.map { NIOTLSCipher(rawValue: $0) }
+        }
+        TLSPolicy.enableKeyTypes(in: &configuration)
+        // gRPC clients offer only HTTP/2. A client that offers both, such as curl, wants the HTTP/1.1
+        // endpoints.
+        configuration.applicationProtocols = ["http/1.1", "h2"]
+        configuration.trustRoots = try TLSPolicy.trustRoots(clientAuthorities ?? [])
+        if clientAuthorities != nil {
+            configuration.certificateVerification = .noHostnameVerification
+        }
+        return configuration
+    }
+
+    private static func version(_ version: TLSRestrictions.Version) -> TLSVersion {
+        switch version {
+        case .tls12: .tlsv12
+        case .tls13: .tlsv13
+        }
+    }
+}

@@ -1,0 +1,135 @@
+internal import MartletNodeSettings
+internal import MartletDiagnosticReports
+internal import FoundationEssentials
+internal import Glibc
+internal import NIOSSL
+
+/// A certificate with its key, or a CA file: the contents in use, replaced when the files change.
+struct WatchedPEM<Contents: PEMContents>: Sendable {
+    enum Outcome: Sendable {
+        case reloaded(Contents)
+
+        /// The previous contents stay in use.
+        case rejected(CLIError)
+    }
+
+    let paths: [String]
+    private(set) var contents: Contents
+    private let load: @Sendable () throws(CLIError) -> Contents
+
+    /// The state of the files at the last poll, and when they were last read.
+    private var polled: [FileStamp?]
+    private var read: [FileStamp?]
+
+    /// When a certificate that was rejected as not yet valid becomes valid.
+    private var retryTime: time_t?
+
+    init(
+        _ paths: [String],
+        load: @escaping @Sendable () throws(CLIError) -> Contents
+    ) throws(CLIError) {
+        self.paths = paths
+        self.load = load
+        read = paths.map(FileStamp.init)
+        polled = read
+        contents = try load()
+    }
+
+    /// The validity of the certificate that lasts longest.
+    var report: CertificateReport {
+        let last = contents.deciding.max { $0.notValidAfter < $1.notValidAfter }
+        return CertificateReport(
+            file: paths.first ?? "",
+            notBeforeMs: Int64(last?.notValidBefore ?? 0) * 1_000,
+            notAfterMs: Int64(contents.expiry) * 1_000
+        )
+    }
+
+    /// Reads the files if `isForced`, or if they have changed and then stayed the same for one poll.
+    ///
+    /// The delay skips files that are half written, and a certificate whose key is about to follow.
+    /// Returns nil if there is nothing new to report.
+    mutating func poll(isForced: Bool, now: time_t) -> Outcome? {
+        let stamps = paths.map(FileStamp.init)
+        let isSettled = stamps == polled
+        polled = stamps
+        let isDue = stamps != read || retryTime.map { $0 <= now } ?? false
+        // A pipe was consumed at the start, and opening it again could block.
+        guard isForced || isSettled && isDue, !stamps.contains(where: { $0?.isStream == true })
+        else { return nil }
+        read = stamps
+        retryTime = nil
+        let fresh: Contents
+        do {
+            fresh = try load()
+        } catch {
+            return .rejected(error)
+        }
+        guard fresh != contents else { return nil }
+        if let problem = fresh.validityProblem(at: now) {
+            retryTime = fresh.deciding.map(\.notValidBefore).filter { $0 > now }.min()
+            return .rejected(
+                CLIError(
+                    failure: "cannot use \(paths.first ?? "")",
+                    cause: problem,
+                    fix: "install a certificate that is valid now, or correct the clock"
+                )
+            )
+        }
+        contents = fresh
+        return .reloaded(fresh)
+    }
+}
+
+/// What was read from PEM files.
+protocol PEMContents: Sendable, Equatable {
+    /// The contents are usable while at least one of these is valid.
+    var deciding: [NIOSSLCertificate] { get }
+}
+
+extension PEMContents {
+    var expiry: time_t { deciding.map(\.notValidAfter).max() ?? 0 }
+
+    /// Nil if the contents are valid at that time.
+    func validityProblem(at now: time_t) -> String? {
+        guard let start = deciding.filter({ $0.notValidAfter >= now }).map(\.notValidBefore).min()
+        else { return "the certificate expired at \(Self.timestamp(expiry))" }
+        return start <= now ? nil : "the certificate is not valid before \(Self.timestamp(start))"
+    }
+
+    static func timestamp(_ time: time_t) -> String {
+        Date(timeIntervalSince1970: Double(time)).formatted(.iso8601)
+    }
+}
+
+/// A private key and its certificate chain, leaf first.
+struct TLSIdentity: PEMContents {
+    let chain: [NIOSSLCertificate]
+    let key: NIOSSLPrivateKey
+
+    var deciding: [NIOSSLCertificate] { Array(chain.prefix(1)) }
+}
+
+/// The certificates of a CA file.
+struct TrustBundle: PEMContents {
+    let certificates: [NIOSSLCertificate]
+
+    var deciding: [NIOSSLCertificate] { certificates }
+}
+
+/// Changes when a file is written, renamed over or made readable, or a symlink on its path is swapped.
+private struct FileStamp: Equatable {
+    private let fields: [Int]
+    let isStream: Bool
+
+    init?(_ path: String) {
+        var status = stat()
+        guard stat(path, &status) == 0 else { return nil }
+        fields = [
+            Int(truncatingIfNeeded: status.st_dev), Int(truncatingIfNeeded: status.st_ino),
+            status.st_size, status.st_mtim.tv_sec, status.st_mtim.tv_nsec,
+            status.st_ctim.tv_sec, status.st_ctim.tv_nsec,
+        ]
+        isStream = ![S_IFREG, S_IFDIR].contains(status.st_mode & S_IFMT)
+    }
+}
