@@ -38,6 +38,9 @@ public final class DataDirectory: Sendable {
 
     deinit { close(lock) }
 
+    /// Lets another node open the directory now; nothing may be written to it afterwards.
+    public func unlock() { flock(lock, LOCK_UN) }
+
     /// Makes the directory if need be, locks it, and checks that it belongs to this node.
     ///
     /// Which cluster's it must be depends on what the directory was restored from, if it was.

@@ -38,9 +38,21 @@ struct Listeners: Sendable {
     ) async throws(CLIError) -> [any Channel] {
         var channels: [any Channel] = []
         for (listener, tls) in listeners {
-            channels.append(try await open(listener, tls: tls))
+            do throws(CLIError) {
+                channels.append(try await open(listener, tls: tls))
+            } catch {
+                await Self.close(channels)
+                throw error
+            }
         }
         return channels
+    }
+
+    static func close(_ channels: [any Channel]) async {
+        for channel in channels {
+            // It may be closed already.
+            _ = try? await channel.close()
+        }
     }
 
     private func open(

@@ -42,6 +42,7 @@ public final class Node: Sendable {
     public static func start(
         _ given: NodeConfiguration,
         nodeCount: Int,
+        isolation: PeerIsolation? = nil,
         onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) async throws(CLIError) -> Node {
         let timeline = EventTimeline()
@@ -85,6 +86,7 @@ public final class Node: Sendable {
                 recovered,
                 log,
                 timeline,
+                isolation,
                 onEnd
             )
             beginLogging(to: log, configuration, storage: recovered)
@@ -107,27 +109,41 @@ public final class Node: Sendable {
         _ recovered: NodeStorage,
         _ log: Log,
         _ timeline: EventTimeline,
+        _ isolation: PeerIsolation?,
         _ onEnd: @escaping @Sendable (NodeEnding) -> Void
     ) async throws {
-        let host = ShardHost(
-            configuration,
-            log: log,
-            timeline: timeline,
-            recovered: recovered,
-            certificates: certificates,
-            tokens: tokens,
-            tiering: try configuration.tieringSettings(log: log),
-            backupOptions: try configuration.backupOptions()
-        )
-        for shard in recovered.map.shards {
-            let onEnd = directory.noting(onEnd)
-            try await host.start(shard, from: recovered, in: directory, log: log, onEnd: onEnd)
-        }
-        listeners = try await Listeners(shards: host.shards, http: host.http, gates: host.gates)
-            .open(
-                certificates.listeners
+        let host: ShardHost
+        do {
+            host = ShardHost(
+                configuration,
+                log: log,
+                timeline: timeline,
+                recovered: recovered,
+                certificates: certificates,
+                tokens: tokens,
+                tiering: try configuration.tieringSettings(log: log),
+                backupOptions: try configuration.backupOptions(),
+                isolation: isolation
             )
-        if let peer = configuration.peer { try await host.transport?.listen(on: peer) }
+        } catch {
+            for shard in recovered.shards { shard.storage.stop() }
+            throw error
+        }
+        var listeners: [any Channel] = []
+        do {
+            for shard in recovered.map.shards {
+                let onEnd = directory.noting(onEnd)
+                try await host.start(shard, from: recovered, in: directory, log: log, onEnd: onEnd)
+            }
+            listeners = try await Listeners(shards: host.shards, http: host.http, gates: host.gates)
+                .open(certificates.listeners)
+            if let peer = configuration.peer { try await host.transport?.listen(on: peer) }
+        } catch {
+            await Listeners.close(listeners)
+            await host.stop(freesShards: true)
+            throw error
+        }
+        self.listeners = listeners
         if let schedule = configuration.backupSchedule {
             let interval = Duration.nanoseconds(schedule.intervalNanoseconds)
             await host.backups.schedule(every: interval, keeping: schedule.keptCount)
@@ -155,12 +171,23 @@ public final class Node: Sendable {
     public func reloadCertificates() { certificates.reload() }
 
     /// Stops accepting connections, transfers leadership, finishes requests, syncs and closes.
+    ///
+    /// The node's memory and its directory's lock are left to the exit of the process.
     public func stop(handsOver: Bool) async {
-        for listener in listeners {
-            // It may be closed already.
-            _ = try? await listener.close()
-        }
-        await host.stop(transfersLeadership: handsOver)
+        await Listeners.close(listeners)
+        await host.drain(transfersLeadership: handsOver)
+        await host.stop(freesShards: false)
+        log.tell(LogRecord(.info, "stopped"))
+    }
+
+    /// Stops a node whose process goes on, after which another can use its ports and directory.
+    ///
+    /// Unless `isGraceful`, it neither transfers leadership nor answers pending requests.
+    public func close(isGraceful: Bool) async {
+        await Listeners.close(listeners)
+        if isGraceful { await host.drain(transfersLeadership: true) }
+        await host.stop(freesShards: true)
+        directory.unlock()
         log.tell(LogRecord(.info, "stopped"))
     }
 }

@@ -36,6 +36,7 @@ final class ShardHost: Sendable {
     private let storage: [StorageThreads]
     private let watermarks: JournalWatermarks?
     private let exporter: OTLPExporter?
+    private let isolation: PeerIsolation?
     private let watch = LoopWatch()
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
@@ -49,8 +50,10 @@ final class ShardHost: Sendable {
         certificates: CertificateStore,
         tokens: OIDCVerifier?,
         tiering: TieringSettings,
-        backupOptions: BackupJobs.Options
+        backupOptions: BackupJobs.Options,
+        isolation: PeerIsolation?
     ) {
+        self.isolation = isolation
         self.configuration = configuration
         self.certificates = certificates
         storage = recovered.shards.map(\.storage)
@@ -99,7 +102,8 @@ final class ShardHost: Sendable {
             tls: certificates.peer,
             on: spreadsPeers ? group : home.loop,
             runtime: runtime,
-            home: home
+            home: home,
+            isolation: isolation
         )
     }
 
@@ -127,7 +131,7 @@ final class ShardHost: Sendable {
                     in: path,
                     mailbox: runtime.mailbox(of: id)
                 ),
-                network: transport,
+                network: transport.map { isolation?.filtering($0) ?? $0 },
                 clock: SystemClock(),
                 wallClock: SystemWallClock(),
                 random: SystemRandomSource(),
@@ -153,14 +157,21 @@ final class ShardHost: Sendable {
         }
     }
 
-    /// Transfers leadership if asked to, answers pending requests, syncs, and stops every thread.
-    func stop(transfersLeadership: Bool) async {
+    /// Transfers leadership if asked to, and answers pending requests.
+    func drain(transfersLeadership: Bool) async {
         await backups.stop()
         await withCheckedContinuation { continuation in
             runtime.beginShutdown(transfersLeadership: transfersLeadership) {
                 continuation.resume()
             }
         }
+    }
+
+    /// Closes all connections, syncs, and stops every thread.
+    ///
+    /// A process that is about to exit saves time if it does not free the shards.
+    func stop(freesShards: Bool) async {
+        await backups.stop()
         await http.shutdown()
         for shard in shards { await shard.stopTicking() }
         if let transport { _ = try? await transport.stop().get() }
@@ -170,6 +181,7 @@ final class ShardHost: Sendable {
         workers.stop()
         codecWorkers.stop()
         reportWorkers.stop()
+        if freesShards { for shard in shards { shard.freeWhenLoopEnds() } }
         _ = try? await group.shutdownGracefully()
         await exporter?.stop()
     }

@@ -69,6 +69,14 @@ final class ShardLoop: Sendable {
     /// Makes the loop drain the shard's mailbox; it may be called on any thread.
     func wake() { loop.execute { [state] in state.value?.runtime.drainMailbox() } }
 
+    /// Breaks the reference cycles through the runtime once no connection is left that could use it.
+    ///
+    /// A loop that shuts down closes its channels first, and then fails its scheduled tasks.
+    func freeWhenLoopEnds() {
+        loop.scheduleTask(deadline: .distantFuture) {}.futureResult
+            .whenFailure { [state] _ in state.value = nil }
+    }
+
     func stopTicking() async {
         _ = try? await loop.submit { [state] in state.value?.ticker.cancel() }.get()
     }

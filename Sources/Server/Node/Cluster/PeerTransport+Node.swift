@@ -12,7 +12,8 @@ extension PeerTransport {
         tls: PeerTLS?,
         on group: any EventLoopGroup,
         runtime: NodeRuntime,
-        home: ShardLoop
+        home: ShardLoop,
+        isolation: PeerIsolation?
     ) -> PeerTransport? {
         guard let listen = configuration.peer else { return nil }
         let peers = configuration.firstPeers.map { peer in
@@ -33,7 +34,10 @@ extension PeerTransport {
         return PeerTransport(
             settings,
             on: group,
-            deliver: { node, frame in runtime.receive(frame, from: node, isVerified: true) },
+            deliver: { node, frame in
+                guard isolation?.isActive != true else { return }
+                runtime.receive(frame, from: node, isVerified: true)
+            },
             tell: { runtime.report($0) }
         )
     }
