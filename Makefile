@@ -6,7 +6,7 @@ SHELL := /bin/bash
 VENV := .build-venv
 PYTHON := $(VENV)/bin/python
 SUITE := Tests/Conformance/suite
-FORMATTED := Package.swift Sources Tests Tools
+FORMATTED := Package.swift Examples Sources Tests Tools
 
 # Nobody debugs what CI builds, and its hour is short.
 SYMBOLS := $(if $(CI),-debug-info-format none)
@@ -22,6 +22,7 @@ RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(RELE
 	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked \
 	-Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
 BUILT := .build-release/release
+STATIC_LIBRARIES := expat lz4 snappy yaml z zstd
 # The scratch copy to which Tools/mutants applies Tests/Mutants.
 MUTATED := --package-path .build-mutants/package
 
@@ -42,6 +43,9 @@ SHORT_TESTS := ScenarioTests|JournalTests|GroupsTests|SystemEnvironmentTests|Rep
 ADDRESS_BUILD = MARTLET_FUZZ=1 $(if $(SHORT),MARTLET_MODULES=$(SHORT_MODULES)$(COMMA)FuzzTargets)
 THREAD_BUILD = $(if $(SHORT),MARTLET_MODULES=$(SHORT_MODULES)$(COMMA)Groups)
 COMMA := ,
+
+# These run nodes in real time, so they do not share the cores with the simulations.
+CLUSTER_TESTS := ^(ClientTests|TestingTests|MartletSnippets)\.
 
 # Sizes of a run; those of CI are in .ci/run.
 SECONDS ?= 600
@@ -74,7 +78,7 @@ RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
 	bench-data tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
-	package fresh-clone console-at-scale diagnosis mirror-faults
+	package fresh-clone console-at-scale diagnosis mirror-faults debug-products
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -89,9 +93,9 @@ build test scenarios simulate mutants model-mutants sanitize-address sanitize-th
 	audit: libraries
 
 build: ## build the release binary, bin/martlet
-	@# swift-nio-extras links -lz. The products' folder is searched first, so it gets the archive.
+	@# The linker searches the products' folder first, so it takes the archives there, not shared libraries.
 	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
-		&& ln -sf "$$(clang -print-file-name=libz.a)" "$$products/libz.a"
+		&& for name in $(STATIC_LIBRARIES); do ln -sf "$$(clang -print-file-name=lib$$name.a)" "$$products/"; done
 	swift build $(RELEASE) --product Martlet
 	@mkdir -p bin
 	@strip -o bin/martlet.new $(BUILT)/Martlet
@@ -113,7 +117,12 @@ run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 909
 	bin/martlet start --dev
 
 test: check ## check formatting and generated code, then run the Swift tests
-	swift test --parallel $(SYMBOLS)
+	swift test --parallel $(SYMBOLS) --skip '$(CLUSTER_TESTS)'
+	swift test --skip-build --parallel --filter '$(CLUSTER_TESTS)'
+
+# The suite runs the SDK's tests and the examples against real nodes. After `make test` they are built.
+debug-products: libraries
+	swift build --build-tests $(SYMBOLS)
 
 verify: ## run the long checks, which take hours; STEPS='upgrade fuzz' selects steps
 	@Tools/verify $(STEPS)
@@ -203,7 +212,7 @@ conformance: conformance-scripts conformance-suite ## third-party clients agains
 conformance-scripts: setup build ## only the conformance scripts, many of which compare with etcd
 	$(PYTHON) Tests/Conformance/run.py --jobs 3
 
-conformance-suite: setup build ## only the pytest suite; FILTER=main_job selects tests, JOBS=0 runs one file at a time
+conformance-suite: setup build debug-products ## only the pytest suite; FILTER=main_job selects tests, JOBS=0 runs one file at a time
 	$(PYTHON) -m pytest $(SUITE) -n $(JOBS) --dist loadfile --durations 10 -k '$(FILTER)'
 
 upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade from the last release, under load

@@ -1,4 +1,5 @@
 // swift-tools-version: 6.2
+import Foundation
 import PackageDescription
 
 // The architecture: every module, its layer, and what it may use. An edge that does not point down
@@ -14,7 +15,7 @@ struct Module {
     var isC = false
     /// Whether it is headers of the system alone; `libraries` are then of those who use it.
     var isSystem = false
-    /// The system's libraries, of which the static archives are linked.
+    /// The system's libraries; `make build` links their static archives.
     var libraries: [String] = []
     /// What its tests use beyond the module itself and what it uses.
     var testUses: [String] = []
@@ -448,7 +449,8 @@ let modules: [Module] = [
             "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
             "Records",
         ],
-        packages: [coreMetrics, deque, logging, nioCore, nioSSL, serviceLifecycle, tracing]
+        packages: [coreMetrics, deque, logging, nioCore, nioSSL, serviceLifecycle, tracing],
+        testUses: ["Testing"]
     ),
     Module(
         name: "Doctor",
@@ -471,8 +473,26 @@ let modules: [Module] = [
     Module(
         name: "Node",
         layer: .server,
-        uses: ["AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics", "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "EtcdWire", "Groups", "HTTPFront", "Journal", "KafkaFront", "Keyspace", "KeyspaceModel", "Metering", "Model", "NodeClient", "NodeRuntime", "NodeSettings", "OIDC", "OTLP", "ObjectStorage", "PeerWire", "RaftCore", "S3Storage", "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering", "Transport"],
+        uses: [
+            "AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics",
+            "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment",
+            "EtcdFront", "EtcdHTTP", "EtcdWire", "Groups", "HTTPFront", "Journal", "KafkaFront",
+            "Keyspace", "KeyspaceModel", "Metering", "Model", "NodeClient", "NodeRuntime",
+            "NodeSettings", "OIDC", "OTLP", "ObjectStorage", "PeerWire", "RaftCore", "S3Storage",
+            "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering",
+            "Transport",
+        ],
         packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
+    ),
+    Module(
+        name: "Testing",
+        layer: .server,
+        uses: [
+            "Bytes", "Client", "ClientCore", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
+            "Node", "NodeSettings", "PKI",
+        ],
+        packages: [nioSSL],
+        testPackages: [logging]
     ),
 
     Module(
@@ -552,10 +572,27 @@ for module in modules {
     }
 }
 
+/// The modules that other packages can use, each as a library product.
+let sdk = ["Client", "Resilience", "Testing"].filter { byName[$0] != nil }
+
+/// The programs in Examples, which use only the SDK's public API.
+let examples: [String] = []
+
+/// Whether SwiftPM reads this manifest for another package: from a git tag, or in its own checkout.
+///
+/// Such a package gets the SDK alone. The variables below, warnings as errors, and the dependencies of
+/// our programs and tests do not apply to it.
+let isDependency =
+    Context.packageDirectory == "/"
+    || URL(fileURLWithPath: Context.packageDirectory).pathComponents.dropLast().last == "checkouts"
+        && FileManager.default.fileExists(atPath: Context.packageDirectory + "/../../repositories")
+
+let environment = isDependency ? [:] : Context.environment
+
 /// `MARTLET_MODULES=RaftCore,Bytes swift test` builds only these, what they use, and their tests.
 let wanted: [String] =
-    Context.environment["MARTLET_MODULES"]?.split(separator: ",").map(String.init)
-    ?? modules.map(\.name) + ["Tidy", "FuzzTargets"]
+    environment["MARTLET_MODULES"]?.split(separator: ",").map(String.init)
+    ?? (isDependency ? [] : modules.map(\.name) + ["Tidy", "FuzzTargets", "Examples"])
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
@@ -580,7 +617,10 @@ func closure(of names: [String]) -> Set<String> {
 }
 
 let usedByTests = wanted.compactMap { byName[$0] }.filter(\.hasTests).flatMap(\.testUses)
-let built = closure(of: wanted + usedByTests + (wanted.contains("FuzzTargets") ? fuzzed : []))
+let built = closure(
+    of: wanted + usedByTests + (wanted.contains("FuzzTargets") ? fuzzed : [])
+        + (isDependency || wanted.contains("Examples") ? sdk : [])
+)
 
 /// What a target depends on that uses these modules.
 ///
@@ -590,17 +630,29 @@ func reach(of names: [String]) -> [Target.Dependency] {
     closure(of: names).sorted().map { .target(name: targetName(of: $0)) }
 }
 
-let settings: [SwiftSetting] = [
-    .swiftLanguageMode(.v6),
-    .treatAllWarnings(as: .error),
-    .enableUpcomingFeature("ExistentialAny"),
-    .enableUpcomingFeature("InternalImportsByDefault"),
-    .enableUpcomingFeature("MemberImportVisibility"),
-    .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
-]
+/// The settings of a new package, with which the examples and the manual's code are compiled.
+let plainSettings: [SwiftSetting] =
+    [.swiftLanguageMode(.v6)] + (isDependency ? [] : [.treatAllWarnings(as: .error)])
+
+let settings: [SwiftSetting] =
+    plainSettings + [
+        .enableUpcomingFeature("ExistentialAny"),
+        .enableUpcomingFeature("InternalImportsByDefault"),
+        .enableUpcomingFeature("MemberImportVisibility"),
+        .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
+    ]
+
+/// Snappy is C++, so its static archive needs the C++ runtime.
+func linkerSettings(for libraries: [String]) -> [LinkerSetting] {
+    libraries.map { .linkedLibrary($0) }
+        + (libraries.contains("snappy")
+            ? [.linkedLibrary("stdc++", .when(platforms: [.linux]))] : [])
+}
 
 var targets: [Target] = []
-var products: [Product] = []
+var products: [Product] = sdk.filter(built.contains).map(targetName).map {
+    .library(name: $0, targets: [$0])
+}
 var usedPackages: [Target.Dependency] = []
 
 for module in modules where built.contains(module.name) {
@@ -632,9 +684,7 @@ for module in modules where built.contains(module.name) {
                 path: path,
                 exclude: module.excluded,
                 swiftSettings: settings,
-                // By its whole name: `z` alone would be the shared library. Snappy is C++.
-                linkerSettings: module.libraries.map { .linkedLibrary(":lib\($0).a") }
-                    + (module.libraries.isEmpty ? [] : [.linkedLibrary("stdc++")])
+                linkerSettings: linkerSettings(for: module.libraries)
             )
         )
     }
@@ -657,6 +707,35 @@ if wanted.contains("Tidy") {
     targets.append(.testTarget(name: "Tidy", path: "Tests/Tidy", swiftSettings: settings))
 }
 
+if wanted.contains("Examples") {
+    let libraries = [logging, serviceLifecycle]
+    let client = sdk.filter { $0 != "Testing" }.map {
+        Target.Dependency.target(name: targetName(of: $0))
+    }
+    targets += [
+        .target(
+            name: "ExampleSupport",
+            dependencies: client + libraries,
+            path: "Examples/ExampleSupport",
+            swiftSettings: plainSettings
+        ),
+        .testTarget(
+            name: "MartletSnippets",
+            dependencies: client + libraries + ["MartletTesting"],
+            path: "Tests/Snippets",
+            swiftSettings: plainSettings
+        ),
+    ]
+    targets += examples.map {
+        .executableTarget(
+            name: $0,
+            dependencies: client + libraries + ["ExampleSupport"],
+            path: "Examples/\($0)",
+            swiftSettings: plainSettings
+        )
+    }
+}
+
 if wanted.contains("FuzzTargets") {
     usedPackages.append(nioCore)
     targets += [
@@ -675,7 +754,7 @@ if wanted.contains("FuzzTargets") {
     ]
 }
 
-if Context.environment["MARTLET_FUZZ"] != nil {
+if environment["MARTLET_FUZZ"] != nil {
     #if arch(arm64)
     let machine = "aarch64"
     #else
@@ -784,6 +863,7 @@ if needs(argumentParser) {
 
 let package = Package(
     name: "martlet",
+    platforms: [.macOS(.v26)],
     products: products,
     dependencies: dependencies,
     targets: targets

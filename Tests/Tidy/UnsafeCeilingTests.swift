@@ -7,7 +7,7 @@ import Testing
 struct UnsafeCeilingTests {
     private static let ceilings: [(layer: String, lines: Int)] = [
         ("Base", 37), ("Core", 19), ("Wire", 167), ("Host", 54), ("Fronts", 28), ("Client", 5),
-        ("Server", 0), ("Verification", 11), ("Programs", 2),
+        ("Server", 1), ("Verification", 11), ("Programs", 2),
     ]
 
     @Test(arguments: ceilings)

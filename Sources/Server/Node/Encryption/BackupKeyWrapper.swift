@@ -43,7 +43,9 @@ public struct BackupKeyWrapper: KeyWrapper {
         do throws(CLIError) {
             return try await key.unwrap(file, of: "backup \(backup)").encoded
         } catch {
-            if case .vault = key.location, file.wrapper == .vault { throw BackupError(explaining: error) }
+            if case .vault = key.location, file.wrapper == .vault {
+                throw BackupError(explaining: error)
+            }
             throw BackupError(
                 failure: "this is the wrong key for backup \(backup)",
                 cause: "its data key is wrapped by \(file.wrappingKeyDescription)",

@@ -1,0 +1,2 @@
+// The code of docs/sdk/testing.md.
+import MartletTesting
