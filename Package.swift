@@ -573,7 +573,7 @@ for module in modules {
 }
 
 /// The modules that other packages can use, each as a library product.
-let sdk = ["Client", "Resilience", "Testing"].filter { byName[$0] != nil }
+let sdk = ["Client", "Resilience", "Testing"]
 
 /// The programs in Examples, which use only the SDK's public API.
 let examples: [String] = []

@@ -19,9 +19,9 @@ struct Tidy {
     private let systemModules: [String: Set<String>] = [
         "Base": ["Darwin", "Glibc"],  // memcmp and memcpy
         "Core": [], "Wire": [],
-        "Host": ["Dispatch", "Glibc", "Synchronization"],
+        "Host": ["Darwin", "Dispatch", "Glibc", "Synchronization"],
         "Fronts": ["Synchronization"],
-        "Client": ["Glibc", "Synchronization"],
+        "Client": ["Darwin", "Dispatch", "Glibc", "Synchronization"],
         "Server": ["Dispatch", "Glibc", "Synchronization"],
         "Verification": ["Synchronization"],
         "Programs": ["Dispatch", "Glibc", "Synchronization"],
@@ -43,6 +43,9 @@ struct Tidy {
                 .union(systemModules[file.layer, default: []])
                 .union(["FoundationEssentials"])
             for (index, line) in file.code(holding: ["import "]) {
+                // Apple's platforms have FoundationEssentials only as a part of Foundation.
+                let isFallback = index > 0 && file.line(index - 1) == "#else"
+                if isFallback, line.hasSuffix("import Foundation") { continue }
                 guard let name = line.prefixMatch(of: statement)?.1, !may.contains(String(name))
                 else { continue }
                 faults.append(
@@ -132,12 +135,15 @@ struct Tidy {
     }
 
     @Test func testsDoNotSleep() {
-        let folders = ["Tests/Robustness/", "Tests/Conformance/", "Tests/Tidy/"]
+        let folders = ["Tests/Robustness/", "Tests/Conformance/", "Tests/Snippets/", "Tests/Tidy/"]
         let tests = SourceFile.written.filter { file in
             file.path.hasPrefix("Tests/") && !folders.contains(where: file.path.hasPrefix)
         }
-        expectNone(in: tests, holding: ["sleep("]) {
-            $0.contains(/\b(sleep|usleep|nanosleep)\(/.wordBoundaryKind(.simple))
+        expectNone(in: tests, holding: ["sleep("]) { line, file in
+            let isVirtual =
+                file.path.hasPrefix("Tests/Unit/ResilienceTests/") && line.contains("clock.sleep(")
+            return !isVirtual
+                && line.contains(/\b(sleep|usleep|nanosleep)\(/.wordBoundaryKind(.simple))
         }
     }
 }
