@@ -430,7 +430,7 @@ let modules: [Module] = [
         ],
         packages: [crypto]
     ),
-    Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging], hasTests: false),
+    Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging]),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
     Module(
         name: "ClientCore",

@@ -42,7 +42,7 @@ public final class AdaptiveLimiter: ResiliencePolicy {
         _ call: CallContext,
         _ operation: @escaping @Sendable (CallContext) async throws -> Value
     ) async throws -> Value {
-        guard try await permits.acquire() else { throw call.reject(.concurrencyLimited) }
+        try await permits.acquire(for: call, orFailWith: .concurrencyLimited)
         let (start, concurrency) = (call.clock.now, permits.inUse)
         var signal = HealthSignal.healthy
         defer {

@@ -26,7 +26,7 @@ public struct Bulkhead: ResiliencePolicy {
         _ call: CallContext,
         _ operation: @escaping @Sendable (CallContext) async throws -> Value
     ) async throws -> Value {
-        guard try await permits.acquire() else { throw call.reject(.bulkheadFull) }
+        try await permits.acquire(for: call, orFailWith: .bulkheadFull)
         defer { permits.release() }
         return try await operation(call)
     }

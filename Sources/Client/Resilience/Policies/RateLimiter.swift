@@ -5,17 +5,27 @@ internal import Synchronization
 /// A call without a permit waits for one, unless the queue is full or its ``Deadline`` would pass
 /// first. It then fails at once with ``ResilienceError/Code/rateLimited`` and a `retryAfter`.
 public final class RateLimiter: ResiliencePolicy {
-    private enum Reservation {
-        case granted(start: Duration, fullAt: Duration)
+    private struct Bucket {
+        /// The time at which the bucket will be full again (the generic cell rate algorithm).
+        var fullAt: Duration?
+        var waiting = 0
+    }
+
+    private enum Admission {
+        case granted
+        case queued
         case rejected(wait: Duration)
     }
 
     private let interval: Duration
     private let burstAllowance: Duration
-    private let maxWait: Duration
+    private let maxQueued: Int
+    private let bucket = Mutex(Bucket())
 
-    /// The time at which the bucket will be full again (the generic cell rate algorithm).
-    private let fullAt = Mutex<Duration?>(nil)
+    /// Held by the first call in the queue, which alone waits for a permit.
+    ///
+    /// No call reserves a permit in advance, so a cancelled call wastes none.
+    private let head = PermitPool(limit: 1, maxQueued: .max)
 
     /// Creates a rate limiter whose bucket is full.
     ///
@@ -30,8 +40,8 @@ public final class RateLimiter: ResiliencePolicy {
         precondition(period > .zero, "period must be positive")
         precondition(maxQueued >= 0, "maxQueued must not be negative")
         interval = period / permits
-        burstAllowance = Self.multiply(interval, by: burst - 1)
-        maxWait = Self.multiply(interval, by: maxQueued)
+        burstAllowance = interval * min(burst - 1, Int(Int32.max))
+        self.maxQueued = maxQueued
     }
 
     /// Runs the operation once it has a permit.
@@ -41,37 +51,36 @@ public final class RateLimiter: ResiliencePolicy {
     ) async throws -> Value {
         try Task.checkCancellation()
         let now = call.clock.now
-        switch reserve(at: now, remaining: Deadline.remaining) {
-        case .rejected(let wait):
-            throw call.reject(.rateLimited, retryAfter: wait)
-        case .granted(let start, let reservedUntil):
-            do {
-                if start > now { try await call.clock.sleep(until: start) }
-            } catch {
-                // Only the last reservation is returned: an earlier one would be issued twice.
-                fullAt.withLock { if $0 == reservedUntil { $0 = reservedUntil - interval } }
-                throw error
+        switch admit(at: now, remaining: Deadline.remaining) {
+        case .granted: break
+        case .queued: try await waitForPermit(call, arrival: now)
+        case .rejected(let wait): throw call.reject(.rateLimited, retryAfter: wait)
+        }
+        return try await operation(call)
+    }
+
+    private func admit(at now: Duration, remaining: Duration?) -> Admission {
+        bucket.withLock { bucket in
+            let fullAt = max(bucket.fullAt ?? now, now)
+            let wait = max(fullAt - burstAllowance - now + interval * bucket.waiting, .zero)
+            if bucket.waiting == 0, wait == .zero {
+                bucket.fullAt = fullAt + interval
+                return .granted
             }
-            return try await operation(call)
+            guard bucket.waiting < maxQueued else { return .rejected(wait: wait) }
+            if let remaining, wait >= remaining { return .rejected(wait: wait) }
+            bucket.waiting += 1
+            return .queued
         }
     }
 
-    private func reserve(at now: Duration, remaining: Duration?) -> Reservation {
-        fullAt.withLock { fullAt in
-            let base = max(fullAt ?? now, now)
-            let wait = base - burstAllowance - now
-            if wait > .zero {
-                if wait > maxWait { return .rejected(wait: wait) }
-                if let remaining, wait >= remaining { return .rejected(wait: wait) }
-            }
-            fullAt = base + interval
-            return .granted(start: now + wait, fullAt: base + interval)
-        }
-    }
-
-    /// Multiplies without overflow, so that a count of `Int.max` means no limit.
-    private static func multiply(_ interval: Duration, by count: Int) -> Duration {
-        let forever = Duration.seconds(Int64.max)
-        return Double(count) < forever / interval ? interval * count : forever
+    private func waitForPermit(_ call: CallContext, arrival: Duration) async throws {
+        defer { bucket.withLock { $0.waiting -= 1 } }
+        try await head.acquire(for: call, orFailWith: .rateLimited)
+        defer { head.release() }
+        // Counting from the arrival, not from the wake-up, keeps late timers from lowering the rate.
+        let fullAt = bucket.withLock { max($0.fullAt ?? arrival, arrival) }
+        try await call.clock.sleep(until: fullAt - burstAllowance)
+        bucket.withLock { $0.fullAt = fullAt + interval }
     }
 }

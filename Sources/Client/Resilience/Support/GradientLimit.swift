@@ -79,10 +79,10 @@ struct GradientLimit {
         // With most of the limit unused, latency says nothing about whether the limit is right.
         guard Double(round.peakConcurrency) >= estimate / 2 else { return estimate }
         if gradient < 1, now - best.measuredAt >= Self.baselineLifetime {
-            // The dependency may have become slower for good. Halving drains its queue, so the
-            // next round measures the latency without queueing.
+            // The dependency may have become slower for good. A much lower limit drains its queue,
+            // so the next round measures the latency without queueing.
             baseline = nil
-            return estimate / 2
+            return estimate / 3
         }
         return estimate * min(gradient, 1) + estimate.squareRoot()
     }

@@ -13,7 +13,7 @@ enum HealthSignal {
     init(_ error: any Error) {
         if Task.isCancelled || error is CancellationError {
             // An outer time limit reaches the inner policies as cancellation.
-            self = TimeLimit.hasExpired ? .unhealthy : .inconclusive
+            self = TimeLimit.expired == nil ? .inconclusive : .unhealthy
         } else if let error = error as? ResilienceError, error.isRejection {
             self = .inconclusive
         } else {

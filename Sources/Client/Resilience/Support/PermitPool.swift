@@ -28,16 +28,14 @@ final class PermitPool: Sendable {
     var inUse: Int { state.withLock { $0.inUse } }
     var queued: Int { state.withLock { $0.queue.count } }
 
-    /// Takes a permit, or returns `false` if the queue is full.
-    ///
-    /// A task that is cancelled gets `CancellationError` and holds no permit.
-    func acquire() async throws -> Bool {
+    /// Takes a permit, or throws: with `code` if the queue is full, or because the task was cancelled.
+    func acquire(for call: CallContext, orFailWith code: ResilienceError.Code) async throws {
         try Task.checkCancellation()
         switch admit() {
         case .granted:
-            return true
+            return
         case .rejected:
-            return false
+            throw call.reject(code)
         case .queued(let waiter):
             let isGranted = await withTaskCancellationHandler {
                 await waiter.wait()
@@ -45,8 +43,10 @@ final class PermitPool: Sendable {
                 // A waiter that has left the queue is about to be granted its permit.
                 if state.withLock({ $0.queue.remove(waiter) }) { waiter.finish(fired: false) }
             }
-            if isGranted && !Task.isCancelled { return true }
+            if isGranted && !Task.isCancelled { return }
             if isGranted { release() }
+            // Unlike a bare cancellation, this error tells the caller that nothing was applied.
+            if let expired = TimeLimit.expired { throw call.reject(expired) }
             throw CancellationError()
         }
     }

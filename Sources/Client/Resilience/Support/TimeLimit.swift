@@ -6,14 +6,21 @@ final class TimeLimit: Sendable {
 
     private let clock: ResilienceClock
     private let expiry: Duration
+    private let code: ResilienceError.Code
     private let parent: TimeLimit?
 
     /// An unstructured task inherits task-local values, but must not be bound by a finished call.
     private let hasEnded = Atomic(false)
 
-    private init(clock: ResilienceClock, expiry: Duration, parent: TimeLimit?) {
+    private init(
+        clock: ResilienceClock,
+        expiry: Duration,
+        code: ResilienceError.Code,
+        parent: TimeLimit?
+    ) {
         self.clock = clock
         self.expiry = expiry
+        self.code = code
         self.parent = parent
     }
 
@@ -25,7 +32,11 @@ final class TimeLimit: Sendable {
     }
 
     static var remaining: Duration? { current?.remaining }
-    static var hasExpired: Bool { remaining == .zero }
+
+    /// The error code of the current task's limit, if it has passed.
+    static var expired: ResilienceError.Code? {
+        current.flatMap { $0.remaining == .zero ? $0.code : nil }
+    }
 
     private var remaining: Duration { max(.zero, expiry - clock.now) }
 
@@ -43,7 +54,7 @@ final class TimeLimit: Sendable {
         guard allowed > .zero else { throw call.reject(code) }
 
         let clock = call.clock
-        let limit = TimeLimit(clock: clock, expiry: clock.now + allowed, parent: parent)
+        let limit = TimeLimit(clock: clock, expiry: clock.now + allowed, code: code, parent: parent)
         defer { limit.hasEnded.store(true, ordering: .relaxed) }
         do {
             return try await clock.cancelling(at: limit.expiry) {
@@ -51,10 +62,8 @@ final class TimeLimit: Sendable {
             }
         } catch {
             guard limit.remaining == .zero else { throw error }
-            // An inner limit with the same expiry has already reported it.
-            if (error as? ResilienceError)?.code == .deadlineExceeded, code == .deadlineExceeded {
-                throw error
-            }
+            // An inner policy has already reported it.
+            if (error as? ResilienceError)?.code == code { throw error }
             call.report(.failed(code))
             throw ResilienceError(interruption: code, of: error)
         }
