@@ -76,7 +76,7 @@ RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
-	bench-data tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
+	bench-data bench-sdk tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale diagnosis mirror-faults debug-products
 
@@ -271,6 +271,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-tenants
 	$(MAKE) bench-observability
 	$(MAKE) bench-capacity
+	$(MAKE) bench-sdk
 
 bench-targets: setup build ## benchmark latency beside producers, CPU cost and shards; QUICK=1, OLDER=binary
 	$(PYTHON) Tests/Performance/targets.py $(if $(QUICK),--quick) $(if $(OLDER),--older $(OLDER))
@@ -302,6 +303,10 @@ bench-observability: setup build ## benchmark the cost of metrics and traces
 
 bench-capacity: setup build ## compare the predictions of martlet plan with measured loads
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/capacity.py
+
+bench-sdk: setup build ## benchmark the Swift SDK
+	swift build $(RELEASE) --product SDKBenchmark
+	$(BUILT)/SDKBenchmark overhead
 
 hooks: ## lint what is staged before each commit
 	git config core.hooksPath Tools/hooks
