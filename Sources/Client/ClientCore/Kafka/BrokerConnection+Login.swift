@@ -2,11 +2,73 @@ internal import MartletBytes
 internal import MartletCredentials
 internal import MartletKafkaWire
 internal import MartletSASLWire
+internal import NIOCore
+internal import Synchronization
 
 extension BrokerConnection {
+    /// Re-authenticates once most of the session's lifetime has passed (KIP-368).
+    ///
+    /// Concurrent requests wait in the session meanwhile. A failure closes the connection.
+    public func renewLoginIfDue() async throws(KafkaClientError) {
+        let due: (renewal: NIODeadline, token: ClientAccess.BearerToken?)? = shared.login.withLock {
+            guard let login = $0, login.renewal <= .now() else { return nil }
+            $0 = nil
+            // Under the lock, so that no request that finds the login taken overtakes this.
+            setLoggingIn(true)
+            return login
+        }
+        guard let due else { return }
+        do throws(KafkaClientError) {
+            if let token = due.token { settings.discardToken?(token) }
+            try await logIn(with: settings.currentAccess?() ?? access)
+            setLoggingIn(false)
+        } catch {
+            await close()
+            guard error.isRetriable else { throw error }
+            throw .unreachable("the connection ended during re-authentication")
+        }
+    }
+
+    /// Logs in with the password or token in `access`, if it has one.
+    func logIn(with access: ClientAccess) async throws(KafkaClientError) {
+        let start = NIODeadline.now()
+        let milliseconds: Int64
+        if let user = access.user {
+            milliseconds =
+                switch settings.passwordMechanism {
+                case .scramSHA256: try await authenticate(as: user, by: .sha256)
+                case .scramSHA512: try await authenticate(as: user, by: .sha512)
+                case .plain: try await authenticatePlainly(as: user)
+                }
+        } else if let token = access.token {
+            do throws(KafkaClientError) {
+                milliseconds = try await authenticate(with: token)
+            } catch {
+                if error.code == .saslAuthenticationFailed { settings.discardToken?(token) }
+                throw error
+            }
+        } else {
+            return
+        }
+        guard milliseconds > 0 else { return }
+        let renewal = start + .milliseconds(min(milliseconds, Int64(Int32.max)) * 85 / 100)
+        shared.login.withLock { $0 = (renewal, access.token) }
+    }
+
+    /// Logs in with PLAIN (RFC 4616), and returns the session's lifetime in milliseconds.
+    private func authenticatePlainly(
+        as user: ClientAccess.User
+    ) async throws(KafkaClientError) -> Int64 {
+        try await select("PLAIN")
+        let message = ByteSlice("\0\(user.name)\0\(user.password)")
+        return try await exchange(message, as: "\(user)").sessionLifetimeMs
+    }
+
     /// Logs in with SCRAM, which reveals the password to neither an eavesdropper nor the server.
-    func authenticate(as user: ClientAccess.User) async throws(KafkaClientError) {
-        let mechanism = SCRAMMechanism.sha256
+    private func authenticate(
+        as user: ClientAccess.User,
+        by mechanism: SCRAMMechanism
+    ) async throws(KafkaClientError) -> Int64 {
         try await select(mechanism.name)
         let client = SCRAMClient(
             mechanism: mechanism,
@@ -14,23 +76,28 @@ extension BrokerConnection {
             password: ByteSlice(user.password),
             nonce: Self.nonce()
         )
-        let challenge = try await exchange(client.firstMessage, as: "\(user)")
+        let challenge = try await exchange(client.firstMessage, as: "\(user)").authBytes
         let proof: (message: ByteSlice, expected: ByteSlice)
         do throws(SASLError) {
             proof = try client.answer(to: challenge)
         } catch {
             throw .invalidResponse(error.sentence)
         }
-        guard try await exchange(proof.message, as: "\(user)") == proof.expected else {
+        let signature = try await exchange(proof.message, as: "\(user)")
+        guard signature.authBytes == proof.expected else {
             throw .invalidResponse("the broker's SCRAM signature is invalid")
         }
+        return signature.sessionLifetimeMs
     }
 
     /// Logs in with OAUTHBEARER (RFC 7628).
-    func authenticate(with token: ClientAccess.BearerToken) async throws(KafkaClientError) {
+    private func authenticate(
+        with token: ClientAccess.BearerToken
+    ) async throws(KafkaClientError) -> Int64 {
         try await select("OAUTHBEARER")
         let message = ByteSlice("n,,\u{1}auth=Bearer \(token.text)\u{1}\u{1}")
-        guard try await !exchange(message, as: "\(token)").isEmpty else { return }
+        let answer = try await exchange(message, as: "\(token)")
+        guard !answer.authBytes.isEmpty else { return answer.sessionLifetimeMs }
         // A challenge is a rejection, which the broker reports once the client has acknowledged it.
         _ = try await exchange(ByteSlice("\u{1}"), as: "\(token)")
         throw .refused(.saslAuthenticationFailed, "the broker rejected the token")
@@ -49,12 +116,12 @@ extension BrokerConnection {
     private func exchange(
         _ message: ByteSlice,
         as subject: String
-    ) async throws(KafkaClientError) -> ByteSlice {
+    ) async throws(KafkaClientError) -> SASLAuthenticateResponse {
         let answer: SASLAuthenticateResponse = try await call(
             SASLAuthenticateRequest(authBytes: message)
         )
         try answer.errorCode.check(answer.errorMessage, about: subject)
-        return answer.authBytes
+        return answer
     }
 
     private static func nonce() -> String {

@@ -1,81 +1,120 @@
+public import MartletKafkaWire
 internal import MartletBytes
-internal import MartletKafkaWire
 internal import NIOCore
+internal import Synchronization
 
 /// A connection to a broker whose API versions are known.
-struct BrokerConnection: Sendable {
+public struct BrokerConnection: Sendable {
+    /// What the copies of a connection share.
+    final class Shared: Sendable {
+        let hasEnded = Atomic(false)
+
+        /// The login to renew; nil if it does not expire, or is being renewed.
+        let login = Mutex<(renewal: NIODeadline, token: ClientAccess.BearerToken?)?>(nil)
+    }
+
+    /// The longest pause that a broker's throttle time causes, in milliseconds.
+    private static let throttleMax: Int32 = 300_000
+
     let endpoint: Endpoint
+    let access: ClientAccess
+    let settings: BrokerSettings
+    let shared = Shared()
     private let channel: any Channel
     private let session: NIOLoopBound<KafkaSession>
-    private let timeoutSeconds: Int64
 
     /// The versions that the node serves, by the numbers of APIs.
     private var versions: [Int16: ClosedRange<Int16>] = [:]
 
+    /// Connects and logs in; `access` has the timeout of requests.
     static func open(
         _ endpoint: Endpoint,
-        _ access: ClientAccess
+        _ access: ClientAccess,
+        _ settings: BrokerSettings = BrokerSettings()
     ) async throws(KafkaClientError) -> BrokerConnection {
-        let request = frame(APIVersionsRequest(), 0)
+        let current = try await settings.currentAccess?() ?? access
+        let request = frame(APIVersionsRequest(), 0, settings.clientID)
         // Longer than the handshake's timeout, which must be the one that reports a silent server.
-        let timeout = TimeAmount.seconds(access.timeoutSeconds + 1)
+        let timeout = TimeAmount.seconds(current.timeoutSeconds + 1)
         var connection: BrokerConnection
         do throws(ConnectionFailure) {
             let opened = try await endpoint.open(
-                timeoutSeconds: access.timeoutSeconds,
-                tls: access.tls,
-                transport: access.transport,
+                timeoutSeconds: current.timeoutSeconds,
+                tls: current.tls,
+                transport: current.transport,
                 // The response has a size and then the first correlation ID, 1.
                 handshake: Endpoint.Handshake { $0[4..<8] == [0, 0, 0, 1] }
-            ) {
-                KafkaSession(opening: (request, timeout))
-            }
+            ) { KafkaSession(opening: (request, timeout)) }
             connection = BrokerConnection(
                 endpoint: endpoint,
+                access: access,
+                settings: settings,
                 channel: opened.channel,
-                session: opened.session,
-                timeoutSeconds: access.timeoutSeconds
+                session: opened.session
             )
         } catch {
             throw .connectionFailed([error])
         }
-        let (session, loop) = (connection.session, connection.channel.eventLoop)
-        let answers = try? await loop.submit { session.value.openingAnswer }.get()
-        let answer = await answers?.first { _ in true } ?? .failure(.connectionLost)
-        let served: APIVersionsResponse = try response(in: answer.get(), 0)
-        try served.errorCode.check(about: "ApiVersions")
-        for api in served.apiKeys where api.minVersion <= api.maxVersion {
-            connection.versions[api.apiKey] = api.minVersion...api.maxVersion
-        }
-        if let user = access.user {
-            try await connection.authenticate(as: user)
-        } else if let token = access.token {
-            try await connection.authenticate(with: token)
+        do throws(KafkaClientError) {
+            try await connection.negotiateVersions()
+            try await connection.logIn(with: current)
+        } catch {
+            await connection.close()
+            throw error
         }
         return connection
     }
 
-    private init(
-        endpoint: Endpoint,
-        channel: any Channel,
-        session: NIOLoopBound<KafkaSession>,
-        timeoutSeconds: Int64
-    ) {
-        self.endpoint = endpoint
-        self.channel = channel
-        self.session = session
-        self.timeoutSeconds = timeoutSeconds
+    private mutating func negotiateVersions() async throws(KafkaClientError) {
+        let (channel, session, shared) = (channel, session, shared)
+        let answers = try? await channel.eventLoop.submit {
+            session.value.onEnd = { shared.hasEnded.store(true, ordering: .relaxed) }
+            // Fetch responses have megabytes, and NIO's default reads 64 KiB at a time.
+            let allocator = AdaptiveRecvByteBufferAllocator(
+                minimum: 1 << 10,
+                initial: 4 << 10,
+                maximum: 512 << 10
+            )
+            try? channel.syncOptions?.setOption(.recvAllocator, value: allocator)
+            return session.value.openingAnswer
+        }.get()
+        let answer = await answers?.first { _ in true } ?? .failure(.connectionLost)
+        let served: APIVersionsResponse = try Self.response(in: answer.get(), 0)
+        try served.errorCode.check(about: "ApiVersions")
+        for api in served.apiKeys where api.minVersion <= api.maxVersion {
+            versions[api.apiKey] = api.minVersion...api.maxVersion
+        }
     }
 
-    var isOpen: Bool { channel.isActive }
+    private init(
+        endpoint: Endpoint,
+        access: ClientAccess,
+        settings: BrokerSettings,
+        channel: any Channel,
+        session: NIOLoopBound<KafkaSession>
+    ) {
+        self.endpoint = endpoint
+        self.access = access
+        self.settings = settings
+        self.channel = channel
+        self.session = session
+    }
 
-    func close() async {
-        // Whoever closed it first, it is closed.
-        try? await channel.close()
+    public var isOpen: Bool { channel.isActive && !shared.hasEnded.load(ordering: .relaxed) }
+
+    /// Fails the requests in flight and starts to close the connection.
+    ///
+    /// It does not wait for the TLS shutdown, which a frozen broker would never complete.
+    public func close() async {
+        let session = session
+        try? await channel.eventLoop.submit { session.value.end(.connectionLost) }.get()
     }
 
     /// The latest version that both sides speak; `limit` replaces the client's usual one.
-    func version(of api: KafkaAPI, atMost limit: Int16? = nil) throws(KafkaClientError) -> Int16 {
+    public func version(
+        of api: KafkaAPI,
+        atMost limit: Int16? = nil
+    ) throws(KafkaClientError) -> Int16 {
         let ours = api.versions.lowerBound...(limit ?? api.lastVersionSpoken)
         guard let theirs = versions[api.rawValue], theirs.overlaps(ours) else {
             throw .refused(
@@ -86,38 +125,83 @@ struct BrokerConnection: Sendable {
         return min(ours.upperBound, theirs.upperBound)
     }
 
-    /// One request, one answer; `milliseconds` is how long the node may hold it back.
-    func call<Request: KafkaMessage, Response: KafkaMessage>(
+    /// Sends a request and returns its response; `milliseconds` is how long the broker may delay it.
+    public func call<Request: KafkaMessage, Response: KafkaMessage>(
         _ request: Request,
-        heldFor milliseconds: Int32 = 0
+        heldFor milliseconds: Int32 = 0,
+        versionMax: Int16? = nil
     ) async throws(KafkaClientError) -> Response {
-        let version = try version(of: Request.api)
-        let answer = await withCheckedContinuation { continuation in
-            send(request, version, heldFor: milliseconds) { continuation.resume(returning: $0) }
+        let version = try version(of: Request.api, atMost: versionMax)
+        if settings.isCancellable, Task.isCancelled { throw .unreachable("the task was cancelled") }
+        if !Request.api.isLogin { try await renewLoginIfDue() }
+        guard settings.isCancellable else {
+            let result: Result<Response, KafkaClientError> = await withCheckedContinuation {
+                waiter in
+                post(request, version, heldFor: milliseconds) { waiter.resume(returning: $0) }
+            }
+            return try result.get()
         }
-        return try Self.response(in: answer.get(), version)
+        let (results, continuation) = AsyncStream.makeStream(
+            of: Result<Response, KafkaClientError>.self
+        )
+        post(request, version, heldFor: milliseconds) { continuation.yield($0) }
+        return try (await results.first { _ in true } ?? .failure(.connectionLost)).get()
     }
 
-    /// Sends a request; `answer` hears once, on the connection's loop, what came of it.
+    /// Sends a request without waiting, and calls `completion` once, on the connection's event loop.
+    ///
+    /// The caller must call `renewLoginIfDue()` first.
+    public func post<Response: KafkaMessage>(
+        _ request: some KafkaMessage,
+        _ version: Int16,
+        heldFor milliseconds: Int32 = 0,
+        completion: @escaping @Sendable (Result<Response, KafkaClientError>) -> Void
+    ) {
+        let session = session
+        send(request, version, heldFor: milliseconds) { answer in
+            do throws(KafkaClientError) {
+                let response: Response = try Self.response(in: answer.get(), version)
+                if let pause = (response as? any ThrottledResponse)?.throttleTimeMs, pause > 0 {
+                    session.value.throttle(for: .milliseconds(Int64(min(pause, Self.throttleMax))))
+                }
+                completion(.success(response))
+            } catch {
+                completion(.failure(error))
+            }
+        }
+    }
+
+    /// Like `post`, but leaves decoding the response to the caller.
     func send(
         _ request: some KafkaMessage,
         _ version: Int16,
         heldFor milliseconds: Int32 = 0,
         answer: @escaping @Sendable (KafkaSession.Answer) -> Void
     ) {
-        let frame = Self.frame(request, version)
-        let session = session
-        let timeout = TimeAmount.seconds(timeoutSeconds) + .milliseconds(Int64(milliseconds))
-        channel.eventLoop.execute { session.value.send(frame, timeout: timeout, answer: answer) }
+        let frame = Self.frame(request, version, settings.clientID)
+        let (session, isLogin) = (session, type(of: request).api.isLogin)
+        let timeout = TimeAmount.seconds(access.timeoutSeconds) + .milliseconds(Int64(milliseconds))
+        channel.eventLoop.execute {
+            session.value.send(frame, timeout: timeout, isLogin: isLogin, answer: answer)
+        }
     }
 
-    private static func frame(_ request: some KafkaMessage, _ version: Int16) -> [ByteSlice] {
+    func setLoggingIn(_ isLoggingIn: Bool) {
+        let session = session
+        channel.eventLoop.execute { session.value.setLoggingIn(isLoggingIn) }
+    }
+
+    private static func frame(
+        _ request: some KafkaMessage,
+        _ version: Int16,
+        _ clientID: String
+    ) -> [ByteSlice] {
         var writer = KafkaWriter()
         let header = KafkaRequestHeader(
             api: type(of: request).api,
             version: version,
             correlationID: 0,
-            clientID: "martlet"
+            clientID: ByteSlice(clientID)
         )
         writer.request(request, header)
         return writer.take()
@@ -138,16 +222,18 @@ struct BrokerConnection: Sendable {
 }
 
 extension KafkaAPI {
+    fileprivate var isLogin: Bool { self == .saslHandshake || self == .saslAuthenticate }
+
     /// Later ones name topics by their identity, or ask about many groups at once, and tell this
     /// client nothing more.
     fileprivate var lastVersionSpoken: Int16 {
         switch self {
         case .produce, .fetch: 12
-        case .offsetCommit: 9
+        case .offsetCommit, .joinGroup: 9
         case .offsetFetch: 7
         case .findCoordinator: 3
-        case .joinGroup, .deleteTopics: 5
-        case .syncGroup, .heartbeat: 3
+        case .syncGroup, .deleteTopics: 5
+        case .heartbeat: 3
         case .leaveGroup: 2
         default: versions.upperBound
         }

@@ -17,7 +17,7 @@ extension KafkaClient {
     }
 
     /// As `topic`, but waits until each partition has a leader.
-    func ledTopic(
+    public func ledTopic(
         _ name: String
     ) async throws(KafkaClientError) -> MetadataResponse.Topic {
         try await persist { () async throws(KafkaClientError) in
@@ -139,7 +139,10 @@ extension KafkaClient {
     /// Kafka's number for settings that belong to a topic.
     private static let topicResource: Int8 = 2
 
-    nonisolated var timeoutMilliseconds: Int32 { Int32(clamping: access.timeoutSeconds * 1_000) }
+    /// The timeout of one request.
+    public nonisolated var timeoutMilliseconds: Int32 {
+        Int32(clamping: access.timeoutSeconds * 1_000)
+    }
 }
 
 extension DescribeConfigsResponse.Config {

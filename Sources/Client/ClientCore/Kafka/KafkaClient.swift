@@ -2,29 +2,42 @@ public import MartletKafkaWire
 internal import MartletBytes
 internal import NIOCore
 
-// Kafka's side of the client: any server that speaks Kafka's protocol, Martlet or another.
-//
-//   KafkaClient         nodes, connections, calls; topics and groups for administrators
-//   KafkaProducer       records in: batches, each in its place once, whatever is tried again
-//   KafkaConsumer       records out: all partitions of a topic or a group's share of them
-//   GroupMembership     a place in a consumer group, by the classic protocol
-//
-// Whoever produces or consumes owns his producer or consumer and drives it by his calls: nothing runs
-// behind his back. What decides is in values that know no connection: PartitionOutbox, RangeAssignment.
-
 /// Connections to the nodes of a cluster, opened as they are needed.
 public actor KafkaClient {
     nonisolated let access: ClientAccess
     private let endpoints: [Endpoint]
     private var connections: [Endpoint: BrokerConnection] = [:]
     private var nodes: [Int32: Endpoint] = [:]
+    private let settings: BrokerSettings
+    private var isBootstrapped = false
+    private var isClosed = false
+
+    /// The callers that wait for a connection which another caller is opening.
+    private var connecting: [Endpoint: [CheckedContinuation<Opened, Never>]] = [:]
+
+    /// The endpoints that have failed, oldest failure first; `anyConnection` tries them last.
+    private var demoted: [Endpoint] = []
+
+    /// Where the last request for any broker went.
+    private var defaultEndpoint: Endpoint?
 
     /// The leaders that `leader(of:)` has looked up.
     var knownLeaders: [TopicPartition: Int32] = [:]
 
-    private init(_ endpoints: [Endpoint], _ access: ClientAccess) {
+    /// Makes `persist` try only once, for a caller that has a retry policy and budget of its own.
+    @TaskLocal public static var isRetriedByCaller = false
+
+    private typealias Opened = Result<BrokerConnection, KafkaClientError>
+
+    /// Creates a client that connects at its first call; its owner must `close()` it.
+    public init(
+        _ endpoints: [Endpoint],
+        _ access: ClientAccess,
+        _ settings: BrokerSettings = BrokerSettings()
+    ) {
         self.endpoints = endpoints
         self.access = access
+        self.settings = settings
     }
 
     /// Runs `body` with a client whose connections are closed behind it, whatever comes of it.
@@ -52,19 +65,25 @@ public actor KafkaClient {
     /// A broker that requires a login answers ApiVersions and closes the connection at any other
     /// request. A broker that crashed in between would not do that twice.
     private func bootstrap() async throws(KafkaClientError) {
+        guard !isBootstrapped else { return }
         for _ in 0..<2 {
             do throws(KafkaClientError) {
-                _ = try await metadata(of: [])
+                let connection = try await anyConnection()
+                let request = MetadataRequest(topics: [], allowAutoTopicCreation: false)
+                learn(from: try await call(request, on: connection))
+                isBootstrapped = true
                 return
             } catch {
-                guard error == .connectionLost else { throw error }
-                await close()
+                guard error == .connectionLost, !Task.isCancelled else { throw error }
             }
         }
-        throw access.user == nil && access.token == nil ? .loginRequired : .connectionLost
+        let current = try await settings.currentAccess?() ?? access
+        throw current.user == nil && current.token == nil ? .loginRequired : .connectionLost
     }
 
-    private func close() async {
+    /// Closes the shared connections, and opens no more.
+    public func close() async {
+        isClosed = true
         let open = connections
         connections = [:]
         for connection in open.values { await connection.close() }
@@ -75,41 +94,108 @@ public actor KafkaClient {
         _ request: Request,
         at node: Int32? = nil
     ) async throws(KafkaClientError) -> Response {
+        try await call(request, at: node, versionLimit: nil)
+    }
+
+    /// Like `call(_:at:)`, in the latest version up to `versionLimit` that the broker supports.
+    public func call<Request: KafkaMessage, Response: KafkaMessage>(
+        _ request: Request,
+        at node: Int32?,
+        versionLimit: Int16?
+    ) async throws(KafkaClientError) -> Response {
+        try await bootstrap()
         let connection =
             if let node { try await connection(toNode: node) } else {
                 try await anyConnection()
             }
-        return try await connection.call(request)
+        return try await call(request, on: connection, versionLimit: versionLimit)
+    }
+
+    private func call<Request: KafkaMessage, Response: KafkaMessage>(
+        _ request: Request,
+        on connection: BrokerConnection,
+        versionLimit: Int16? = nil
+    ) async throws(KafkaClientError) -> Response {
+        do throws(KafkaClientError) {
+            return try await connection.call(request, versionMax: versionLimit)
+        } catch {
+            // This includes a cancelled attempt, which is the only sign of a frozen broker.
+            if error == .timedOut || error == .connectionLost {
+                demote(connection.endpoint)
+            }
+            throw error
+        }
     }
 
     /// The cluster's nodes, and these topics or all; learns where the nodes are.
     public func metadata(
-        of topics: [String]?
+        of topics: [String]?,
+        at node: Int32? = nil
     ) async throws(KafkaClientError) -> MetadataResponse {
         let request = MetadataRequest(
             topics: topics?.map { MetadataRequest.Topic(name: ByteSlice($0)) },
             allowAutoTopicCreation: false
         )
-        let response: MetadataResponse = try await call(request)
-        for broker in response.brokers {
-            nodes[broker.nodeID] =
-                access.transport?.endpoint(ofBroker: broker.nodeID)
-                ?? Endpoint(host: broker.host, port: Int(broker.port))
-        }
+        let response: MetadataResponse = try await call(request, at: node)
+        learn(from: response)
         return response
     }
 
+    /// Asks once for the coordinator of a group or transactional ID, and learns its address.
+    public func locateCoordinator(
+        of key: String,
+        isTransactional: Bool = false
+    ) async throws(KafkaClientError) -> Int32 {
+        let response: FindCoordinatorResponse = try await call(
+            FindCoordinatorRequest(key: ByteSlice(key), keyType: isTransactional ? 1 : 0)
+        )
+        let subject = "\(isTransactional ? "transactional ID" : "group") '\(key)'"
+        try response.errorCode.check(response.errorMessage, about: subject)
+        learn(node: response.nodeID, host: response.host, port: response.port)
+        return response.nodeID
+    }
+
+    private func learn(from response: MetadataResponse) {
+        for broker in response.brokers {
+            learn(node: broker.nodeID, host: broker.host, port: broker.port)
+        }
+    }
+
+    private func learn(node: Int32, host: String, port: Int32) {
+        let endpoint =
+            access.transport?.endpoint(ofBroker: node) ?? Endpoint(host: host, port: Int(port))
+        guard let old = nodes.updateValue(endpoint, forKey: node), old != endpoint else { return }
+        demoted.removeAll { $0 == old }
+        if connections[old]?.isOpen == false { connections[old] = nil }
+    }
+
+    /// Sends further requests that any broker can answer to another one.
+    ///
+    /// A broker that is cut off from its peers keeps responding, but with stale leaders and coordinators.
+    public func switchDefaultBroker() {
+        if let endpoint = defaultEndpoint.take() { demote(endpoint) }
+    }
+
+    private func demote(_ endpoint: Endpoint) {
+        demoted.removeAll { $0 == endpoint }
+        demoted.append(endpoint)
+    }
+
     private func anyConnection() async throws(KafkaClientError) -> BrokerConnection {
-        let opened = endpoints.compactMap { connections[$0] } + connections.values
-        if let open = opened.first(where: \.isOpen) { return open }
-        let known = nodes.values.filter { !endpoints.contains($0) }
+        let all = endpoints + nodes.values.filter { !endpoints.contains($0) }
+        let trusted = all.filter { !demoted.contains($0) }
+        let open = trusted.first { connections[$0]?.isOpen == true }
         var failures: [ConnectionFailure] = []
-        for endpoint in endpoints + known {
+        for endpoint in (open.map { [$0] } ?? trusted) + demoted {
             do throws(KafkaClientError) {
-                return try await connection(to: endpoint)
+                let connection = try await connection(to: endpoint)
+                defaultEndpoint = endpoint
+                return connection
             } catch {
+                if error.isRetriable { demote(endpoint) }
                 guard case .connectionFailed(let more) = error else { throw error }
                 failures += more
+                if settings.isCancellable, Task.isCancelled { break }
             }
         }
         throw .connectionFailed(failures)
@@ -118,24 +204,46 @@ public actor KafkaClient {
     private func connection(
         to endpoint: Endpoint
     ) async throws(KafkaClientError) -> BrokerConnection {
-        if let open = connections[endpoint], open.isOpen { return open }
-        let opened = try await open(endpoint)
-        // Another call may have been as quick: one connection is enough.
-        if let other = connections[endpoint], other.isOpen {
-            await opened.close()
-            return other
+        if let open = connections[endpoint], open.isOpen {
+            // For callers that pipeline requests; `call` would do it too.
+            try await open.renewLoginIfDue()
+            return open
         }
-        connections[endpoint] = opened
-        return opened
+        guard connecting[endpoint] == nil else {
+            return try await withCheckedContinuation { connecting[endpoint]?.append($0) }.get()
+        }
+        connecting[endpoint] = []
+        let opened: Opened
+        do throws(KafkaClientError) {
+            let connection = try await open(endpoint)
+            connections[endpoint] = connection
+            opened = .success(connection)
+        } catch {
+            opened = .failure(error)
+        }
+        for waiter in connecting.removeValue(forKey: endpoint) ?? [] {
+            waiter.resume(returning: opened)
+        }
+        if isClosed { await close() }
+        return try opened.get()
     }
 
     private func open(_ endpoint: Endpoint) async throws(KafkaClientError) -> BrokerConnection {
-        try await BrokerConnection.open(endpoint, access)
+        guard !isClosed else { throw .unreachable("the client has shut down") }
+        do throws(KafkaClientError) {
+            return try await BrokerConnection.open(endpoint, access, settings)
+        } catch {
+            // A cached token may have expired or been revoked; the next one is new.
+            guard error.code == .saslAuthenticationFailed, settings.discardToken != nil else {
+                throw error
+            }
+            return try await BrokerConnection.open(endpoint, access, settings)
+        }
     }
 
     /// A connection of the caller's own, for requests that a node holds back: what comes behind them
     /// on a connection waits, too.
-    func open(toNode node: Int32) async throws(KafkaClientError) -> BrokerConnection {
+    public func open(toNode node: Int32) async throws(KafkaClientError) -> BrokerConnection {
         try await open(endpoint(of: node))
     }
 
@@ -143,7 +251,7 @@ public actor KafkaClient {
     ///
     /// A broker closes a connection that exceeds a quota at its first request, without a response.
     /// So a replacement is tested, and one that is closed again and again is an error, not a retry.
-    func reopen(
+    public func reopen(
         _ previous: BrokerConnection?,
         toNode node: Int32
     ) async throws(KafkaClientError)
@@ -170,7 +278,7 @@ public actor KafkaClient {
     }
 
     /// The connection that all calls to the node share.
-    func connection(toNode node: Int32) async throws(KafkaClientError) -> BrokerConnection {
+    public func connection(toNode node: Int32) async throws(KafkaClientError) -> BrokerConnection {
         try await connection(to: endpoint(of: node))
     }
 
@@ -182,7 +290,7 @@ public actor KafkaClient {
     }
 
     /// Tries again while `body` fails for what passes by itself, an election above all.
-    func persist<Value: Sendable>(
+    public func persist<Value: Sendable>(
         _ body: () async throws(KafkaClientError) -> Value
     ) async throws(KafkaClientError) -> Value {
         let end = NIODeadline.now() + .seconds(access.timeoutSeconds)
@@ -190,9 +298,9 @@ public actor KafkaClient {
             do throws(KafkaClientError) {
                 return try await body()
             } catch {
-                guard error.isRetriable, NIODeadline.now() < end, await Pause.beforeNextTry() else {
-                    throw error
-                }
+                guard error.isRetriable, !Self.isRetriedByCaller, NIODeadline.now() < end,
+                    await Pause.beforeNextTry()
+                else { throw error }
             }
         }
     }

@@ -22,10 +22,15 @@ public enum KafkaClientError: Error, Sendable, Equatable {
 
     case invalidResponse(String)
 
+    /// The code with which the broker rejected the request, if it did.
+    public var code: KafkaErrorCode? {
+        if case .refused(let code, _) = self { code } else { nil }
+    }
+
     /// Whether the same request may succeed a moment later, such as after an election.
     ///
     /// Kafka treats an unknown topic as retriable, but it is usually a typo.
-    var isRetriable: Bool {
+    public var isRetriable: Bool {
         switch self {
         case .refused(let code, _): code.isRetriable && code != .unknownTopicOrPartition
         case .connectionFailed, .unreachable, .timedOut, .connectionLost: true
@@ -36,7 +41,7 @@ public enum KafkaClientError: Error, Sendable, Equatable {
 
 extension KafkaErrorCode {
     /// Throws unless this is `none`, with the broker's message if it sent one.
-    func check(_ message: String? = nil, about subject: String) throws(KafkaClientError) {
+    public func check(_ message: String? = nil, about subject: String) throws(KafkaClientError) {
         guard self != KafkaErrorCode.none else { return }
         let message = message.flatMap { $0.isEmpty ? nil : $0 }
         throw .refused(self, message ?? "\(subject): \(self)")

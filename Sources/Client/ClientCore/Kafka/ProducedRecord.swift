@@ -31,7 +31,7 @@ public struct ProducedRecord: Sendable {
     }
 
     /// About what it takes in a batch.
-    var byteCount: Int {
+    public var byteCount: Int {
         let headers = headers.reduce(0) { $0 + $1.name.count + ($1.value?.count ?? 0) + 10 }
         return (key?.count ?? 0) + (value?.count ?? 0) + headers + 20
     }
