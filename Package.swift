@@ -447,9 +447,11 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
-            "Records",
+            "Records", "Resilience",
         ],
-        packages: [coreMetrics, deque, logging, nioCore, nioSSL, serviceLifecycle, tracing],
+        packages: [
+            coreMetrics, deque, logging, nioCore, nioPosix, nioSSL, serviceLifecycle, tracing,
+        ],
         testUses: ["Testing"]
     ),
     Module(
