@@ -1,7 +1,12 @@
 internal import Dispatch
-internal import Glibc
 public import NIOCore
 public import NIOPosix
+
+#if canImport(Glibc)
+internal import Glibc
+#elseif canImport(Darwin)
+internal import Darwin
+#endif
 
 /// One DNS lookup that neither waits for other lookups nor delays them.
 ///
@@ -44,7 +49,7 @@ public struct HostLookup: Resolver, Sendable {
 
     private static func resolve(_ host: String, port: Int) throws(Failure) -> [SocketAddress] {
         var hints = addrinfo()
-        hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
+        hints.ai_socktype = streamSocketType
         var list: UnsafeMutablePointer<addrinfo>?
         let code = getaddrinfo(host, String(port), &hints, &list)
         guard code == 0, let list else {

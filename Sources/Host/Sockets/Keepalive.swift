@@ -1,5 +1,10 @@
-internal import Glibc
 public import NIOCore
+
+#if canImport(Glibc)
+internal import Glibc
+#elseif canImport(Darwin)
+internal import Darwin
+#endif
 
 /// TCP keepalive settings that detect a vanished host after 90 seconds; Linux defaults to over two hours.
 public enum Keepalive {
@@ -8,11 +13,17 @@ public enum Keepalive {
     private static let intervalSeconds = 10
     private static let probeCount = 6
 
+    #if canImport(Darwin)
+    private static let idleOption = TCP_KEEPALIVE
+    #else
+    private static let idleOption = TCP_KEEPIDLE
+    #endif
+
     /// Enables keepalive probes; must be called on the channel's event loop.
     public static func enable(on channel: any Channel) throws {
         guard let options = channel.syncOptions else { return }
         let settings = [
-            (TCP_KEEPIDLE, idleSeconds), (TCP_KEEPINTVL, intervalSeconds),
+            (idleOption, idleSeconds), (TCP_KEEPINTVL, intervalSeconds),
             (TCP_KEEPCNT, probeCount),
         ]
         for (name, value) in settings {
