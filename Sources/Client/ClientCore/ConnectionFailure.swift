@@ -4,6 +4,8 @@ internal import NIOSSL
 
 #if canImport(Glibc)
 internal import Glibc
+#elseif canImport(Darwin)
+internal import Darwin
 #endif
 
 /// Why a connection to one endpoint could not be established.
@@ -39,6 +41,8 @@ public struct ConnectionFailure: Error, Sendable, Equatable {
 }
 
 extension ConnectionFailure.Reason {
+    static let cancelled = Self.network("the connection attempt was cancelled")
+
     /// Classifies an error from connecting or from the handshake, as another library reports it.
     public init(classifying error: any Error) {
         let isTLS = error is NIOSSLError || error is NIOSSLExtraError || error is BoringSSLError
@@ -48,6 +52,7 @@ extension ConnectionFailure.Reason {
     /// Classifies an error from name resolution or `connect`.
     init(connectError error: any Error) {
         switch error {
+        case let reason as Self: self = reason
         case let error as IOError: self = .network(String(cString: strerror(error.errnoCode)))
         case let error as NIOConnectionError:
             self =

@@ -17,6 +17,9 @@ extension Endpoint {
     }
 
     /// Connects, in plaintext if `tls` is nil, and waits for the server's first response.
+    ///
+    /// Cancelling the task abandons the attempt. A task that was cancelled before may still connect,
+    /// in order to clean up.
     func open<Session: ChannelInboundHandler & SendableMetatype>(
         timeoutSeconds: Int64,
         tls: NIOSSLContext?,
@@ -25,6 +28,7 @@ extension Endpoint {
         on loop: any EventLoop = MultiThreadedEventLoopGroup.singleton.next(),
         _ makeSession: @escaping @Sendable () -> Session
     ) async throws(ConnectionFailure) -> (channel: any Channel, session: NIOLoopBound<Session>) {
+        let isCancellable = !Task.isCancelled
         let hostname = hostname
         let socket = try await transport?.connect(to: self)
         let channel: any Channel
@@ -55,9 +59,10 @@ extension Endpoint {
                         made.value = all
                     }
                 }
-            let connected = try await
-                (socket.map { bootstrap.withConnectedSocket($0) }
-                ?? bootstrap.connect(host: host, port: port)).get()
+            let connecting =
+                socket.map { bootstrap.withConnectedSocket($0) }
+                ?? bootstrap.connect(host: host, port: port)
+            let connected = try await Self.channel(connecting, isCancellable: isCancellable)
             channel = connected
             handlers = try await loop.submit {
                 guard let found = made.value?[ObjectIdentifier(connected)] else {
@@ -70,12 +75,43 @@ extension Endpoint {
         } catch {
             throw ConnectionFailure(self, ConnectionFailure.Reason(connectError: error))
         }
-        let first = handlers.handshake
-        let failure: ConnectionFailure.Reason? = await withCheckedContinuation { continuation in
-            loop.execute { first.value.wait { continuation.resume(returning: $0) } }
-        }
+        let failure = await Self.outcome(of: handlers.handshake, isCancellable: isCancellable)
         guard let failure else { return (channel, handlers.session) }
         channel.close(promise: nil)
         throw ConnectionFailure(self, failure)
+    }
+
+    private static func channel(
+        _ connecting: EventLoopFuture<any Channel>,
+        isCancellable: Bool
+    ) async throws -> any Channel {
+        guard isCancellable else { return try await connecting.get() }
+        // Only the first completion of a promise counts.
+        let outcome = connecting.eventLoop.makePromise(of: (any Channel).self)
+        connecting.cascade(to: outcome)
+        do {
+            return try await withTaskCancellationHandler {
+                try await outcome.futureResult.get()
+            } onCancel: {
+                outcome.fail(ConnectionFailure.Reason.cancelled)
+            }
+        } catch {
+            connecting.whenSuccess { $0.close(promise: nil) }
+            throw error
+        }
+    }
+
+    private static func outcome(
+        of handshake: NIOLoopBound<HandshakeHandler>,
+        isCancellable: Bool
+    ) async -> ConnectionFailure.Reason? {
+        let loop = handshake.eventLoop
+        return await withTaskCancellationHandler {
+            await withCheckedContinuation { continuation in
+                loop.execute { handshake.value.wait { continuation.resume(returning: $0) } }
+            }
+        } onCancel: {
+            if isCancellable { loop.execute { handshake.value.finish(.cancelled) } }
+        }
     }
 }

@@ -63,7 +63,8 @@ final class HandshakeHandler: ChannelInboundHandler {
         context.fireChannelInactive()
     }
 
-    private func finish(_ result: Failure?) {
+    /// Ends the handshake, unless it has ended already.
+    func finish(_ result: Failure?) {
         guard !isFinished else { return }
         isFinished = true
         failure = result

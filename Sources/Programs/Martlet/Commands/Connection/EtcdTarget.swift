@@ -39,7 +39,7 @@ struct EtcdTarget {
         case .unreachable(let reason): connection.unreachable(reason)
         case .refused(let code, let message): rejection(code, message)
         case .timedOut: connection.timedOut
-        case .connectionLost: connection.connectionLost
+        case .connectionLost, .cancelled: connection.connectionLost
         case .invalidResponse(let reason): connection.invalidResponse(reason)
         }
     }

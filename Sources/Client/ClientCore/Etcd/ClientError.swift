@@ -15,6 +15,9 @@ public enum ClientError: Error, Sendable, Equatable {
     /// The connection or stream ended before the response. A write may or may not have been applied.
     case connectionLost
 
+    /// The task was cancelled before the response. A write may or may not have been applied.
+    case cancelled
+
     case invalidResponse(String)
 }
 
@@ -30,7 +33,7 @@ extension ClientError {
         case .connectionFailed, .unreachable, .timedOut, .connectionLost: true
         // DeadlineExceeded and Unavailable.
         case .refused(let code, _): code == 4 || code == 14
-        case .invalidResponse: false
+        case .cancelled, .invalidResponse: false
         }
     }
 }
@@ -43,6 +46,7 @@ extension ClientError: CustomStringConvertible {
         case .refused(_, let message): message
         case .timedOut: "the request timed out"
         case .connectionLost: "the connection was lost"
+        case .cancelled: "the request was cancelled"
         case .invalidResponse(let reason): "invalid response: \(reason)"
         }
     }

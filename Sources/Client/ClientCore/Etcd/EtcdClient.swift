@@ -3,12 +3,9 @@ public import MartletBytes
 internal import MartletKeyspaceModel
 internal import NIOCore
 
-// Client: the etcd API for Swift programs and for the command line.
-//
-// One connection to the first endpoint that answers; calls and streams share it. Missing here:
-// reconnecting, balancing over endpoints, retry budgets, leases that keep themselves alive.
-
-/// A connection to a node.
+/// One connection to a node's etcd port, which calls and streams share.
+///
+/// It neither reconnects nor retries; `CoordinationClient` adds that.
 public struct EtcdClient: Sendable {
     private let channel: any Channel
     private let session: NIOLoopBound<ClientSession>
@@ -123,35 +120,32 @@ public struct EtcdClient: Sendable {
         }
     }
 
-    /// One request, one answer; `keyspace` overrides the connection's.
+    /// Sends one request and returns its response; `keyspace` overrides the connection's.
     public func call<Request: WireMessage, Response: WireMessage>(
         _ method: EtcdMethod,
         _ request: Request,
         keyspace: String? = nil
     ) async throws(ClientError) -> Response {
-        let message = request.encoded
-        let (answers, continuation) = AsyncStream.makeStream(of: ClientSession.Answer.self)
-        let session = session
-        let nanoseconds = timeoutSeconds * 1_000_000_000
-        channel.eventLoop.execute {
-            session.value.start(
-                method,
-                message,
-                keyspace: keyspace,
-                endsRequest: true,
-                timeoutNanoseconds: nanoseconds,
-                continuation
-            )
-        }
+        try await call(method, request, options: CallOptions(keyspace: keyspace))
+    }
+
+    /// Sends one request and returns its response.
+    public func call<Request: WireMessage, Response: WireMessage>(
+        _ method: EtcdMethod,
+        _ request: Request,
+        options: CallOptions
+    ) async throws(ClientError) -> Response {
+        let kind = ClientSession.Kind.unary(timeout: options.timeout ?? .seconds(timeoutSeconds))
         var response: Response?
-        for await answer in answers {
+        for await answer in start(method, request.encoded, kind, options) {
             switch answer {
             case .message(let bytes, _): response = try Self.decode(bytes)
             case .failed(let error): throw error
+            case .idle, .overflow: continue
             }
         }
-        guard let response else { throw .invalidResponse("the response has no message") }
-        return response
+        if let response { return response }
+        throw Task.isCancelled ? .cancelled : .invalidResponse("the response has no message")
     }
 
     /// One request, and answers until `receive` throws or the server ends the stream.
@@ -165,19 +159,14 @@ public struct EtcdClient: Sendable {
         followedBy second: Request? = nil,
         _ receive: (Response) async throws -> Void
     ) async throws {
-        let (message, second) = (request.encoded, second?.encoded)
-        let (answers, continuation) = AsyncStream.makeStream(of: ClientSession.Answer.self)
+        let answers = start(
+            method,
+            request.encoded,
+            followedBy: second?.encoded,
+            .blockingStream,
+            CallOptions()
+        )
         let session = session
-        channel.eventLoop.execute {
-            session.value.start(
-                method,
-                message,
-                followedBy: second,
-                endsRequest: !method.streamsRequests,
-                timeoutNanoseconds: nil,
-                continuation
-            )
-        }
         for await answer in answers {
             switch answer {
             case .message(let bytes, let stream):
@@ -185,11 +174,38 @@ public struct EtcdClient: Sendable {
                 try await receive(response)
                 channel.eventLoop.execute { session.value.taken(bytes.count, of: stream) }
             case .failed(let error): throw error
+            case .idle, .overflow: continue
             }
         }
     }
 
-    private static func decode<Response: WireMessage>(
+    /// Starts a stream that never holds up other calls; see `ClientSession.Kind.resumableStream`.
+    func openStream(
+        _ method: EtcdMethod,
+        _ request: some WireMessage,
+        options: CallOptions,
+        idleInterval: Duration
+    ) -> EtcdStream {
+        let kind = ClientSession.Kind.resumableStream(idleInterval: idleInterval)
+        return EtcdStream(session, start(method, request.encoded, kind, options))
+    }
+
+    private func start(
+        _ method: EtcdMethod,
+        _ message: ByteSlice,
+        followedBy second: ByteSlice? = nil,
+        _ kind: ClientSession.Kind,
+        _ options: CallOptions
+    ) -> AsyncStream<ClientSession.Answer> {
+        let (answers, continuation) = AsyncStream.makeStream(of: ClientSession.Answer.self)
+        let session = session
+        channel.eventLoop.execute {
+            session.value.start(method, message, followedBy: second, kind, options, continuation)
+        }
+        return answers
+    }
+
+    static func decode<Response: WireMessage>(
         _ bytes: ByteSlice
     ) throws(ClientError) -> Response {
         do throws(DecodeError) {
@@ -197,6 +213,15 @@ public struct EtcdClient: Sendable {
         } catch {
             throw .invalidResponse("\(error)")
         }
+    }
+
+    /// Whether the connection has not been closed by either side.
+    public var isOpen: Bool { channel.isActive }
+
+    /// Ends the streams now and the connection after its last unary call, without waiting for either.
+    public func drain() {
+        let session = session
+        channel.eventLoop.execute { session.value.drain() }
     }
 
     public func close() async {
