@@ -49,6 +49,10 @@ let cryptoExtras = Target.Dependency.product(name: "CryptoExtras", package: "swi
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let coreMetrics = Target.Dependency.product(name: "CoreMetrics", package: "swift-metrics")
 let tracing = Target.Dependency.product(name: "Tracing", package: "swift-distributed-tracing")
+let inMemoryTracing = Target.Dependency.product(
+    name: "InMemoryTracing",
+    package: "swift-distributed-tracing"
+)
 let serviceLifecycle = Target.Dependency.product(
     name: "ServiceLifecycle",
     package: "swift-service-lifecycle"
@@ -452,7 +456,8 @@ let modules: [Module] = [
         packages: [
             coreMetrics, deque, logging, nioCore, nioPosix, nioSSL, serviceLifecycle, tracing,
         ],
-        testUses: ["Testing"]
+        testUses: ["Testing"],
+        testPackages: [inMemoryTracing]
     ),
     Module(
         name: "Doctor",
@@ -466,9 +471,8 @@ let modules: [Module] = [
         name: "Workloads",
         layer: .client,
         uses: [
-            "Bytes", "ClientCore", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
-            "NodeSettings",
-            "Streams",
+            "Bytes", "Client", "ClientCore", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
+            "NodeSettings", "Streams",
         ]
     ),
 

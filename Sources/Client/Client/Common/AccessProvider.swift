@@ -56,15 +56,21 @@ final class AccessProvider: Sendable {
 
     /// What a new connection needs, with the connect timeout; may call the OAuth token provider.
     func access() async throws -> ClientAccess {
-        var access = ClientAccess(
+        let token = try await bearerToken()
+        return ClientAccess(
             timeoutSeconds: configuration.timeouts.connect.secondsRoundedUp,
             tls: currentContext(),
-            token: try await bearerToken()
+            user: user,
+            token: token
         )
-        if case .password(let user, let password) = configuration.credentials?.method {
-            access.user = ClientAccess.User(name: user, password: password)
+    }
+
+    /// The user and password, or nil for other credentials.
+    var user: ClientAccess.User? {
+        guard case .password(let name, let password) = configuration.credentials?.method else {
+            return nil
         }
-        return access
+        return ClientAccess.User(name: name, password: password)
     }
 
     /// The current OAuth token, or nil for other credentials.
@@ -92,7 +98,12 @@ final class AccessProvider: Sendable {
     {
         let start = ContinuousClock.now
         do {
-            let new = try await provider()
+            var new = try await provider()
+            // A token that is read from a file usually ends with a newline.
+            while new.value.last?.isWhitespace == true { new.value.removeLast() }
+            guard new.value.isHeaderValue else {
+                throw MartletError(.unauthenticated, "the OAuth token is empty or not ASCII text")
+            }
             let cached = CachedToken(
                 value: new.value,
                 refreshAt: new.expiresIn.map { start + $0 * Self.refreshFraction },
@@ -108,6 +119,7 @@ final class AccessProvider: Sendable {
                 return cached?.value
             }
             if let stillValid { return stillValid }
+            if let error = error as? MartletError { throw error }
             // The provider's own message may quote a secret.
             let message = "the OAuth token provider failed with \(type(of: error))"
             throw MartletError(.unauthenticated, message, isRetryable: true, cause: error)
@@ -145,4 +157,9 @@ final class AccessProvider: Sendable {
         }
         return Endpoint(host: String(host), port: port)
     }
+}
+
+extension String {
+    /// Whether the text is non-empty printable ASCII without spaces.
+    var isHeaderValue: Bool { !isEmpty && utf8.allSatisfy { (0x21...0x7e).contains($0) } }
 }

@@ -1,5 +1,6 @@
 public import CoreMetrics
 public import Logging
+public import MartletResilience
 public import Tracing
 
 /// How a client connects, authenticates, retries and reports.
@@ -18,6 +19,9 @@ public struct ClientConfiguration: Sendable {
     /// The time limits of connection attempts and requests.
     public var timeouts = Timeouts()
 
+    /// The policies around each call; nil means `Resilience.standard` with the request timeout.
+    public var resilience: Resilience?
+
     /// Receives connection changes and background failures; never values or credentials.
     public var logger: Logger
 
@@ -27,19 +31,19 @@ public struct ClientConfiguration: Sendable {
     /// The tracer; nil means the one that `InstrumentationSystem` was bootstrapped with.
     public var tracer: (any Tracer)?
 
-    /// The time limits of single steps, which a call may repeat within its overall deadline.
+    /// The time limits of connection attempts and requests.
     public struct Timeouts: Sendable, Equatable {
         /// The limit of one connection attempt, rounded up to whole seconds.
         public var connect: Duration
 
-        /// The limit of one request to one node.
+        /// The limit of one request, and with the standard resilience policy also of a call's retries.
         public var request: Duration
 
         /// Creates time limits.
         ///
         /// - Parameters:
         ///   - connect: The limit of one connection attempt.
-        ///   - request: The limit of one request to one node.
+        ///   - request: The limit of one request.
         public init(connect: Duration = .seconds(3), request: Duration = .seconds(10)) {
             self.connect = connect
             self.request = request
@@ -63,5 +67,19 @@ public struct ClientConfiguration: Sendable {
         self.tls = tls
         self.credentials = credentials
         self.logger = logger
+    }
+
+    /// The policies of a new client, which shares their state with others only if they are configured.
+    func makeResilience(api: String) -> Resilience {
+        resilience
+            ?? .standard(
+                timeout: timeouts.request,
+                attemptTimeout: timeouts.request * 0.3,
+                environment: ResilienceEnvironment(
+                    name: "martlet." + api,
+                    logger: logger,
+                    metrics: metrics
+                )
+            )
     }
 }

@@ -1,4 +1,8 @@
+#if canImport(FoundationEssentials)
 public import FoundationEssentials
+#else
+public import Foundation
+#endif
 
 /// Converts values to and from the bytes that a key or a record stores.
 public struct Codec<Value>: Sendable {
