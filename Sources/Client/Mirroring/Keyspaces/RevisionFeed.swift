@@ -1,6 +1,5 @@
 internal import MartletBytes
 internal import MartletClientCore
-internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import Synchronization
 
@@ -9,14 +8,9 @@ final class RevisionFeed: Sendable {
     /// The source has compacted a revision that is not copied.
     struct Compacted: Error {}
 
-    private struct BufferFull: Error {}
-
     private struct State {
         var revisions: ArraySlice<SourceRevision> = []
         var byteCount = 0
-
-        /// The last revision that was buffered.
-        var received: Int64
 
         /// The source's latest known revision.
         var latest: Int64
@@ -26,10 +20,12 @@ final class RevisionFeed: Sendable {
     let arrivals: AsyncStream<Void>
 
     private let continuation: AsyncStream<Void>.Continuation
+    private let start: Int64
     private let state: Mutex<State>
 
     init(after revision: Int64) {
-        state = Mutex(State(received: revision, latest: revision))
+        start = revision
+        state = Mutex(State(latest: revision))
         (arrivals, continuation) = AsyncStream.makeStream(
             of: Void.self,
             bufferingPolicy: .bufferingNewest(1)
@@ -40,26 +36,20 @@ final class RevisionFeed: Sendable {
 
     func observe(latest: Int64) { state.withLock { $0.latest = max($0.latest, latest) } }
 
-    /// Returns only by throwing.
+    /// Buffers revisions until something fails.
+    ///
+    /// It does not fail over, because the caller must first verify that another node has the same history.
     func watch(_ source: EtcdClient) async throws {
+        // From a revision that is known: some etcd releases omit the deletions of the compacted one.
+        let request = WatchCreateRequest(key: .zeroKey, rangeEnd: .zeroKey, startRevision: start)
+        var watch = EtcdWatch(request, after: start, idleInterval: .seconds(60))
         while true {
-            // From a revision that is known: some etcd releases omit the deletions of the compacted one.
-            let create = WatchCreateRequest(
-                key: .zeroKey,
-                rangeEnd: .zeroKey,
-                startRevision: state.withLock { $0.received }
-            )
-            do {
-                try await source.stream(.watch, WatchRequest(requestUnion: .createRequest(create)))
-                {
-                    (response: WatchResponse) in
-                    try self.receive(response)
-                }
-                throw ClientError.connectionLost
-            } catch {
-                guard error is BufferFull else { throw error }
+            switch try await watch.next(on: source) {
+            case .created, .idle: continue
+            case .compacted: throw Compacted()
+            case .events(let events): receive(events)
             }
-            while state.withLock({ $0.byteCount }) > Limits.watchedBytesMax / 2 {
+            while state.withLock({ $0.byteCount }) > Limits.watchedBytesMax {
                 try await Task.sleep(for: .milliseconds(20))
             }
         }
@@ -87,19 +77,11 @@ final class RevisionFeed: Sendable {
         }
     }
 
-    /// A response holds whole revisions, because the watch does not allow fragments.
-    func receive(_ response: WatchResponse) throws {
-        guard response.compactRevision <= 0 else { throw Compacted() }
-        guard !response.canceled else {
-            throw ClientError.unreachable(
-                "the source cancelled the watch: \(response.cancelReason)"
-            )
-        }
-        let received = state.withLock { $0.received }
+    /// Buffers the events of whole revisions.
+    func receive(_ events: [Event]) {
         var revisions: [SourceRevision] = []
-        for event in response.events {
-            guard let pair = event.kv, pair.modRevision > received, pair.modRevision.isPosition
-            else { continue }
+        for event in events {
+            guard let pair = event.kv, pair.modRevision.isPosition else { continue }
             if revisions.last?.number != pair.modRevision {
                 revisions.append(SourceRevision(number: pair.modRevision))
             }
@@ -114,14 +96,11 @@ final class RevisionFeed: Sendable {
             )
         }
         guard let last = revisions.last else { return }
-        let isFull = state.withLock { state in
+        state.withLock { state in
             state.revisions += revisions
             state.byteCount += revisions.reduce(0) { $0 + $1.byteCount }
-            state.received = last.number
             state.latest = max(state.latest, last.number)
-            return state.byteCount > Limits.watchedBytesMax
         }
         continuation.yield()
-        if isFull { throw BufferFull() }
     }
 }

@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletClient
 internal import MartletClientCore
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
@@ -15,10 +16,10 @@ struct KeyTraffic: Sendable {
     private let prefix: String
     private let recorder: Recorder
     private let timeoutSeconds: Int64
-    private let links: [EtcdLink]
+    private let links: [CoordinationClient]
 
     /// One for each watcher.
-    let watchLinks: [EtcdLink]
+    let watchLinks: [CoordinationClient]
 
     /// `prefix` ends with a slash.
     init(_ workload: Workload, _ target: WorkloadTarget.Etcd, prefix: String, _ recorder: Recorder)
@@ -27,8 +28,8 @@ struct KeyTraffic: Sendable {
         self.prefix = prefix
         self.recorder = recorder
         timeoutSeconds = target.access.timeoutSeconds
-        links = (0..<workload.connections).map { EtcdLink(target, number: $0) }
-        watchLinks = (0..<workload.keys.watchers).map { EtcdLink(target, number: $0) }
+        links = (0..<workload.connections).map { target.makeClient(number: $0) }
+        watchLinks = (0..<workload.keys.watchers).map { target.makeClient(number: $0) }
     }
 
     private var prefixEnd: ByteSlice { ByteSlice(prefix.dropLast() + "0") }
@@ -41,7 +42,7 @@ struct KeyTraffic: Sendable {
 
     /// Opens every connection; an unreachable cluster or a rejected login fails at once.
     func connect() async throws {
-        for link in links + watchLinks { try await link.withClient { _ in } }
+        for link in links + watchLinks { try await link.connect() }
     }
 
     /// Reads the keyspace's revision, which also shows whether the prefix may be used.
@@ -55,9 +56,7 @@ struct KeyTraffic: Sendable {
 
     /// The keyspace's size as one node counts it for the quota; nil if the node does not tell.
     func keyspaceBytes() async -> Int64? {
-        let status: StatusResponse? = try? await links[0].withClient {
-            try await $0.call(.status, StatusRequest())
-        }
+        let status: StatusResponse? = try? await links[0].attempt(.status, StatusRequest())
         return status?.dbSize
     }
 
@@ -79,9 +78,7 @@ struct KeyTraffic: Sendable {
 
     /// Makes one attempt at a request.
     func send(_ request: RequestMix.Request, link: Int, intended: UInt64) async throws {
-        let changes = try await links[link % links.count].withClient {
-            try await send(request, intended, $0)
-        }
+        let changes = try await send(request, intended, links[link % links.count])
         recorder.expect(changes * keys.watchers, .watch)
     }
 
@@ -89,7 +86,7 @@ struct KeyTraffic: Sendable {
     private func send(
         _ request: RequestMix.Request,
         _ intended: UInt64,
-        _ client: EtcdClient
+        _ client: CoordinationClient
     ) async throws -> Int {
         let key = key(request.item)
         func put() -> PutRequest {
@@ -97,11 +94,11 @@ struct KeyTraffic: Sendable {
         }
         switch request.operation {
         case .put:
-            let _: PutResponse = try await client.call(.put, put())
+            let _: PutResponse = try await client.attempt(.put, put())
             return 1
         case .get:
             let get = RangeRequest(key: key, serializable: keys.isSerializable)
-            let _: RangeResponse = try await client.call(.range, get)
+            let _: RangeResponse = try await client.attempt(.range, get)
             return 0
         case .range:
             let first = max(0, min(request.item, keys.count - keys.rangeLimit))
@@ -110,10 +107,10 @@ struct KeyTraffic: Sendable {
                 rangeEnd: self.key(min(keys.count, first + keys.rangeLimit)),
                 serializable: keys.isSerializable
             )
-            let _: RangeResponse = try await client.call(.range, range)
+            let _: RangeResponse = try await client.attempt(.range, range)
             return 0
         case .delete:
-            let response: DeleteRangeResponse = try await client.call(
+            let response: DeleteRangeResponse = try await client.attempt(
                 .deleteRange,
                 DeleteRangeRequest(key: key)
             )
@@ -130,21 +127,24 @@ struct KeyTraffic: Sendable {
                 compare: [compare],
                 success: [RequestOp(request: .requestPut(put()))]
             )
-            let _: TxnResponse = try await client.call(.txn, txn)
+            let _: TxnResponse = try await client.attempt(.txn, txn)
             return 1
         case .produce: preconditionFailure("TopicTraffic produces")
         }
     }
 
     /// Watches the prefix until the task is cancelled.
-    func watch(on link: EtcdLink, after revision: Int64) async {
-        let watcher = PrefixWatcher(
-            ByteSlice(prefix)..<prefixEnd,
-            after: revision,
-            watchers: keys.watchers,
-            recorder
+    func watch(on link: CoordinationClient, after revision: Int64) async {
+        let request = WatchCreateRequest(
+            key: ByteSlice(prefix),
+            rangeEnd: prefixEnd,
+            startRevision: revision + 1
         )
-        await watcher.run(on: link, timeoutSeconds: timeoutSeconds)
+        func countRetry() { recorder.update(.watch) { $0.retries += 1 } }
+        // A failure that lasts is counted as events that never arrived.
+        try? await link.follow(request, onDisconnect: countRetry) { events in
+            recorder.delivered(events.map { $0.kv?.value ?? .empty }, .watch)
+        }
     }
 
     func deleteAll() async throws {
@@ -165,8 +165,8 @@ struct KeyTraffic: Sendable {
         }
     }
 
-    func close() async {
-        for link in links + watchLinks { await link.close() }
+    func close() {
+        for link in links + watchLinks { link.shutdown() }
     }
 
     private func call<Response: WireMessage>(
@@ -176,7 +176,7 @@ struct KeyTraffic: Sendable {
     ) async throws -> Response {
         // Twice the timeout, so that a request to a silent node is repeated on another.
         try await Retry.run(for: 2 * timeoutSeconds) {
-            try await links[link % links.count].withClient { try await $0.call(method, request) }
+            try await links[link % links.count].attempt(method, request)
         }
     }
 }

@@ -69,10 +69,10 @@ public struct WorkloadRun: Sendable {
             _ = try await keys?.revision()
             let kafka = workload.topics.isEmpty ? nil : await target.kafka?.preferringReachable()
             let report = try await connect(kafka, [], keys, observer)
-            await keys?.close()
+            keys?.close()
             return report
         } catch {
-            await keys?.close()
+            keys?.close()
             throw error
         }
     }

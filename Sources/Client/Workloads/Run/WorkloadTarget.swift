@@ -1,3 +1,4 @@
+internal import MartletClient
 public import MartletClientCore
 internal import Synchronization
 
@@ -16,6 +17,16 @@ public struct WorkloadTarget: Sendable {
             self.keyspace = keyspace
             self.access = access
             preferredCount = endpoints.count
+        }
+
+        /// Creates a client; those with consecutive numbers start at consecutive endpoints.
+        func makeClient(number: Int) -> CoordinationClient {
+            CoordinationClient(
+                endpoints: endpoints,
+                first: number % preferredCount,
+                keyspace: keyspace,
+                access: access
+            )
         }
 
         /// Moves the endpoints that are down to the end, so that the others share the load evenly.
