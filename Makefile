@@ -76,7 +76,7 @@ RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
-	bench-data bench-sdk tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
+	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale diagnosis mirror-faults debug-products
 
@@ -210,7 +210,7 @@ audit: ## check that each seed gives the same trace in four builds: AUDIT_SEEDS=
 conformance: conformance-scripts conformance-suite ## third-party clients against real nodes
 
 conformance-scripts: setup build ## only the conformance scripts, many of which compare with etcd
-	$(PYTHON) Tests/Conformance/run.py --jobs 3
+	$(PYTHON) Tests/Conformance/run.py --jobs 3 --operations $(if $(FULL_TESTS),3000,1000)
 
 conformance-suite: setup build debug-products ## only the pytest suite; FILTER=main_job selects tests, JOBS=0 runs one file at a time
 	$(PYTHON) -m pytest $(SUITE) -n $(JOBS) --dist loadfile --durations 10 -k '$(FILTER)'
@@ -223,6 +223,9 @@ mirror-faults: setup build ## mirroring with translated offsets, replaced source
 
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
+
+backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
+	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
 
 tiering-faults: setup build ## tiered storage with damaged objects, unshared stores and pinned topics
 	$(PYTHON) -m pytest $(SUITE)/tiering_faults.py
@@ -272,6 +275,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-observability
 	$(MAKE) bench-capacity
 	$(MAKE) bench-sdk
+	$(MAKE) bench-data
 
 bench-targets: setup build ## benchmark latency beside producers, CPU cost and shards; QUICK=1, OLDER=binary
 	$(PYTHON) Tests/Performance/targets.py $(if $(QUICK),--quick) $(if $(OLDER),--older $(OLDER))

@@ -42,7 +42,7 @@ def download(s3: S3, prefix: str, folder: Path) -> float:
 
 def measure(s3: S3, folder: Path, megabytes: int) -> None:
     prefix = f"bench-{megabytes}"
-    flags = [*s3.flags(prefix), "--admin-api", "anonymous", "--record-memory", "32MiB"]
+    flags = [*s3.flags(prefix), "--admin-api", "anonymous", "--record-memory-bytes", "32MiB"]
 
     def node_in(name: str) -> Cluster:
         (folder / name).mkdir()

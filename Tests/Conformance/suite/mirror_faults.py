@@ -1,5 +1,6 @@
 """The longer tests of `martlet mirror`. `make mirror-faults` runs them."""
 
+import os
 import shutil
 import urllib.request
 
@@ -178,3 +179,30 @@ def test_a_keyspace_is_not_copied_onto_itself_or_out_of_its_regions(operator, ea
     mirror = operator.start("--source", "west", "--target", "west", "--keyspaces", "default")
     wait_for_log(mirror, "the source and the target are the same keyspace")
     west.etcd().put(b"still", b"writable")
+
+
+def test_a_promotion_names_the_quota_that_stops_it_and_can_be_repeated(operator, regions, tenant, east, west):
+    produce(east, create_topic(east, "orders"), [os.urandom(100_000) for _ in range(30)])
+    east.cli("kv", "put", "a", "1")
+    everything = (*BOTH, "--topics", "*", "--keyspaces", "*")
+    operator.start(*everything)
+    operator.catch_up(*everything)
+    admin = regions[1].admin
+    admin.cli("quota", "set", "--tenant", tenant, "storage=1MiB")
+
+    def is_full():
+        return "quota" in west.cli("kv", "put", "a", "1", "--keyspace", "probe", check=False).stderr
+
+    west.cli("keyspace", "create", "probe")
+    wait_until(is_full, "the quota to apply")
+    rejected = operator.cli("mirror", "promote", "--target", "west", "--yes", check=False)
+    assert rejected.returncode != 0
+    assert "storage quota" in rejected.stderr
+    admin.cli("quota", "remove", "--tenant", tenant, "storage")
+    wait_until(lambda: not is_full(), "the quota to be lifted")
+    wait_until(
+        lambda: operator.cli("mirror", "promote", "--target", "west", "--yes"),
+        "promotion",
+        ignore=AssertionError,
+    )
+    assert produce(west, "orders", [b"new"])[0].offset() == 30

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import grpc
 import pytest
 
-from fixtures import etcd34
+from fixtures import etcd_snapshots
 from harness.cluster import MARTLET, PASSWORD, USER
 from harness.etcd import rpc
 from harness.kubernetes import KUBE_APISERVER, APIServer
@@ -73,9 +73,11 @@ def first_watch_response(client, revision):
     return response
 
 
-@pytest.mark.parametrize("version", ["3.4", "3.5"])
+@pytest.mark.parametrize("version", [*etcd_snapshots.VERSIONS, "live"])
 def test_a_restore_keeps_revisions_leases_users_and_the_hash(version, saved, make_cluster, tmp_path):
-    path, expected = etcd34.unpack(tmp_path) if version == "3.4" else (saved.path, saved.expected)
+    path, expected = (
+        (saved.path, saved.expected) if version == "live" else etcd_snapshots.unpack(version, tmp_path)
+    )
     summary = status(path)
     assert all(summary[name] == expected[name] for name in ("hash", "revision", "compacted", "keys"))
     cluster = make_cluster(1, start=False)

@@ -4,7 +4,7 @@ import pytest
 from confluent_kafka import KafkaException
 
 from harness import create_topic, produce, wait_until
-from test_tiered_storage import KAFKA_STORAGE_ERROR, TIERED, fetch, local_start, values
+from test_tiered_storage import KAFKA_STORAGE_ERROR, TIERED, VALUES, fetch, local_start, values
 
 
 def create_tiered(cluster, name, **config):
@@ -68,3 +68,22 @@ def test_a_pinned_topic_needs_a_store_in_its_region(make_cluster):
     create_tiered(cluster, "pinned", **pinned)
     produce(cluster, "pinned", [b"precious"])
     wait_until(lambda: local_start(cluster, "pinned") == 1, "the upload")
+
+
+def test_a_new_node_copies_only_the_tail_and_then_serves_everything(make_cluster, tmp_path):
+    cluster = make_cluster(
+        3, secured=True, flags=["--object-store", tmp_path, "--record-memory-bytes", "8MiB"]
+    )
+    create_tiered(cluster, "events", **{"segment.bytes": "1048576"})
+    for _ in range(4):
+        produce(cluster, "events", VALUES)
+    wait_until(lambda: local_start(cluster, "events") == 4 * len(VALUES), "the records to be tiered", 120)
+    for old in cluster.nodes[:3]:
+        new = cluster.replace(old)
+        samples = [line.split() for line in new.get("/metrics")[1].splitlines()]
+        received = [
+            float(s[-1]) for s in samples if s and s[0].startswith("etcd_network_peer_received_bytes")
+        ]
+        assert 0 < sum(received) < sum(map(len, VALUES))
+    cluster.wait_for_brokers()
+    assert values(cluster, "events") == 4 * VALUES
