@@ -79,6 +79,8 @@ def main() -> None:
     megabytes = parser.parse_args().megabytes
     with tempfile.TemporaryDirectory() as root, S3(Path(root)) as s3:
         s3.wait_ready()
+        # A new SeaweedFS holds back its first large write for 15 s.
+        s3.put("warm-up", bytes(100_000))
         for size in (megabytes, 10 * megabytes):
             with tempfile.TemporaryDirectory() as folder:
                 measure(s3, Path(folder), size)

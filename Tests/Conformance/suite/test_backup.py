@@ -325,7 +325,9 @@ def test_an_interrupted_restore_stays_read_only_and_resumes(source, restored):
 
 def test_the_store_is_useless_without_the_key(source, tmp_path):
     for path in (source.store / "backups").glob("**/*"):
-        assert path.is_dir() or not any(text in path.read_bytes() for text in (CANARY, b"orders", b"receipts"))
+        assert path.is_dir() or not any(
+            text in path.read_bytes() for text in (CANARY, b"orders", b"receipts")
+        )
     wrong = ["--encryption-key-file", new_key(tmp_path / "other.key")]
     assert "wrong key" in offline(source.store, "verify", source.ids[0], *wrong, check=False).stderr
 
