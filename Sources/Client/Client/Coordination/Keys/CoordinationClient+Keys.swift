@@ -27,6 +27,15 @@ extension CoordinationClient {
         return try await channel.range(request).kvs.first.map { try KeyEntry($0, key.codec) }
     }
 
+    /// Reads a key whose value is text.
+    ///
+    /// - Parameter name: The key's name.
+    /// - Returns: The entry, or nil if the key does not exist.
+    /// - Throws: ``MartletError`` if the read fails or the value is not UTF-8.
+    public func get(_ name: String) async throws -> KeyEntry<String>? {
+        try await get(Key(name, codec: .string))
+    }
+
     /// Stores a value.
     ///
     /// - Parameters:
@@ -54,6 +63,16 @@ extension CoordinationClient {
     @discardableResult
     public func delete<Value>(_ key: Key<Value>) async throws -> Bool {
         try await delete(request: DeleteRangeRequest(key: key.slice)) > 0
+    }
+
+    /// Deletes a key by its name.
+    ///
+    /// - Parameter name: The key's name.
+    /// - Returns: Whether it existed.
+    /// - Throws: ``MartletError``; see ``MartletError/isOutcomeUnknown``.
+    @discardableResult
+    public func delete(_ name: String) async throws -> Bool {
+        try await delete(Key(name, codec: .bytes))
     }
 
     /// Deletes all keys of a range atomically.

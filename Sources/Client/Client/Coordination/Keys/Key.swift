@@ -6,7 +6,7 @@ internal import MartletBytes
 /// let limits = Key<Limits>("config/limits")
 /// ```
 ///
-/// A string literal is a key whose value is text.
+/// A string literal can stand for a key wherever the type of its value is evident.
 public struct Key<Value: Sendable>: Sendable {
     let slice: ByteSlice
 
@@ -48,11 +48,11 @@ extension Key where Value: Codable {
 
 extension Key: ExpressibleByUnicodeScalarLiteral, ExpressibleByExtendedGraphemeClusterLiteral,
     ExpressibleByStringLiteral, ExpressibleByStringInterpolation
-where Value == String {
-    /// Creates a key whose value is text.
+where Value: Codable {
+    /// Creates a key with the same value formats as ``init(_:)``.
     ///
     /// - Parameter name: The key's name.
-    public init(stringLiteral name: String) { self.init(name, codec: .string) }
+    public init(stringLiteral name: String) { self.init(name, codec: .standard) }
 }
 
 extension Codec where Value: Codable & Sendable {
