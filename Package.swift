@@ -404,7 +404,8 @@ let modules: [Module] = [
         layer: .fronts,
         uses: [
             "Backup", "BackupService",
-            "Bytes", "ClientCore", "Controller", "Credentials", "Digests", "EtcdWire", "HTTPFront",
+            "Bytes", "Client", "ClientCore", "Controller", "Credentials", "Digests", "EtcdWire",
+            "HTTPFront",
             "DiagnosticReports", "Doctor",
             "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient", "Resources",
             "Sessions",
@@ -419,7 +420,8 @@ let modules: [Module] = [
         name: "Mirroring",
         layer: .client,
         uses: [
-            "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
+            "Bytes", "Client", "ClientCore", "Compression", "EtcdWire", "KafkaWire",
+            "KeyspaceModel", "Model",
             "Streams",
         ],
         testUses: ["Groups", "Keyspace"]
@@ -525,7 +527,8 @@ let modules: [Module] = [
         layer: .programs,
         uses: [
             "Backup", "BackupService",
-            "Bytes", "ClientCore", "ClusterMetrics", "Digests", "HTTPFront", "NodeSettings",
+            "Bytes", "Client", "ClientCore", "ClusterMetrics", "Digests", "HTTPFront",
+            "NodeSettings",
             "Controller", "Credentials",
             "Encryption", "Environment",
             "DiagnosticReports", "Diagnostics", "Doctor",
@@ -557,7 +560,7 @@ let modules: [Module] = [
     Module(
         name: "SDKBenchmark",
         layer: .programs,
-        uses: ["Resilience"],
+        uses: ["Client", "Resilience"],
         packages: [argumentParser],
         hasTests: false
     ),

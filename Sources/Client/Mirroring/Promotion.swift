@@ -90,17 +90,18 @@ public struct Promotion {
         of topic: TopicDescription,
         on client: KafkaClient
     ) async throws -> Int64 {
-        var producer = try await TransactionalProducer(client, partition)
         let none = PartitionCheckpoint(
             source: "",
             target: topic.identity,
             map: OffsetMap(sourceStart: 0, targetStart: 0)
         )
-        let (position, stored) = try await producer.checkpoint(of: topic) ?? (0, none)
-        var checkpoint = stored
-        checkpoint.isPromoted = true
-        try await producer.commit(checkpoint, at: position)
-        return position
+        return try await CheckpointProducer.with(client, partition, of: topic) { producer in
+            let (position, stored) = try await producer.resume(topic) ?? (0, none)
+            var checkpoint = stored
+            checkpoint.isPromoted = true
+            try await producer.commit(at: position) { _ in checkpoint }
+            return position
+        }
     }
 
     private static func promote(

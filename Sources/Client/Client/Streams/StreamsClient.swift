@@ -80,7 +80,7 @@ public final class StreamsClient: Service, Sendable {
         self.core = core
         self.configuration = configuration
         telemetry = ClientTelemetry(api: "streams", configuration)
-        resilience = .standard()
+        resilience = configuration.makeResilience(api: "streams")
     }
 
     private static func mechanism(
@@ -185,9 +185,11 @@ public final class StreamsClient: Service, Sendable {
         }
     }
 
+    var isShuttingDown: Bool { state.withLock { $0.isShuttingDown } }
+
     /// Throws if the client no longer accepts calls.
     func checkOpen() throws {
-        if state.withLock({ $0.isShuttingDown }) { throw MartletError.clientClosed }
+        if isShuttingDown { throw MartletError.clientClosed }
     }
 
     /// Runs one call under the resilience policy, in a span, and converts its errors.
@@ -206,7 +208,7 @@ public final class StreamsClient: Service, Sendable {
                     try await self.attempt(body)
                 }
             } catch {
-                throw error
+                throw MartletError.wrapping(error)
             }
         }
     }

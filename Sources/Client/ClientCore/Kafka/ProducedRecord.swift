@@ -36,32 +36,3 @@ public struct ProducedRecord: Sendable {
         return (key?.count ?? 0) + (value?.count ?? 0) + headers + 20
     }
 }
-
-/// Which partition a key belongs to: as Kafka's own client for Java has it, so that records of one key
-/// meet whoever wrote them.
-enum KeyPartition {
-    static func of(_ key: ByteSlice, among count: Int) -> Int {
-        Int(murmur2(key) & 0x7fff_ffff) % count
-    }
-
-    /// MurmurHash2 by Austin Appleby, 32 bits, with Kafka's seed.
-    static func murmur2(_ key: ByteSlice) -> UInt32 {
-        let multiplier: UInt32 = 0x5bd1_e995
-        var hash = 0x9747_b28c ^ UInt32(truncatingIfNeeded: key.count)
-        var rest = key.array[...]
-        while rest.count >= 4 {
-            var word = rest.prefix(4).reversed().reduce(0) { $0 << 8 | UInt32($1) }
-            word = word &* multiplier
-            word ^= word >> 24
-            hash = hash &* multiplier ^ (word &* multiplier)
-            rest = rest.dropFirst(4)
-        }
-        if !rest.isEmpty {
-            hash ^= rest.reversed().reduce(0) { $0 << 8 | UInt32($1) }
-            hash = hash &* multiplier
-        }
-        hash ^= hash >> 13
-        hash = hash &* multiplier
-        return hash ^ (hash >> 15)
-    }
-}

@@ -26,6 +26,18 @@ struct PartitionCopier: Sendable {
     private var index: Int32 { tracker.partition.index }
 
     func run() async {
+        guard settings.translatesOffsets else { return await copy(with: nil) }
+        do {
+            try await CheckpointProducer.with(clients.target, tracker.partition, of: targetTopic) {
+                await copy(with: $0)
+            }
+        } catch {
+            monitor.report(error, of: tracker.subject, partition: index)
+        }
+    }
+
+    /// Copies in transactions if there is a producer, and by imports otherwise.
+    private func copy(with producer: CheckpointProducer?) async {
         var backoff = Backoff()
         var session: Session?
         for await _ in tracker.wakeUps {
@@ -34,7 +46,7 @@ struct PartitionCopier: Sendable {
                 if session?.source.epoch != source.epoch || session?.source.leader != source.leader
                 {
                     session = try await budget.reserving(Limits.openingBytes) {
-                        try await open(source)
+                        try await open(source, producer)
                     }
                 }
                 if var current = session.take() {
@@ -69,7 +81,10 @@ struct PartitionCopier: Sendable {
         return false
     }
 
-    private func open(_ position: PartitionTracker.Source) async throws -> Session {
+    private func open(
+        _ position: PartitionTracker.Source,
+        _ producer: CheckpointProducer?
+    ) async throws -> Session {
         let source = SourcePartition(
             client: clients.source,
             partition: tracker.partition,
@@ -81,9 +96,10 @@ struct PartitionCopier: Sendable {
             clients.target, tracker.partition, try await source.logStart()
         )
         var sink: any PartitionSink
-        if settings.translatesOffsets {
+        if let producer {
             sink = try await TransactionalSink(
                 client,
+                producer,
                 partition,
                 of: targetTopic,
                 source: sourceIdentity,

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MartletBytes
+internal import MartletClient
 internal import MartletClientCore
 internal import MartletKafkaWire
 
@@ -62,8 +63,7 @@ struct SampleTopic: Sendable {
         try await create(with: client)
         var number = try await client.offsets(of: .end, in: name).values.reduce(0, +)
         var second = WallClock.now / 1_000 - (number == 0 ? Self.backfillSeconds : 0)
-        let producer = try await KafkaProducer(client, topic: name)
-        do {
+        try await client.withWriter(to: name) { producer in
             while true {
                 let now = WallClock.now / 1_000
                 // After the machine was suspended, the gap is not filled.
@@ -84,9 +84,6 @@ struct SampleTopic: Sendable {
                 }
                 try await Task.sleep(for: .milliseconds(1_010 - WallClock.now % 1_000))
             }
-        } catch {
-            await producer.close()
-            throw error
         }
     }
 

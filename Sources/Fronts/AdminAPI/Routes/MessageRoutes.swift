@@ -2,6 +2,7 @@ internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletBytes
+internal import MartletClient
 internal import MartletClientCore
 internal import MartletModel
 internal import MartletNodeClient
@@ -137,10 +138,11 @@ enum MessageRoutes {
             timestamp: Date().milliseconds,
             partition: message.partition
         )
-        // The transport closes the producer's connections with the client's.
-        let producer = try await KafkaProducer(client, topic: topic)
-        try await producer.send(record)
-        try await producer.flush()
+        let producer = try await client.withWriter(to: topic) { producer in
+            try await producer.send(record)
+            try await producer.flush()
+            return producer
+        }
         if let refusal = producer.refusal {
             throw KafkaClientError.refused(refusal.code, refusal.reason)
         }

@@ -81,10 +81,10 @@ public struct ProducerConfiguration: Sendable {
     public var onDelivery: (@Sendable (DeliveryReport) -> Void)?
 
     /// Whether a batch that is too large for its topic is split, instead of failing.
-    var splitsBatches = true
+    package var splitsBatches = true
 
     /// Whether any acknowledgement restarts the delivery timeout of all records, as for a bulk load.
-    var extendsTimeoutOnProgress = false
+    package var extendsTimeoutOnProgress = false
 
     /// Whether requests use the client's shared connections, as for one producer per partition.
     package var sharesConnections = false

@@ -19,7 +19,7 @@ final class TransactionCoordinatorClient: Sendable {
 
     let transactionalID: String
     let retry: RetryControl
-    private let core: KafkaClient
+    private let client: StreamsClient
     private let configuration: ProducerConfiguration
     private let nodes = Mutex<[Coordinator: Int32]>([:])
 
@@ -27,10 +27,11 @@ final class TransactionCoordinatorClient: Sendable {
     {
         self.transactionalID = transactionalID
         self.configuration = configuration
-        core = client.core
+        self.client = client
         retry = RetryControl(configuration, client.resilience.environment)
     }
 
+    private var core: KafkaClient { client.core }
     private var own: Coordinator { Coordinator(key: transactionalID, isTransactional: true) }
 
     /// Whether the cluster has finalized `transaction.version` 2 (KIP-890).
@@ -199,6 +200,8 @@ final class TransactionCoordinatorClient: Sendable {
             let isLost = failure.isOutcomeUnknown
             mayBeApplied = mayBeApplied || isLost || (failure.isRetryable && failure.wasSent)
             failure.isOutcomeUnknown = mayBeApplied
+            // A client that has shut down opens no connections.
+            if client.isShuttingDown, !failure.wasSent { failure.isRetryable = false }
             failures += 1
             if failures > 1, !isBusy, failure.isRetryable { await core.switchDefaultBroker() }
             repeat {

@@ -1,15 +1,17 @@
 import ArgumentParser
 import MartletBytes
+import MartletClient
 import MartletClientCore
 import MartletNodeSettings
 import MartletKafkaWire
-import MartletStreams
 
 #if canImport(Glibc)
 import Glibc
 #endif
 
 struct Produce: AsyncParsableCommand {
+    typealias Compression = ProducerConfiguration.Compression
+
     static let configuration = CommandConfiguration(
         abstract: "Write records to a topic, from arguments or from lines of standard input.",
         discussion: """
@@ -61,7 +63,7 @@ struct Produce: AsyncParsableCommand {
         help: "The compression codec: none, gzip, snappy, lz4 or zstd.",
         transform: codec
     )
-    var compression = CompressionCodec.none
+    var compression = Compression.none
 
     @Flag(help: "Write one tombstone: a record with a null value.")
     var null = false
@@ -81,26 +83,26 @@ struct Produce: AsyncParsableCommand {
             Output.warn("--key-separator has no effect with --input json")
         }
         try await kafka.withClient { client in
-            let producer = try await KafkaProducer(client, topic: topic, codec: compression)
-            let isTyped = !null && values.isEmpty && isatty(STDIN_FILENO) == 1
-            if isTyped { Output.writeError("Enter one record per line; finish with Ctrl-D.\n") }
-            do {
-                try await Progress.during("writing to \(topic)", if: !isTyped) {
-                    try await write(to: producer)
+            try await client.withWriter(to: topic, compression: compression) { producer in
+                let isTyped = !null && values.isEmpty && isatty(STDIN_FILENO) == 1
+                if isTyped { Output.writeError("Enter one record per line; finish with Ctrl-D.\n") }
+                do {
+                    try await Progress.during("writing to \(topic)", if: !isTyped) {
+                        try await write(to: producer)
+                    }
+                } catch {
+                    if error is KafkaClientError, producer.recordCount > 0 {
+                        let count = Self.written(producer.recordCount)
+                        Output.note("at least \(count) before this error")
+                    }
+                    throw error
                 }
-                await producer.close()
-            } catch {
-                await producer.close()
-                if error is KafkaClientError, producer.recordCount > 0 {
-                    Output.note("at least \(Self.written(producer.recordCount)) before this error")
-                }
-                throw error
+                try report(producer)
             }
-            try report(producer)
         }
     }
 
-    private func write(to producer: KafkaProducer) async throws {
+    private func write(to producer: TopicWriter) async throws {
         let input = RecordInput(
             format: input,
             keySeparator: RecordInput.separator(keySeparator ?? ""),
@@ -147,9 +149,9 @@ struct Produce: AsyncParsableCommand {
         "\(Count.of(count, "record")) \(count == 1 ? "was" : "were") written"
     }
 
-    private static func codec(_ name: String) throws -> CompressionCodec {
-        guard let codec = CompressionCodec.allCases.first(where: { "\($0)" == name }) else {
-            let names = CompressionCodec.allCases.map { "\($0)" }
+    private static func codec(_ name: String) throws -> Compression {
+        guard let codec = Compression.allCases.first(where: { "\($0)" == name }) else {
+            let names = Compression.allCases.map { "\($0)" }
             throw ValidationError("expected one of \(names.joined(separator: ", "))")
         }
         return codec
@@ -160,7 +162,7 @@ struct Produce: AsyncParsableCommand {
         return (ByteSlice(String(parts[0])), parts.count > 1 ? ByteSlice(String(parts[1])) : nil)
     }
 
-    private func report(_ producer: KafkaProducer) throws(CommandFailure) {
+    private func report(_ producer: TopicWriter) throws(CommandFailure) {
         let tallies = producer.tallies.sorted { $0.key < $1.key }
         let count = producer.recordCount
         let value: OutputValue = [
@@ -193,7 +195,7 @@ struct Produce: AsyncParsableCommand {
 /// Sends lines as records, and keeps track of their numbers.
 private struct LineSender {
     let input: RecordInput
-    let producer: KafkaProducer
+    let producer: TopicWriter
     var lineNumber = 0
 
     /// The lines in which the key separator was missing.
@@ -235,7 +237,7 @@ private struct LineSender {
     }
 }
 
-extension KafkaProducer {
+extension TopicWriter {
     /// How many records the brokers have acknowledged.
     fileprivate var recordCount: Int { tallies.values.reduce(0) { $0 + $1.records } }
 }
