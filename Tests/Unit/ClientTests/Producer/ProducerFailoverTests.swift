@@ -1,0 +1,77 @@
+import MartletBytes
+import MartletClientCore
+import MartletKafkaWire
+import MartletTesting
+import Testing
+
+@testable import MartletClient
+
+struct ProducerFailoverTests {
+    @Test(.ownCluster)
+    func recordsSurviveAnIsolatedLeaderAndATransactionItsCoordinator() async throws {
+        try await TestCluster.withCluster(nodeCount: 3) { cluster in
+            try await StreamsClient.withClient(configuration: cluster.streamsConfiguration) {
+                client in
+                let topic = uniqueName()
+                try await eventually("the topic") {
+                    try? await client.admin.createTopic(topic, partitions: 1, replicationFactor: 3)
+                    return try await client.admin.listTopics().contains(topic)
+                }
+                let values = (0..<60).map { "\($0)" }
+                try await writeThroughIsolation(values, to: topic, cluster)
+                try await commitThroughFailover(to: topic, client, cluster)
+                #expect(try await client.storedValues(in: topic) == values + ["before", "after"])
+            }
+        }
+    }
+
+    /// The client knows only the leader, which keeps answering with stale metadata.
+    private func writeThroughIsolation(
+        _ values: [String],
+        to topic: String,
+        _ cluster: TestCluster
+    ) async throws {
+        let leader = try await cluster.leader(ofTopic: topic)
+        try await StreamsClient.withClient(configuration: leader.streamsConfiguration) { client in
+            try await client.waitForPartitions(1, of: topic)
+            var configuration = ProducerConfiguration()
+            configuration.batchBytes = 120
+            try await client.withProducer(configuration) { producer in
+                try await producer.send(ProducerRecord(topic: topic, value: values[0]))
+                await cluster.isolate(leader)
+                for value in values.dropFirst() {
+                    try await producer.enqueue(ProducerRecord(topic: topic, value: value))
+                }
+            }
+        }
+        await cluster.heal()
+    }
+
+    private func commitThroughFailover(
+        to topic: String,
+        _ client: StreamsClient,
+        _ cluster: TestCluster
+    ) async throws {
+        let id = uniqueName()
+        var configuration = ProducerConfiguration()
+        configuration.transactionTimeout = .seconds(600)
+        try await client.withTransactionalProducer(id: id, configuration) { producer in
+            try await producer.withTransaction { transaction in
+                try await transaction.send(ProducerRecord(topic: topic, value: "before"))
+                try await eventually("the coordinator to be killed") {
+                    let found: FindCoordinatorResponse = try await client.core.call(
+                        FindCoordinatorRequest(key: .init(id), keyType: 1)
+                    )
+                    guard
+                        let node = cluster.nodes.first(where: {
+                            $0.kafkaEndpoint.hasSuffix(":\(found.port)")
+                        })
+                    else { return false }
+                    try await cluster.kill(node)
+                    return true
+                }
+                try await transaction.enqueue(ProducerRecord(topic: topic, value: "after"))
+            }
+        }
+    }
+}
