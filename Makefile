@@ -311,6 +311,7 @@ bench-capacity: setup build ## compare the predictions of martlet plan with meas
 bench-sdk: setup build ## benchmark the Swift SDK
 	swift build $(RELEASE) --product SDKBenchmark
 	$(BUILT)/SDKBenchmark overhead
+	SDK_BENCHMARK=$(BUILT)/SDKBenchmark PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/sdk_streams.py
 
 hooks: ## lint what is staged before each commit
 	git config core.hooksPath Tools/hooks
