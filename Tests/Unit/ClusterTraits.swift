@@ -1,10 +1,10 @@
 import FoundationEssentials
 import Testing
 
-/// A test that starts a `TestCluster` of its own.
+/// A test, or a suite, that starts a `TestCluster` of its own.
 ///
 /// Such tests take turns, because several debug clusters of three nodes would overload two cores.
-struct OwnCluster: TestTrait, TestScoping {
+struct OwnCluster: TestTrait, SuiteTrait, TestScoping {
     private static let turns = Turns()
 
     private actor Turns {
