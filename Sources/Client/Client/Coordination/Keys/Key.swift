@@ -39,6 +39,24 @@ public struct Key<Value: Sendable>: Sendable {
     }
 }
 
+extension Key: Hashable, CustomStringConvertible {
+    /// The key's name.
+    public var description: String { name }
+
+    /// Compares the names of two keys, and ignores their codecs.
+    ///
+    /// - Parameters:
+    ///   - left: A key.
+    ///   - right: Another key.
+    /// - Returns: Whether the names have the same bytes.
+    public static func == (left: Key, right: Key) -> Bool { left.slice == right.slice }
+
+    /// Hashes the key's name.
+    ///
+    /// - Parameter hasher: Receives the name.
+    public func hash(into hasher: inout Hasher) { hasher.combine(slice) }
+}
+
 extension Key where Value: Codable {
     /// Creates a key that stores `String` and `[UInt8]` values as they are, and others as JSON.
     ///

@@ -244,7 +244,10 @@ final class ConnectionPool: Sendable {
         }
         var access: ClientAccess
         switch target.access {
-        case .provided(let provider): access = try await provider.access()
+        case .provided(let provider):
+            access = try await provider.access()
+            // Each call carries the token that is current then.
+            access.token = nil
         case .fixed(let fixed): access = fixed
         }
         access.user = nil

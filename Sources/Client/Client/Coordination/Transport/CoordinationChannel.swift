@@ -27,8 +27,6 @@ final class CoordinationChannel: Sendable {
         let sentAt: ContinuousClock.Instant
     }
 
-    /// The pause between calls while nodes report that they have no leader.
-    private static let leaderlessInterval = Duration.milliseconds(100)
     private static let spanAttributes = ["db.system.name": "etcd"]
 
     let pool: ConnectionPool
@@ -40,8 +38,7 @@ final class CoordinationChannel: Sendable {
     let clock = ResilienceClock(ContinuousClock())
 
     private let resilience: Resilience
-    private let isLeaderless = Atomic(false)
-    private let leaderlessLock = AsyncLock()
+    private let gate: LeaderlessGate
 
     init(_ configuration: ClientConfiguration, _ target: ConnectionPool.Target) {
         telemetry = ClientTelemetry(api: "coordination", configuration)
@@ -49,6 +46,7 @@ final class CoordinationChannel: Sendable {
         logger = configuration.logger
         timeouts = configuration.timeouts
         resilience = configuration.makeResilience(api: "coordination")
+        gate = LeaderlessGate(clock: clock)
     }
 
     /// Makes a call with retries, a span and metrics; `name` is a metric dimension.
@@ -103,11 +101,11 @@ final class CoordinationChannel: Sendable {
             let sentAt = ContinuousClock.now
             do throws(ClientError) {
                 let response: Response = try await route.connection.call(method, request, options)
-                if options.requiresLeader { isLeaderless.store(false, ordering: .relaxed) }
+                if options.requiresLeader { gate.open() }
                 return Reply(response: response, sentAt: sentAt)
             } catch {
                 pool.report(error, on: route.connection)
-                if error.isNoLeader { isLeaderless.store(true, ordering: .relaxed) }
+                if error.isNoLeader { gate.close() }
                 guard error.isStaleCredential, mayLogInAgain, pool.discardCredential(of: route)
                 else { throw MartletError(etcd: error, isWrite: isWrite) }
                 mayLogInAgain = false
@@ -144,7 +142,7 @@ final class CoordinationChannel: Sendable {
         }
         var options = CallOptions()
         options.requiresLeader = effect != .localRead
-        if options.requiresLeader { try await beforeSending { try await paceWhileLeaderless() } }
+        if options.requiresLeader { try await beforeSending { try await gate.pass() } }
         options.timeout = min(timeouts.request, Deadline.remaining ?? timeouts.request)
         options.headers = telemetry.traceHeaders()
         do {
@@ -154,15 +152,6 @@ final class CoordinationChannel: Sendable {
         } catch {
             if !Task.isCancelled { unanswered.connection.withLock { $0 = nil } }
             throw error
-        }
-    }
-
-    /// Lets one call through at a time during an election, so that waiting for it costs no retry budget.
-    private func paceWhileLeaderless() async throws {
-        guard isLeaderless.load(ordering: .relaxed) else { return }
-        try await leaderlessLock.withLock {
-            guard isLeaderless.load(ordering: .relaxed) else { return }
-            try await clock.sleep(for: Self.leaderlessInterval)
         }
     }
 

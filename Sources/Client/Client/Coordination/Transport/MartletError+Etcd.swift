@@ -34,7 +34,7 @@ extension MartletError {
             self.init(Self.code(of: error, status: status), message, serverCode: status)
             isRetryable = error.isNodeUnavailable || error.isThrottled
             isOutcomeUnknown = isWrite && error.mayHaveBeenApplied
-            // `CoordinationChannel` paces these retries itself.
+            // `LeaderlessGate` paces these retries instead of the retry budget.
             wasSent = !error.isNoLeader
         }
         cause = error

@@ -70,10 +70,12 @@ final class NodeConnection: Sendable {
                     let isReliable = Self.hasReliableProgress(version: status.version)
                     state.withLock { $0.hasReliableProgress = isReliable }
                 } else if known.lastResponse + Self.silenceMax <= .now {
+                    var anonymous = options
+                    anonymous.credential = nil
                     let _: HealthCheckResponse = try await call(
                         .healthCheck,
                         HealthCheckRequest(),
-                        options
+                        anonymous
                     )
                 }
             } catch {
