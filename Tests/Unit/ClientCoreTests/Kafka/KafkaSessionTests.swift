@@ -80,6 +80,30 @@ struct KafkaSessionTests {
         #expect(pair.answers.texts == ["invalidResponse(\"invalid frame size 1213486160\")"])
     }
 
+    @Test func throttlingHoldsNewRequestsAndExtendsTimeouts() throws {
+        let pair = try Pair()
+        pair.send()
+        _ = try pair.channel.readOutbound(as: ByteBuffer.self)
+        pair.session.throttle(for: .seconds(10))
+        pair.send()
+        pair.channel.embeddedEventLoop.advanceTime(by: .seconds(9))
+        #expect(try pair.channel.readOutbound(as: ByteBuffer.self) == nil)
+        pair.channel.embeddedEventLoop.advanceTime(by: .seconds(2))
+        #expect(try pair.channel.readOutbound(as: ByteBuffer.self) != nil)
+        #expect(pair.answers.texts.isEmpty)
+        pair.channel.embeddedEventLoop.advanceTime(by: .seconds(5))
+        #expect(pair.answers.texts == ["timedOut", "timedOut"])
+    }
+
+    @Test func aRequestHeldDuringALoginIsKnownNotToHaveBeenSent() throws {
+        let pair = try Pair()
+        pair.session.setLoggingIn(true)
+        pair.send()
+        #expect(try pair.channel.readOutbound(as: ByteBuffer.self) == nil)
+        pair.session.end(.connectionLost)
+        #expect(pair.answers.texts == ["unreachable(\"the connection is closed\")"])
+    }
+
     @Test func whoWaitsTooLongHearsThatNothingIsKnown() throws {
         let pair = try Pair()
         pair.send()

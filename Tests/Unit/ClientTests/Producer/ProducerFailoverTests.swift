@@ -2,6 +2,7 @@ import MartletBytes
 import MartletClientCore
 import MartletKafkaWire
 import MartletTesting
+import Synchronization
 import Testing
 
 @testable import MartletClient
@@ -21,6 +22,38 @@ struct ProducerFailoverTests {
                 try await writeThroughIsolation(values, to: topic, cluster)
                 try await commitThroughFailover(to: topic, client, cluster)
                 #expect(try await client.storedValues(in: topic) == values + ["before", "after"])
+            }
+        }
+    }
+
+    @Test(.ownCluster)
+    func anInterruptedCommitIsCompletedByRecovery() async throws {
+        try await TestCluster.withCluster { cluster in
+            try await StreamsClient.withClient(
+                configuration: .patient(cluster.streamsConfiguration)
+            ) { client in
+                let topic = try await client.createReadyTopic()
+                var configuration = ProducerConfiguration()
+                configuration.transactionTimeout = .seconds(600)
+                let producer = try client.makeTransactionalProducer(id: uniqueName(), configuration)
+                let task = Task {
+                    try await producer.withTransaction { transaction in
+                        try await transaction.send(ProducerRecord(topic: topic, value: "first"))
+                        try await cluster.kill(cluster.nodes[0])
+                    }
+                }
+                try await eventually("the commit to begin") {
+                    await cluster.runningNodes.isEmpty
+                        && producer.engine.state.withLock { $0.transaction == nil }
+                }
+                task.cancel()
+                await #expect(throws: CancellationError.self) { try await task.value }
+                try await cluster.restart(cluster.nodes[0])
+                #expect(try await producer.recover())
+                try await producer.withTransaction {
+                    _ = try await $0.enqueue(ProducerRecord(topic: topic, value: "second"))
+                }
+                #expect(try await client.storedValues(in: topic) == ["first", "second"])
             }
         }
     }

@@ -145,6 +145,23 @@ import Testing
         }
     }
 
+    @Test func aProducerFollowsATopicThatIsDeletedAndCreatedAgain() async throws {
+        try await StreamsClient.withNewTopic(partitions: 2) { client, topic in
+            var configuration = ProducerConfiguration()
+            configuration.unknownTopicTimeout = .zero
+            let producer = try client.makeProducer(configuration)
+            let record = ProducerRecord(topic: topic, value: "v", partition: 0)
+            try await producer.send(record)
+            try await client.admin.deleteTopic(topic)
+            try await eventually("the deletion") { (try? await producer.send(record)) == nil }
+            #expect(try await streamsError { try await producer.send(record) }.code == .notFound)
+            try await client.admin.createTopic(topic, partitions: 1)
+            try await client.waitForPartitions(1, of: topic)
+            for _ in 0..<3 { try await producer.send(ProducerRecord(topic: topic, value: "new")) }
+            #expect(try await client.storedValues(in: topic) == ["new", "new", "new"])
+        }
+    }
+
     @Test func aGracefulShutdownDeliversLingeringRecords() async throws {
         try await StreamsClient.withNewTopic { reader, topic in
             let client = try StreamsClient(
