@@ -132,12 +132,13 @@ extension LineRule {
                 "final class Log: @unchecked Sendable {", "nonisolated(unsafe) var count = 0",
                 "@preconcurrency import Glibc", "@_silgen_name(\"x\")",
             ],
-            spared: ["struct Log: Sendable {", "let at_ = 1"]
+            spared: ["struct Log: Sendable {", "let at_ = 1", "@_exported public import A"]
         ) { line in
             line.contains(
-                #/@unchecked\b|\bnonisolated\(unsafe\)|@preconcurrency\b|@_\w+/#.wordBoundaryKind(
-                    .simple
-                )
+                #/@unchecked\b|\bnonisolated\(unsafe\)|@preconcurrency\b|@_(?!exported\ )\w+/#
+                    .wordBoundaryKind(
+                        .simple
+                    )
             )
         },
         LineRule(
