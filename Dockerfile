@@ -17,6 +17,7 @@ COPY --from=build /src/bin/martlet /usr/local/bin/martlet
 COPY --from=build /src/THIRD-PARTY-NOTICES /usr/share/doc/martlet/THIRD-PARTY-NOTICES
 COPY LICENSE /usr/share/doc/martlet/LICENSE
 COPY Packaging/container.yaml /etc/martlet/martlet.yaml
+COPY Packaging/martlet-pod /usr/local/bin/martlet-pod
 # Numeric, so that Kubernetes can verify runAsNonRoot.
 USER 10001:10001
 WORKDIR /var/lib/martlet
