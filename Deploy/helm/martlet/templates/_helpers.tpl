@@ -1,0 +1,96 @@
+{{- define "martlet.name" -}}
+{{- .Values.nameOverride | default .Chart.Name | trunc 63 | trimSuffix "-" }}
+{{- end }}
+
+{{- /* 45 characters leave room for suffixes, and for the revision hash in a label of each Pod. */}}
+{{- define "martlet.fullname" -}}
+{{- $name := include "martlet.name" . }}
+{{- $default := contains $name .Release.Name | ternary .Release.Name (printf "%s-%s" .Release.Name $name) }}
+{{- .Values.fullnameOverride | default $default | trunc 45 | trimSuffix "-" }}
+{{- end }}
+
+{{- define "martlet.instanceLabels" -}}
+app.kubernetes.io/name: {{ include "martlet.name" . | quote }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "martlet.selectorLabels" -}}
+{{ include "martlet.instanceLabels" . }}
+app.kubernetes.io/component: node
+{{- end }}
+
+{{- define "martlet.labels" -}}
+{{ include "martlet.instanceLabels" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- with .Values.commonLabels }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{- /* Takes the root context and a suffix of the name. Ends inside `labels`. */}}
+{{- define "martlet.metadata" -}}
+{{- $root := first . -}}
+name: {{ include "martlet.fullname" $root }}{{ last . }}
+namespace: {{ $root.Release.Namespace | quote }}
+labels:
+  {{- include "martlet.labels" $root | nindent 2 }}
+{{- end }}
+
+{{- define "martlet.image" -}}
+{{- with .Values.image }}
+{{- .repository }}:{{ .tag | default $.Chart.AppVersion }}{{ with .digest }}@{{ . }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{- define "martlet.serviceAccount" -}}
+{{- with .Values.serviceAccount }}
+{{- .name | default (.create | ternary (include "martlet.fullname" $) "default") }}
+{{- end }}
+{{- end }}
+
+{{- define "martlet.serviceHost" -}}
+{{ include "martlet.fullname" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "martlet.podDomain" -}}
+{{ include "martlet.fullname" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "martlet.tlsSecret" -}}
+{{ .Values.tls.existingSecret | default (printf "%s-tls" (include "martlet.fullname" .)) }}
+{{- end }}
+
+{{- define "martlet.peerSecret" -}}
+{{ .Values.tls.existingPeerSecret | default (printf "%s-peer-tls" (include "martlet.fullname" .)) }}
+{{- end }}
+
+{{- define "martlet.adminSecret" -}}
+{{ .Values.auth.existingSecret | default (printf "%s-admin" (include "martlet.fullname" .)) }}
+{{- end }}
+
+{{- /* The names in the server certificate, separated by spaces. Wildcards keep it valid when Pods are added. */}}
+{{- define "martlet.serverNames" -}}
+{{- $name := include "martlet.fullname" . }}
+{{- $service := printf "%s.%s" $name .Release.Namespace }}
+{{- $names := list $name $service (printf "%s.svc" $service) (include "martlet.serviceHost" .) }}
+{{- $names = concat $names (list (printf "*.%s" (include "martlet.podDomain" .)) "localhost") }}
+{{- if .Values.external.enabled }}
+{{- $names = concat $names (list .Values.external.domain (printf "*.%s" .Values.external.domain)) }}
+{{- end }}
+{{- concat $names .Values.tls.extraDNSNames | uniq | join " " }}
+{{- end }}
+
+{{- /* The ports that clients in the Kubernetes cluster use, by name. */}}
+{{- define "martlet.clientPorts" -}}
+etcd: 2379
+kafka: 9092
+{{- if .Values.tls.enabled }}
+admin: 8443
+{{- end }}
+{{- if .Values.auth.clientCASecret }}
+etcd-mtls: 2381
+kafka-mtls: 9093
+{{- end }}
+{{- end }}

@@ -1,0 +1,50 @@
+{{- define "martlet.externalService" -}}
+{{- $external := .root.Values.external -}}
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "martlet.metadata" (list .root .suffix) | nindent 2 }}
+  {{- $dns := eq $external.type "LoadBalancer" | ternary (dict "external-dns.alpha.kubernetes.io/hostname" .host) dict }}
+  {{- with merge dict $external.annotations $dns }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ $external.type }}
+  {{- with $external.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  selector:
+    {{- include "martlet.selectorLabels" .root | nindent 4 }}
+{{- end }}
+
+{{- with .Values.external }}
+{{- if .enabled }}
+{{ include "martlet.externalService" (dict "root" $ "suffix" "-external" "host" .domain) }}
+  ports:
+    - {name: kafka, port: 9094, targetPort: kafka-external}
+    {{- if .etcd }}
+    - {name: etcd, port: 2379, targetPort: etcd}
+    {{- end }}
+    {{- if .admin }}
+    - {name: admin, port: 8443, targetPort: admin}
+    {{- end }}
+{{- $external := . }}
+{{- range $ordinal := until (int $.Values.replicas) }}
+{{- $pod := printf "%s-%d" (include "martlet.fullname" $) $ordinal }}
+---
+{{ include "martlet.externalService" (dict "root" $ "suffix" (printf "-%d-external" $ordinal) "host" (printf "%s.%s" $pod $external.domain)) }}
+    statefulset.kubernetes.io/pod-name: {{ $pod }}
+  {{- /* Clients are sent to a Pod as soon as it leads a partition, whatever its probe says. */}}
+  publishNotReadyAddresses: true
+  ports:
+    - name: kafka
+      port: 9094
+      targetPort: kafka-external
+      {{- if eq $external.type "NodePort" }}
+      nodePort: {{ add $external.nodePort $ordinal }}
+      {{- end }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,33 @@
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "martlet.metadata" (list . "") | nindent 2 }}
+  {{- with .Values.service.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  selector:
+    {{- include "martlet.selectorLabels" . | nindent 4 }}
+  ports:
+    {{- range $name, $port := include "martlet.clientPorts" . | fromYaml }}
+    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
+    {{- end }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "martlet.metadata" (list . "-headless") | nindent 2 }}
+    app.kubernetes.io/component: headless
+spec:
+  clusterIP: None
+  {{- /* Nodes must find each other before they can be ready. */}}
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "martlet.selectorLabels" . | nindent 4 }}
+  ports:
+    {{- range $name, $port := include "martlet.clientPorts" . | fromYaml }}
+    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
+    {{- end }}
+    - {name: peer, port: 2380, targetPort: peer}
+    - {name: http, port: 8080, targetPort: http}
