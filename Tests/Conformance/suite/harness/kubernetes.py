@@ -15,10 +15,14 @@ HTTP_ERRORS = (OSError, http.client.HTTPException)
 
 
 class APIServer(Process):
-    """The cluster needs `client_certs`, because kube-apiserver cannot log in with a password."""
+    """The cluster needs `client_certs`, because kube-apiserver cannot log in with a password.
 
-    def __init__(self, cluster):
+    `more_flags` are added to the server's flags, or replace them.
+    """
+
+    def __init__(self, cluster, more_flags=None):
         self._port = free_port()
+        self.address = ("127.0.0.1", self._port)
         serving = cluster.ca.issue("apiserver")
         self._tls = ssl.create_default_context(cafile=cluster.ca.cert)
         self._tls.load_cert_chain(*cluster.ca.issue("admin", subject="/CN=admin/O=system:masters"))
@@ -42,7 +46,7 @@ class APIServer(Process):
             "service-account-signing-key-file": serving.key,
             "disable-admission-plugins": "MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
             "profiling": "false",
-        }
+        } | (more_flags or {})
         command = [KUBE_APISERVER, *(f"--{name}={value}" for name, value in flags.items())]
         super().__init__(command, cluster.folder / f"kube-apiserver-{self._port}.log")
 

@@ -1,0 +1,6 @@
+"""Kubernetes without a container engine: a real control plane, and Pods that are local processes."""
+
+from .cluster import KubeCluster, program
+from .images import BROKEN_IMAGE, CHART, MARTLET_IMAGE, NEXT_IMAGE, Image
+
+__all__ = ["BROKEN_IMAGE", "CHART", "MARTLET_IMAGE", "NEXT_IMAGE", "Image", "KubeCluster", "program"]
