@@ -432,6 +432,12 @@ let modules: [Module] = [
     Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging], hasTests: false),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
     Module(
+        name: "AdminClient",
+        layer: .client,
+        uses: ["Backup", "ClientCore", "ObjectStorage", "Resources", "Transport"],
+        packages: [httpClient, nioCore, nioHTTP1, nioPosix, nioSSL]
+    ),
+    Module(
         name: "ClientCore",
         layer: .client,
         uses: [
@@ -502,7 +508,7 @@ let modules: [Module] = [
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
             "ObjectStorage", "S3Storage",
-            "Mirroring",
+            "AdminClient", "Mirroring",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,

@@ -54,6 +54,9 @@ public struct ACLRule: Codable, Sendable, Hashable, CustomStringConvertible {
         (prefix, deny, host) = (acl.isPrefix, acl.isDeny, acl.host)
     }
 
+    /// The same ACL with every default filled in, as the cluster lists it.
+    public var normalized: ACLRule { ACLRule(message) }
+
     public var message: TenantACL {
         TenantACL(
             resourceType: resourceType.rawValue,

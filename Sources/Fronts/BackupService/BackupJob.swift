@@ -3,37 +3,6 @@ internal import MartletClientCore
 internal import MartletObjectStorage
 internal import Synchronization
 
-/// The state of a backup or restore that runs in a node, as the admin API shows it.
-public struct BackupJob: Codable, Sendable {
-    public enum State: String, Codable, Sendable {
-        case running, succeeded, failed
-    }
-
-    /// The number of notes, and of resources, that a job lists.
-    static let listedMax = 10_000
-
-    public var id: String
-    public var state = State.running
-
-    /// `copying`, `checking`, `verifying` or `restoring`.
-    public var phase: String
-
-    /// The bytes transferred in this phase.
-    public var bytes = 0
-
-    /// The backup that is created or restored.
-    public var backup: String
-
-    /// The topics and keyspaces that a restore fills.
-    public var resources: [String] = []
-    public var notes: [String] = []
-
-    /// The size of a finished backup, and of the part that no earlier one had.
-    public var totalBytes: Int?
-    public var uploadedBytes: Int?
-    public var error: BackupError?
-}
-
 /// A job's state, which its tasks update and the admin API reads.
 final class JobProgress: Sendable {
     private let state: Mutex<BackupJob>

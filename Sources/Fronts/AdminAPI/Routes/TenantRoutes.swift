@@ -14,12 +14,6 @@ enum TenantRoutes {
         let quotas: QuotaLimits?
     }
 
-    private struct Update: Codable {
-        let admins: [String]?
-        let regions: [String]?
-        let suspended: Bool?
-    }
-
     static func add(to table: inout RouteTable) {
         table.add(.get, "tenants", query: PageRequest.parameters) { request, caller in
             let paging = try PageRequest(request)
@@ -27,7 +21,7 @@ enum TenantRoutes {
                 try await caller.client.withEtcd { try await $0.tenants() },
                 by: \.name
             )
-            return try .json(page.with(tenants.map(TenantView.init)))
+            return try .json(page.with(tenants.map(TenantDetails.init)))
         }
         table.add(.post, "tenants") { request, caller in
             let tenant = try await request.body(NewTenant.self)
@@ -43,15 +37,15 @@ enum TenantRoutes {
         }
         table.add(.get, "tenants/{name}") { request, caller in
             try .json(
-                TenantView(
+                TenantDetails(
                     await caller.client.withEtcd { try await $0.describeTenant(request.path()) }
                 )
             )
         }
         table.add(.patch, "tenants/{name}") { request, caller in
-            let (name, body) = try await (request.path(), request.body(Update.self))
+            let (name, body) = try await (request.path(), request.body(TenantUpdate.self))
             return try .json(
-                TenantView(await caller.client.withEtcd { try await update(name, body, $0) })
+                TenantDetails(await caller.client.withEtcd { try await update(name, body, $0) })
             )
         }
         table.add(.delete, "tenants/{name}") { request, caller in
@@ -67,13 +61,13 @@ enum TenantRoutes {
             let tenant = try await caller.client.withEtcd {
                 try await $0.update(quotas: changes, tenant: request.path(), user: request["user"])
             }
-            return try .json(TenantView(tenant))
+            return try .json(TenantDetails(tenant))
         }
     }
 
     private static func update(
         _ name: String,
-        _ update: Update,
+        _ update: TenantUpdate,
         _ client: EtcdClient
     ) async throws -> TenantSummary {
         if update.admins != nil || update.regions != nil {
@@ -83,31 +77,5 @@ enum TenantRoutes {
             return try await client.describeTenant(name)
         }
         return try await client.setSuspended(isSuspended, tenant: name)
-    }
-}
-
-private struct TenantView: Encodable {
-    let name: String
-    let suspended: Bool
-    let admins: [String]
-    let regions: [String]
-    let quotas: QuotaLimits
-    let userQuotas: [String: QuotaLimits]?
-    let keyspaces: Int64
-    let topics: Int64
-    let partitions: Int64
-    let users: Int64
-    let acls: Int64
-
-    init(_ tenant: TenantSummary) {
-        (name, suspended, admins, regions) = (
-            tenant.name, tenant.isSuspended, tenant.admins, tenant.regions
-        )
-        quotas = QuotaLimits(tenant.quotas)
-        userQuotas = tenant.userQuotas.isEmpty ? nil : tenant.quotasByUser
-        (keyspaces, topics, partitions) = (
-            tenant.keyspaceCount, tenant.topicCount, tenant.partitionCount
-        )
-        (users, acls) = (tenant.userCount, tenant.aclCount)
     }
 }

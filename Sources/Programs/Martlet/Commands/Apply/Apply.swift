@@ -1,4 +1,5 @@
 import ArgumentParser
+import MartletAdminClient
 import MartletNodeSettings
 import MartletResources
 
@@ -48,7 +49,7 @@ struct Apply: AsyncParsableCommand {
         try await http.withClient { client in
             if confirmation.dryRun || manifest.prune && confirmation.isInteractive {
                 request.dryRun = true
-                let plan: ApplyResponse = try await client.post("apply", request)
+                let plan = try await client.apply(request)
                 guard !confirmation.dryRun else {
                     return ChangeReport(plan.changes, isApplied: false).show(output)
                 }
@@ -63,7 +64,7 @@ struct Apply: AsyncParsableCommand {
                 // Nothing that the user has not seen may be deleted.
                 (request.dryRun, request.planId) = (false, plan.planId)
             }
-            let result: ApplyResponse = try await client.post("apply", request)
+            let result = try await client.apply(request)
             ChangeReport(result.changes, isApplied: true).show(output)
         }
     }
@@ -83,7 +84,7 @@ struct Diff: AsyncParsableCommand {
         var request = try manifest.request()
         request.dryRun = true
         try await http.withClient { client in
-            let plan: ApplyResponse = try await client.post("apply", request)
+            let plan = try await client.apply(request)
             ChangeReport(plan.changes, isApplied: false).show(output)
             if !plan.changes.isEmpty { throw ExitCode.differs }
         }

@@ -1,6 +1,6 @@
 import ArgumentParser
+import MartletAdminClient
 import MartletBackup
-import MartletBackupService
 import MartletClientCore
 import MartletNodeSettings
 
@@ -28,7 +28,7 @@ struct BackupCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await http.withClient { client in
-                let job = try await client.finish(client.post("backups", ["full": full]))
+                let job = try await client.finish(client.startBackup(isFull: full))
                 let (bytes, uploaded) = (job.totalBytes ?? 0, job.uploadedBytes ?? 0)
                 output.show(
                     [
@@ -107,7 +107,7 @@ struct BackupCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await http.withClient { client in
-                let job = try await client.finish(client.post("restores", request))
+                let job = try await client.finish(client.startRestore(request))
                 let verb = dryRun ? "would restore" : "restored"
                 if output.format == .table {
                     for resource in job.resources { Output.message("\(verb) \(resource)") }
@@ -127,14 +127,16 @@ struct BackupCommand: AsyncParsableCommand {
 
 extension AdminClient {
     /// Polls a job until it ends, prints its notes, and throws if it failed.
-    fileprivate func finish(_ started: BackupJob) async throws -> BackupJob {
-        var job = started
+    fileprivate nonisolated func finish(
+        _ started: (job: BackupJob, node: Endpoint)
+    ) async throws -> BackupJob {
+        var job = started.job
         try await Progress.during("\(job.phase) \(job.backup)") {
             var pause = Duration.milliseconds(20)
             while job.state == .running {
                 try await Task.sleep(for: pause)
                 pause = min(pause * 1.25, .milliseconds(500))
-                job = try await get("backup-jobs/\(job.id)")
+                job = try await backupJob(job.id, on: started.node)
                 Progress.update("\(job.phase) \(job.backup): \(job.bytes >> 20) MiB")
             }
         }

@@ -1,9 +1,8 @@
 import ArgumentParser
-import AsyncHTTPClient
+import MartletAdminClient
 import MartletClientCore
 import MartletNodeSettings
-import NIOCore
-import NIOPosix
+import NIOSSL
 
 /// The connection options of commands that use the admin API.
 struct HTTPOptions: ParsableArguments {
@@ -17,27 +16,26 @@ struct HTTPOptions: ParsableArguments {
 
     @OptionGroup var shared: ConnectionOptions
 
-    /// Runs `body` with a client of the first node that answers.
+    /// Runs `body` with a client, and converts its errors to messages and exit codes.
     func withClient(_ body: (AdminClient) async throws -> Void) async throws {
         let connection = try Connection(shared.settings(for: .http, endpoints: endpoints))
-        // A redirect would send the credentials to a server that nobody named.
-        var configuration = HTTPClient.Configuration(
-            tlsConfiguration: try connection.settings.tls.configuration(protocols: []),
-            redirectConfiguration: .disallow
+        let access = connection.access
+        var configuration = AdminClient.Configuration(
+            endpoints: connection.addresses,
+            tls: try connection.settings.tls.configuration(protocols: []),
+            credentials: access.user.map { .password(user: $0.name, password: $0.password) }
+                ?? access.token.map { .token($0.text) }
         )
-        configuration.connectionPool.retryConnectionEstablishment = false
-        configuration.timeout.connect = .seconds(connection.access.timeoutSeconds)
-        configuration.httpVersion = .http1Only
-        let http = HTTPClient(
-            eventLoopGroup: MultiThreadedEventLoopGroup.singleton,
-            configuration: configuration
+        configuration.connectTimeout = .seconds(access.timeoutSeconds)
+        configuration.requestTimeout = max(
+            configuration.requestTimeout,
+            configuration.connectTimeout
         )
         do {
-            try await body(AdminClient.connect(connection, with: http))
-            try? await http.shutdown()
+            try await AdminClient.with(configuration, body)
         } catch {
-            try? await http.shutdown()
-            throw error
+            guard let failure = error as? AdminError else { throw error }
+            throw await connection.explain(failure)
         }
     }
 }

@@ -1,0 +1,282 @@
+public import MartletResources
+internal import NIOHTTP1
+
+// A `tenant` that is nil is the caller's own. A read returns nil if the resource or its tenant does not
+// exist. A deletion returns whether it existed, which is false too if an attempt before a failover
+// deleted it.
+extension AdminClient {
+    /// Makes the cluster match a manifest, or only plans that; it creates the tenants that are missing.
+    public func apply(_ body: ApplyRequest) async throws(AdminError) -> ApplyResponse {
+        var request = try AdminRequest(.POST, "apply").with(body)
+        (request.isLong, request.isIdempotent) = (true, body.dryRun == true)
+        return try await call(request)
+    }
+
+    /// Creates and changes what `desired` lists in an existing tenant, and returns the changes.
+    ///
+    /// It deletes nothing, and fails with `notFound` if the tenant does not exist.
+    @discardableResult
+    public func converge(
+        _ desired: TenantResource,
+        isDryRun: Bool = false
+    ) async throws(AdminError) -> [Change] {
+        var request = ApplyRequest(Manifest(tenants: [desired]), prune: false)
+        request.dryRun = true
+        let plan = try await apply(request)
+        if let change = plan.changes.first(where: { $0.kind == .tenant && $0.action == .create }) {
+            throw .rejected(.notFound, message: "there is no tenant '\(change.tenant)'")
+        }
+        guard !isDryRun, !plan.changes.isEmpty else { return plan.changes }
+        (request.dryRun, request.planId) = (false, plan.planId)
+        return try await apply(request).changes
+    }
+
+    public func tenant(_ name: String) async throws(AdminError) -> TenantDetails? {
+        try await sendIfFound(AdminRequest(.GET, "tenants", name))?.decode()
+    }
+
+    public func createTenant(
+        _ name: String,
+        admins: [String] = [],
+        regions: [String] = [],
+        quotas: QuotaLimits = [:]
+    ) async throws(AdminError) {
+        var tenant = TenantResource(name: name)
+        (tenant.admins, tenant.regions, tenant.quotas) = (admins, regions, quotas)
+        try await send(AdminRequest(.POST, "tenants").with(tenant))
+    }
+
+    @discardableResult
+    public func updateTenant(
+        _ name: String,
+        _ update: TenantUpdate
+    ) async throws(AdminError) -> TenantDetails {
+        try await call(AdminRequest(.PATCH, "tenants", name).with(update))
+    }
+
+    /// Deletes a tenant with its keyspaces, topics and users.
+    @discardableResult
+    public func deleteTenant(_ name: String) async throws(AdminError) -> Bool {
+        try await sendIfFound(AdminRequest(.DELETE, "tenants", name)) != nil
+    }
+
+    /// Sets the given quotas of a tenant or of one of its users, and removes those that are nil.
+    @discardableResult
+    public func setQuotas(
+        _ quotas: [String: UInt64?],
+        tenant: String,
+        user: String? = nil
+    ) async throws(AdminError) -> TenantDetails {
+        try await call(
+            AdminRequest(.PATCH, "tenants", tenant, "quotas", query: ["user": user]).with(quotas)
+        )
+    }
+
+    /// Lists a tenant's keyspaces that the caller may describe.
+    public func keyspaces(in tenant: String?) async throws(AdminError) -> [KeyspaceResource] {
+        try await keyspaces(in: tenant, startingWith: "")
+    }
+
+    public func keyspace(
+        _ name: String,
+        in tenant: String?
+    ) async throws(AdminError) -> KeyspaceResource? {
+        try await keyspaces(in: tenant, startingWith: name).first { $0.name == name }
+    }
+
+    public func create(_ keyspace: KeyspaceResource, in tenant: String?) async throws(AdminError) {
+        var keyspace = keyspace
+        keyspace.name = try await existing(keyspace.name, in: tenant)
+        try await send(AdminRequest(.POST, "keyspaces").with(keyspace))
+    }
+
+    @discardableResult
+    public func deleteKeyspace(_ name: String, in tenant: String?) async throws(AdminError) -> Bool
+    {
+        guard let name = try await qualified(name, in: tenant) else { return false }
+        return try await sendIfFound(AdminRequest(.DELETE, "keyspaces", name)) != nil
+    }
+
+    /// Returns a topic with the settings that were made for it, or nil for those if they are hidden.
+    public func topic(_ name: String, in tenant: String?) async throws(AdminError) -> TopicResource?
+    {
+        let request = AdminRequest(.GET, "topics", name, query: ["tenant": tenant])
+        let details: TopicDetails? = try await sendIfFound(request)?.decode()
+        return details?.resource
+    }
+
+    public func create(_ topic: TopicResource, in tenant: String?) async throws(AdminError) {
+        try await send(AdminRequest(.POST, "topics", query: ["tenant": tenant]).with(topic))
+    }
+
+    public func update(_ topic: TopicUpdate, in tenant: String?) async throws(AdminError) {
+        let body = TopicPatch(partitions: topic.partitions, settings: topic.settings)
+        try await send(
+            AdminRequest(.PATCH, "topics", topic.name, query: ["tenant": tenant]).with(body)
+        )
+    }
+
+    @discardableResult
+    public func deleteTopic(_ name: String, in tenant: String?) async throws(AdminError) -> Bool {
+        try await sendIfFound(AdminRequest(.DELETE, "topics", name, query: ["tenant": tenant]))
+            != nil
+    }
+
+    public func hasUser(_ name: String, in tenant: String?) async throws(AdminError) -> Bool {
+        guard let name = try await qualified(name, in: tenant) else { return false }
+        let users: [UserResource] = try await list("users", search: name)
+        return users.contains { $0.name == name }
+    }
+
+    public func createUser(
+        _ name: String,
+        password: String,
+        in tenant: String?
+    ) async throws(AdminError) {
+        let user = UserResource(name: try await existing(name, in: tenant), password: password)
+        try await send(AdminRequest(.POST, "users").with(user))
+    }
+
+    public func setPassword(
+        _ password: String,
+        of name: String,
+        in tenant: String?
+    ) async throws(AdminError) {
+        let name = try await existing(name, in: tenant)
+        try await send(AdminRequest(.PATCH, "users", name).with(["password": password]))
+    }
+
+    @discardableResult
+    public func deleteUser(_ name: String, in tenant: String?) async throws(AdminError) -> Bool {
+        guard let name = try await qualified(name, in: tenant) else { return false }
+        return try await sendIfFound(AdminRequest(.DELETE, "users", name)) != nil
+    }
+
+    /// Lists a tenant's ACLs, each in the form of `ACLRule.normalized`; `search` is part of a description.
+    public func acls(
+        in tenant: String?,
+        search: String? = nil
+    ) async throws(AdminError) -> [ACLRule] {
+        try await list("acls", tenant: tenant, search: search)
+    }
+
+    /// Adds and then removes ACLs, and returns how many were missing and how many existed.
+    @discardableResult
+    public func updateACLs(
+        adding added: [ACLRule] = [],
+        removing removed: [ACLRule] = [],
+        in tenant: String?
+    ) async throws(AdminError) -> (added: Int, removed: Int) {
+        let request = AdminRequest(.PATCH, "acls", query: ["tenant": tenant])
+        let counts: [String: Int] = try await call(request.with(["add": added, "remove": removed]))
+        return (counts["added"] ?? 0, counts["removed"] ?? 0)
+    }
+}
+
+// The steps that several calls share.
+extension AdminClient {
+    private static let pageSize = 500
+
+    /// Below the API's limit for a search, at which a name is cut.
+    private static let searchLengthMax = 200
+
+    private func sendIfFound(_ request: AdminRequest) async throws(AdminError) -> AdminResponse? {
+        do throws(AdminError) {
+            return try await send(request)
+        } catch {
+            guard error.code == .notFound else { throw error }
+            return nil
+        }
+    }
+
+    /// Reads all pages of a list, which is empty if the tenant does not exist.
+    private func list<Item: Decodable>(
+        _ path: String,
+        tenant: String? = nil,
+        search: String?
+    ) async throws(AdminError) -> [Item] {
+        var query: [String: String?] = [
+            "limit": "\(Self.pageSize)", "tenant": tenant,
+            "search": search.map { String($0.unicodeScalars.prefix(Self.searchLengthMax)) },
+        ]
+        var items: [Item] = []
+        while let response = try await sendIfFound(AdminRequest(.GET, path, query: query)) {
+            let page: Page<Item> = try response.decode()
+            items += page.items
+            guard let cursor = page.nextCursor else { break }
+            query["cursor"] = cursor
+        }
+        return items
+    }
+
+    private func keyspaces(
+        in tenant: String?,
+        startingWith start: String
+    ) async throws(AdminError) -> [KeyspaceResource] {
+        guard let prefix = try await qualified("", in: tenant) else { return [] }
+        let listed: [KeyspaceResource] = try await list("keyspaces", search: prefix + start)
+        return listed.compactMap { keyspace in
+            var local = keyspace
+            local.name = String(keyspace.name.dropFirst(prefix.count))
+            return keyspace.name.hasPrefix(prefix) && !local.name.contains("/") ? local : nil
+        }
+    }
+
+    /// Returns the caller's name for a keyspace or user of a tenant, or nil if there is no such tenant.
+    ///
+    /// The API takes a prefix that it cannot resolve as part of a user's name, so the tenant is checked.
+    private func qualified(_ name: String, in tenant: String?) async throws(AdminError) -> String? {
+        guard !name.contains("/") else {
+            throw .rejected(.invalidRequest, message: "the name '\(name)' must not contain a slash")
+        }
+        guard let tenant, try await session().tenant != tenant else { return name }
+        return try await self.tenant(tenant) == nil ? nil : "\(tenant)/\(name)"
+    }
+
+    private func existing(_ name: String, in tenant: String?) async throws(AdminError) -> String {
+        guard let name = try await qualified(name, in: tenant) else {
+            throw .rejected(.notFound, message: "there is no tenant '\(tenant ?? "")'")
+        }
+        return name
+    }
+}
+
+private struct Page<Item: Decodable>: Decodable {
+    let items: [Item]
+    let nextCursor: String?
+}
+
+private struct TopicPatch: Encodable {
+    let partitions: Int32?
+    let settings: [String: String?]
+}
+
+/// The part of the response to `GET /api/v1/topics/{name}` that is configuration.
+private struct TopicDetails: Decodable {
+    struct Partition: Decodable { let replicas: [Int32] }
+
+    struct Setting: Decodable {
+        let name: String
+        let value: String?
+        let origin: String
+    }
+
+    let name: String
+    let partitions: [Partition]
+    let settings: [Setting]?
+
+    var resource: TopicResource {
+        // While replicas move, partitions have more or fewer than the topic is meant to.
+        let wanted = settings?.first { $0.name == TopicResource.replicasSetting }?.value
+        let own = settings?.filter {
+            $0.origin == "topic" && $0.name != TopicResource.replicasSetting
+        }
+        return TopicResource(
+            name: name,
+            partitions: Int32(clamping: partitions.count),
+            replicas: wanted.flatMap { Int16($0) }
+                ?? partitions.map { Int16(clamping: $0.replicas.count) }.min(),
+            settings: own.map { Dictionary($0.map { ($0.name, $0.value ?? "") }) { $1 } }
+        )
+    }
+}

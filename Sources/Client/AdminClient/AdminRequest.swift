@@ -1,0 +1,70 @@
+internal import FoundationEssentials
+internal import MartletClientCore
+internal import MartletObjectStorage
+internal import NIOHTTP1
+
+/// One request to a route under `/api/v1`.
+struct AdminRequest: Sendable {
+    let method: HTTPMethod
+
+    /// The percent-encoded path and query.
+    let target: String
+    private(set) var body: Data?
+
+    /// Whether it may be sent again although it may have taken effect.
+    var isIdempotent: Bool
+
+    /// Whether it can make thousands of changes, each of which the node gives a timeout of its own.
+    var isLong = false
+
+    /// A query parameter that is nil is left out.
+    init(_ method: HTTPMethod, _ path: String..., query: [String: String?] = [:]) {
+        // Dots are encoded, so that no proxy resolves a name such as `..`.
+        let encode = { (text: String) in ObjectKey.percentEncoded(text, keeping: "-_") }
+        let pairs = query.compactMap { name, value in value.map { "\(name)=\(encode($0))" } }
+        self.method = method
+        target =
+            path.map(encode).joined(separator: "/")
+            + (pairs.isEmpty ? "" : "?" + pairs.sorted().joined(separator: "&"))
+        isIdempotent = method != .POST
+    }
+
+    func with(_ value: some Encodable) throws(AdminError) -> AdminRequest {
+        let encoder = JSONEncoder()
+        encoder.keyEncodingStrategy = .convertToSnakeCase
+        guard let data = try? encoder.encode(value) else {
+            throw .rejected(.invalidRequest, message: "the request cannot be encoded as JSON")
+        }
+        var request = self
+        request.body = data
+        return request
+    }
+}
+
+/// A node's complete response.
+struct AdminResponse: Sendable {
+    private struct Failure: Decodable {
+        let code: String
+        let message: String
+    }
+
+    let node: Endpoint
+    let status: UInt
+    let body: Data
+
+    /// Throws the error that the response reports, if any.
+    func check() throws(AdminError) {
+        guard !(200..<300).contains(status) else { return }
+        let failure: Failure = try decode()
+        throw .rejected(AdminError.Code(rawValue: failure.code) ?? .other, message: failure.message)
+    }
+
+    func decode<Value: Decodable>() throws(AdminError) -> Value {
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        guard let value = try? decoder.decode(Value.self, from: body) else {
+            throw .notAdminAPI(node, status: status)
+        }
+        return value
+    }
+}

@@ -1,0 +1,45 @@
+public import MartletKeyspaceModel
+
+/// A tenant as the admin API shows it.
+public struct TenantDetails: Codable, Sendable, Equatable {
+    public let name: String
+    public let suspended: Bool
+    public let admins: [String]
+    public let regions: [String]
+    public let quotas: QuotaLimits
+
+    /// By user, or `*` for each user without a limit of its own; nil if there are none.
+    public let userQuotas: [String: QuotaLimits]?
+
+    /// How many of each the tenant has.
+    public let keyspaces: Int64
+    public let topics: Int64
+    public let partitions: Int64
+    public let users: Int64
+    public let acls: Int64
+
+    public init(_ tenant: TenantSummary) {
+        (name, suspended, admins, regions) = (
+            tenant.name, tenant.isSuspended, tenant.admins, tenant.regions
+        )
+        quotas = QuotaLimits(tenant.quotas)
+        userQuotas = tenant.userQuotas.isEmpty ? nil : tenant.quotasByUser
+        (keyspaces, topics, partitions) = (
+            tenant.keyspaceCount, tenant.topicCount, tenant.partitionCount
+        )
+        (users, acls) = (tenant.userCount, tenant.aclCount)
+    }
+}
+
+/// A change of an existing tenant; nil keeps a field.
+public struct TenantUpdate: Codable, Sendable, Equatable {
+    public var admins: [String]?
+    public var regions: [String]?
+    public var suspended: Bool?
+
+    public init(admins: [String]? = nil, regions: [String]? = nil, suspended: Bool? = nil) {
+        self.admins = admins
+        self.regions = regions
+        self.suspended = suspended
+    }
+}
