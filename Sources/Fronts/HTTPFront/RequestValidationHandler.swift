@@ -25,6 +25,9 @@ final class RequestValidationHandler: ChannelDuplexHandler {
     private var state = State.open
     private var unansweredCount = 0
 
+    /// Whether the client waits for `100 Continue` before it sends the last request's body.
+    private var awaitsContinue = false
+
     /// Whether another request may follow.
     ///
     /// While it may, no request has a body.
@@ -39,8 +42,11 @@ final class RequestValidationHandler: ChannelDuplexHandler {
             if let status = Self.rejection(of: head) { return endInput(context, rejection: status) }
             if Self.isLast(head) { state = .readingLastRequest }
             unansweredCount += 1
+            awaitsContinue = Self.expectsContinue(head)
+            continueIfNext(context)
             context.fireChannelRead(data)
         case .body:
+            awaitsContinue = false
             context.fireChannelRead(data)
         case .end:
             context.fireChannelRead(data)
@@ -91,8 +97,17 @@ final class RequestValidationHandler: ChannelDuplexHandler {
         case .end:
             unansweredCount -= 1
             context.write(data, promise: promise)
+            continueIfNext(context)
             closeIfAnswered(context)
         }
+    }
+
+    /// An interim response must not overtake the responses to earlier requests.
+    private func continueIfNext(_ context: ChannelHandlerContext) {
+        guard awaitsContinue, unansweredCount == 1, state == .readingLastRequest else { return }
+        awaitsContinue = false
+        let head = HTTPResponseHead(version: .http1_1, status: .continue)
+        context.writeAndFlush(wrapOutboundOut(.head(head)), promise: nil)
     }
 
     private func endInput(_ context: ChannelHandlerContext, rejection: HTTPResponseStatus?) {
@@ -128,6 +143,12 @@ final class RequestValidationHandler: ChannelDuplexHandler {
         else { return .badRequest }
         let encodings = head.headers["transfer-encoding"]
         return encodings.allSatisfy { $0.lowercased() == "chunked" } ? nil : .notImplemented
+    }
+
+    /// An HTTP/1.0 client cannot parse an interim response (RFC 9110, section 10.1.1).
+    private static func expectsContinue(_ head: HTTPRequestHead) -> Bool {
+        head.version == .http1_1
+            && head.headers[canonicalForm: "expect"].contains { $0.lowercased() == "100-continue" }
     }
 
     /// Returns whether the connection must close after this request's response.

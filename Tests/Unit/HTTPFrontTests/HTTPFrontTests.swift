@@ -73,6 +73,25 @@ import Testing
         }
     }
 
+    @Test(arguments: [0, 3]) func continueFollowsEarlierResponses(earlier: Int) async throws {
+        let expecting = Self.request("POST /health", "Content-Length: 9", "Expect: 100-Continue")
+        try await TestServer.run { server in
+            let output = try await server.exchange(
+                String(repeating: Self.get, count: earlier) + expecting
+            )
+            #expect(statuses(in: output) == Array(repeating: 200, count: earlier) + [100, 200])
+        }
+    }
+
+    @Test func anHTTP10ClientGetsNoContinue() async throws {
+        try await TestServer.run { server in
+            let output = try await server.exchange(
+                "POST /health HTTP/1.0\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n"
+            )
+            #expect(statuses(in: output) == [200])
+        }
+    }
+
     /// The largest head is still being sent when it is rejected, and the client must see the status.
     @Test(arguments: [(16_000, 200), (17_000, 431), (8 << 20, 431)])
     func theHeadHasASizeLimit(cookieBytes: Int, status: Int) async throws {
