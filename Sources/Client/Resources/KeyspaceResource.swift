@@ -32,6 +32,11 @@ public struct KeyspaceResource: Codable, Sendable, Equatable {
         return policy == KeyspacePolicy() ? nil : policy
     }
 
+    /// Removes the regions if they are those that the keyspace gets from its tenant without naming any.
+    public mutating func omitRegions(inheritedFrom tenantRegions: [String]) {
+        if regions.map(Set.init) == Set(tenantRegions) { regions = [] }
+    }
+
     public func validate() throws(ManifestError) {
         guard KeyspaceName.isSound(name) else {
             throw ManifestError("invalid keyspace name '\(name)': \(ManifestError.labelRule)")

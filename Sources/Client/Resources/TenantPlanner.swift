@@ -12,6 +12,9 @@ public struct TenantState: Sendable {
     /// The caller, if it is one of the users; pruning keeps it.
     public var caller: String?
 
+    /// The tenant's regions, which the cluster gives to its topics and keyspaces that name none.
+    public var regions: [String] = []
+
     public init() {}
 }
 
@@ -127,7 +130,8 @@ public struct TenantPlanner {
             uniqueKeysWithValues: (current.keyspaces ?? []).map { ($0.name, $0) }
         )
         for new in keyspaces {
-            let old = existing.removeValue(forKey: new.name)
+            var old = existing.removeValue(forKey: new.name)
+            if new.regions == [] { old?.omitRegions(inheritedFrom: state.regions) }
             let fields: [Change.Field?] = [
                 .value("replicas", old?.replicas, new.replicas),
                 .list("regions", old?.regions, new.regions),
@@ -157,6 +161,9 @@ public struct TenantPlanner {
             if new.settings?[TopicResource.replicasSetting] == nil {
                 old?.settings?[TopicResource.replicasSetting] = nil
             }
+            if new.settings?[TopicResource.regionsSetting] == nil {
+                old?.omitRegions(inheritedFrom: state.regions)
+            }
             let partitions = Change.Field.value("partitions", old?.partitions, new.partitions)
             let replicas = Change.Field.value("replicas", old?.replicas, new.replicas)
             let fields = [partitions, replicas] + entries(old?.settings, new.settings)
@@ -183,7 +190,7 @@ public struct TenantPlanner {
     }
 
     private mutating func planACLs() {
-        guard let acls = desired.acls?.map({ ACLRule($0.message) }) else { return }
+        guard let acls = desired.acls?.map(\.normalized) else { return }
         var known = Set(current.acls ?? [])
         for acl in acls where known.insert(acl).inserted {
             add(.create, .acl, "\(acl)", [], .addACL(acl))
@@ -229,7 +236,7 @@ extension TenantPlanner {
 
 extension Dictionary where Value: Equatable {
     /// The entries that differ from `old`, with nil for those that only `old` has.
-    fileprivate func changes(since old: Self?) -> [Key: Value?] {
+    public func changes(since old: Self?) -> [Key: Value?] {
         let removed: [Key: Value?] = (old ?? [:]).filter { self[$0.key] == nil }.mapValues { _ in
             nil
         }

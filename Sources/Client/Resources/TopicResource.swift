@@ -6,6 +6,9 @@ public struct TopicResource: Codable, Sendable, Equatable {
     /// The topic setting that changes the number of replicas.
     public static let replicasSetting = "replication.factor"
 
+    /// The topic setting that lists the regions which may hold replicas.
+    public static let regionsSetting = "placement.regions"
+
     public var name: String
     public var partitions: Int32?
     public var replicas: Int16?
@@ -24,6 +27,12 @@ public struct TopicResource: Codable, Sendable, Equatable {
     }
 
     public static func isValid(name: String) -> Bool { TopicName.isSound(name) }
+
+    /// Removes the regions if they are those that the topic gets from its tenant without naming any.
+    public mutating func omitRegions(inheritedFrom tenantRegions: [String]) {
+        let regions = settings?[Self.regionsSetting]?.split(separator: ",").map(String.init)
+        if regions.map(Set.init) == Set(tenantRegions) { settings?[Self.regionsSetting] = nil }
+    }
 
     public func validate() throws(ManifestError) {
         guard Self.isValid(name: name) else {

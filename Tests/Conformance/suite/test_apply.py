@@ -2,6 +2,7 @@
 
 import json
 import re
+import socket
 
 import pytest
 
@@ -133,3 +134,35 @@ def test_a_file_that_cannot_be_applied_changes_nothing(tenants, martlet):
     assert root.status("GET", "tenants/untouched") == 404 and root.get("tenants/strict")["keyspaces"] == 1
     wrong = Account(tenants.cluster, "root", "wrong")
     assert "authentication failed" in martlet("diff", first, account=wrong, code=77)
+
+
+def test_diff_rejects_a_file_that_takes_the_callers_admin_role(tenants, martlet):
+    lockout = "you would no longer be a cluster admin"
+    for command in ("diff", "apply"):
+        assert lockout in martlet(command, "admins: [successor]\n", code=1)
+    assert "1 to update" in martlet("diff", "admins: [root, successor]\n", code=2)
+
+    tenants.allow("deputy", "--operation", "alter", "--cluster")
+    deputy = tenants.certificate("deputy")
+    assert lockout in martlet("diff", "acls: []\n", "--prune", account=deputy, code=1)
+    denial = "acls: [{deny: '*', operations: [all], cluster: true}]\n"
+    assert lockout in martlet("diff", denial, account=deputy, code=1)
+    assert "1 to delete" in martlet("diff", "acls: []\n", "--prune", code=2)
+
+    admin = tenants.create_tenant("leaving")
+    assert "only a cluster admin" in martlet("diff", "admins: [successor]\n", account=admin, code=77)
+
+
+def test_a_client_that_expects_100_continue_gets_it_before_it_sends_the_body(tenants):
+    api, body = AdminAPI.of(tenants.root), b'{"tenants": []}'
+    host, port = tenants.cluster.host, tenants.cluster.running[0].ports["http-tls"]
+    head = (
+        f"POST /api/v1/apply HTTP/1.1\r\nHost: {host}\r\nAuthorization: {api.headers['Authorization']}\r\n"
+        f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\nExpect: 100-continue\r\n\r\n"
+    )
+    with api.tls.wrap_socket(socket.create_connection((host, port), 30), server_hostname=host) as connection:
+        responses = connection.makefile("rb")
+        connection.sendall(head.encode())
+        assert [responses.readline(), responses.readline()] == [b"HTTP/1.1 100 Continue\r\n", b"\r\n"]
+        connection.sendall(body)
+        assert responses.readline() == b"HTTP/1.1 200 OK\r\n"

@@ -41,6 +41,19 @@ import Testing
         #expect(try plan().map(\.operation) == [.updateTopic(resize)])
     }
 
+    @Test mutating func regionsThatComeFromTheTenantAreNoChange() throws {
+        let pin = TopicResource.regionsSetting
+        state.regions = ["eu", "us"]
+        state.resources.topics = [TopicResource(name: "t", settings: [pin: "eu,us"])]
+        state.resources.keyspaces = [KeyspaceResource(name: "k", regions: ["eu", "us"])]
+        desired.topics = [TopicResource(name: "t", settings: [:])]
+        desired.keyspaces = [KeyspaceResource(name: "k", regions: [])]
+        #expect(try plan() == [])
+        state.resources.topics = [TopicResource(name: "t", settings: [pin: "eu"])]
+        state.resources.keyspaces = [KeyspaceResource(name: "k", regions: ["eu"])]
+        #expect(try plan().map(\.change.kind) == [.keyspace, .topic])
+    }
+
     @Test mutating func deletionsComeLastAndSpareTheCallerTheAdminsAndTheDefaultKeyspace() throws {
         state.caller = "me"
         state.resources.admins = ["boss"]

@@ -43,6 +43,7 @@ struct ManagedTenant {
             return true
         }
         guard exists else { return nil }
+        state.regions = await caller.node.metadata()?.tenancy[name: name]?.regions ?? []
         if let topics = desired.topics {
             state.resources.topics = try await withKafka {
                 try await self.topics(among: topics, $0)
@@ -51,8 +52,10 @@ struct ManagedTenant {
         return state
     }
 
-    /// Has the Kafka front validate the changes of topics, without making them.
+    /// Checks the caller's admin role, and has the Kafka front validate the changes of topics.
     func check(_ changes: [PlannedChange]) async throws {
+        var role = AdminRoleCheck(for: caller, in: await caller.node.metadata() ?? caller.metadata)
+        for planned in changes { try role.check(planned) }
         let topics = changes.filter { $0.change.kind == .topic && $0.change.action != .delete }
         guard !topics.isEmpty else { return }
         // A tenant that does not exist yet has its topics checked in the caller's.
