@@ -1,0 +1,6 @@
+# Three nodes with TLS and authentication. Create the Secrets martlet-tls, martlet-peer-tls and martlet-admin
+# first. Do not add a name prefix or suffix: the Pods refer to the Service martlet-headless in a variable.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - martlet.yaml
