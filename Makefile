@@ -70,6 +70,12 @@ JOBS ?= 3
 RELEASED_COMMIT := 5426670
 RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
+VERSION = $(shell sed -n 's/^version: //p' Deploy/helm/martlet/Chart.yaml)
+REGISTRY ?= ghcr.io/martlet
+IMAGE_TAG ?= $(VERSION)
+HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
+
+.PHONY: sbom check-release chart kustomize image checksums publish kubernetes
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
 	bench-data tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
@@ -109,6 +115,29 @@ uninstall: ## remove what `make install` installed, except the configuration
 package: build ## write a tarball, a Debian package and their checksums to dist/
 	@Packaging/package
 
+sbom: build ## write the binary's bill of materials to dist/
+	@Packaging/sbom
+
+check-release: build ## check that all versions match TAG=v1.2.3, and write the release notes to dist/
+	@Packaging/check-release '$(TAG)'
+
+chart: ## pack the Helm charts into dist/; REGISTRY holds their images
+	@$(HELM_PATH) Packaging/chart $(REGISTRY)
+
+kustomize: ## regenerate Deploy/kustomize/base from the chart
+	@base=$$($(HELM_PATH) Packaging/kustomize-base) && echo "$$base" >Deploy/kustomize/base/martlet.yaml
+
+image: ## build the container image with docker: REGISTRY, IMAGE_TAG; PUSH=1 pushes it
+	docker build --tag $(REGISTRY)/martlet:$(IMAGE_TAG) .
+	$(if $(PUSH),docker push $(REGISTRY)/martlet:$(IMAGE_TAG))
+
+checksums: ## write dist/SHA256SUMS for all release files in dist/
+	cd dist && shopt -s nullglob && sha256sum -- *.deb *.tar.gz *.tgz *.zip *.cdx.json </dev/null >SHA256SUMS
+
+publish: chart ## publish the images, the charts and dist/ as a release; the release workflow runs this
+	$(MAKE) checksums
+	@$(HELM_PATH) Packaging/publish $(REGISTRY) $(VERSION) martlet
+
 run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 9092)
 	bin/martlet start --dev
 
@@ -118,7 +147,7 @@ test: check ## check formatting and generated code, then run the Swift tests
 verify: ## run the long checks, which take hours; STEPS='upgrade fuzz' selects steps
 	@Tools/verify $(STEPS)
 
-lint: setup ## ruff, mypy and shellcheck, except on the files in Tools/lint-exempt.txt
+lint: setup ## ruff, mypy, shellcheck and actionlint, except on the files in Tools/lint-exempt.txt
 	@Tools/lint $(VENV)
 
 test-tools: setup ## test the scripts in Tools, and the manual's links
@@ -211,6 +240,9 @@ upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade from the last rele
 
 mirror-faults: setup build ## mirroring with translated offsets, replaced sources, regions and restarts
 	$(PYTHON) -m pytest $(SUITE)/mirror_faults.py
+
+kubernetes: setup build ## the Helm chart and the Kustomize overlays: scaling, lost volumes and the manual's commands
+	$(PYTHON) -m pytest $(SUITE)/helm_lifecycle.py
 
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py

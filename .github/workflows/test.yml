@@ -1,0 +1,44 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: test-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    container:
+      image: swift:6.3.1-bookworm
+      # The tests create network namespaces, mounts and loop devices.
+      options: --privileged --init
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - name: Install the build tools
+        run: apt-get update && apt-get install -y --no-install-recommends bzip2 curl make python3
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          # The upgrade tests build the last release.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Trust the checkout, which another user owns
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Run the make targets that every change must pass
+        run: .ci/run
+      - name: Test the chart's whole life cycle
+        if: github.event_name != 'pull_request'
+        run: make kubernetes
