@@ -2,5 +2,15 @@
 
 from .cluster import KubeCluster, program
 from .images import BROKEN_IMAGE, CHART, MARTLET_IMAGE, NEXT_IMAGE, Image
+from .release import Release
 
-__all__ = ["BROKEN_IMAGE", "CHART", "MARTLET_IMAGE", "NEXT_IMAGE", "Image", "KubeCluster", "program"]
+__all__ = [
+    "BROKEN_IMAGE",
+    "CHART",
+    "MARTLET_IMAGE",
+    "NEXT_IMAGE",
+    "Image",
+    "KubeCluster",
+    "Release",
+    "program",
+]

@@ -7,7 +7,8 @@ import shutil
 import signal
 import subprocess
 import sys
-from contextlib import ExitStack
+import tempfile
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
@@ -167,6 +168,20 @@ class KubeCluster(ExitStack):
         flags = [f"--namespace={namespace}"] if namespace else []
         return self.kubectl("apply", "--filename=-", *flags, input=text, **options)
 
+    def create_namespace(self, name):
+        """A namespace that admits only Pods that meet the "restricted" Pod Security Standard."""
+        labels = {"pod-security.kubernetes.io/enforce": "restricted"}
+        self.api.call("POST", "/api/v1/namespaces", {"metadata": {"name": name, "labels": labels}})
+        return name
+
+    @contextmanager
+    def logs_on_failure(self):
+        try:
+            yield
+        except BaseException:
+            print(self.kubectl("get", "pods,pvc", "--all-namespaces", check=False).stdout, self.recent_logs())
+            raise
+
     def secret(self, name, namespace="default"):
         data = self.api.call("GET", f"/api/v1/namespaces/{namespace}/secrets/{name}")["data"]
         return {name: base64.b64decode(value).decode() for name, value in data.items()}
@@ -195,10 +210,16 @@ class KubeCluster(ExitStack):
 
     def exec(self, pod, *words, namespace="default", input="", check=True, timeout=120):
         """Like `kubectl exec`, which needs a real kubelet."""
-        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
-        process = self._containers(pod, namespace)[-1].process.start_exec(words, errors="replace", **pipes)
+        container = self._containers(pod, namespace)[-1].process
+        with tempfile.TemporaryFile("w+") as stdin:
+            stdin.write(input)
+            stdin.seek(0)
+            # A container runtime lets the container's user open /dev/stdin.
+            os.fchmod(stdin.fileno(), 0o644)
+            pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+            process = container.start_exec(words, errors="replace", stdin=stdin, **pipes)
         try:
-            output, errors = process.communicate(input, timeout)
+            output, errors = process.communicate(timeout=timeout)
         finally:
             process.kill()
         assert not check or process.returncode == 0, (

@@ -57,10 +57,14 @@ class Container:
             streams = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": output}
             self._process = subprocess.Popen(words, env=self._variables, **streams)
         self._root = root
+        self._was_killed = False
 
     @property
     def exit_code(self):
         code = self._process.poll()
+        if code and self._was_killed:
+            # unshare cannot pass this signal on, and exits with 1.
+            return 128 + signal.SIGKILL
         return code if code is None or code >= 0 else 128 - code
 
     def _init(self):
@@ -80,6 +84,7 @@ class Container:
 
     def signal(self, number):
         if pid := self._init():
+            self._was_killed |= number == signal.SIGKILL
             with suppress(ProcessLookupError):
                 os.kill(pid, number)
 

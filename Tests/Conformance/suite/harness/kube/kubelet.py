@@ -291,7 +291,8 @@ class ContainerWorker:
             while not condition() and time.monotonic() < deadline():
                 time.sleep(TICK / 2)
 
-        if hook := self._spec.get("lifecycle", {}).get("preStop"):
+        hook = self._spec.get("lifecycle", {}).get("preStop")
+        if hook and time.monotonic() < deadline():
             with self.log_path.open("ab") as log:
                 process = self.process.start_exec(
                     hook["exec"]["command"], **SILENT | {"stdout": log, "stderr": log}

@@ -1,0 +1,153 @@
+"""The Helm chart: its output, its errors, and a short run on Kubernetes. helm_lifecycle.py has more."""
+
+import json
+import os
+import re
+
+import pytest
+import yaml
+
+from harness import ROOT, run, wait_until
+from harness.kube import CHART, MARTLET_IMAGE, NEXT_IMAGE, KubeCluster, Release, program
+
+
+def template(*settings, **options):
+    flags = (f"--set={setting}" for setting in settings)
+    return run(program("helm"), "template", "martlet", CHART, f"--kubeconfig={os.devnull}", *flags, **options)
+
+
+def render(*settings):
+    objects = filter(None, yaml.safe_load_all(template(*settings).stdout))
+    return {(item["kind"], item["metadata"]["name"]): item for item in objects}
+
+
+def pod_template(objects):
+    return objects["StatefulSet", "martlet"]["spec"]["template"]
+
+
+@pytest.mark.parametrize(
+    ("settings", "message"),
+    [
+        ("replica=3", "additional properties 'replica' not allowed"),
+        ("config.log-levl=debug", "additional properties 'log-levl' not allowed"),
+        ("replicas=0", "/replicas"),
+        ("replicas=2", "two nodes stop when either one fails"),
+        ("auth.enabled=false", "set allowInsecure=true"),
+        ("allowInsecure=true,tls.enabled=false", "auth needs tls"),
+        ("allowInsecure=true,auth.enabled=false,external.enabled=true", "external access needs tls and auth"),
+        ("external.enabled=true", "external.domain is empty"),
+        ("tls.existingSecret=mine", "set both tls.existingSecret and tls.existingPeerSecret"),
+        ("auth.clientCASecret=martlet-peer-tls", "every client could act as a node"),
+        ("resources.limits.memory=null", "resources.limits.memory is missing"),
+        ("config.kafka-auth=none", "config.kafka-auth is set by the chart"),
+        ("config.force-new-cluster=true", "every Pod a cluster of its own"),
+        ("config.backup-interval=6h", "set config.backup-store"),
+        ("fullnameOverride=1st", "not a valid Service name"),
+    ],
+)
+def test_unsafe_values_are_rejected(settings, message):
+    done = template(settings, check=False)
+    assert done.returncode == 1 and message in done.stderr, done.stderr
+
+
+def test_the_schema_knows_every_node_setting():
+    table = (ROOT / "docs/reference/configuration.md").read_text().split("<!--")[1]
+    schema = json.loads((CHART / "values.schema.json").read_text())
+    assert set(schema["properties"]["config"]["properties"]) == set(
+        re.findall(r"^\| `(\S+)` \|", table, re.M)
+    )
+
+
+def test_settings_become_variables(tmp_path):
+    values = tmp_path / "values.yaml"
+    values.write_text(
+        "config: {quota-backend-bytes: 8589934592, oidc-audience: [a, b], hold-feature-level: true}"
+    )
+    command = (
+        program("helm"),
+        "template",
+        "martlet",
+        CHART,
+        f"--kubeconfig={os.devnull}",
+        f"--values={values}",
+    )
+    statefulset = yaml.safe_load(run(*command, "--show-only=templates/statefulset.yaml").stdout)
+    variables = statefulset["spec"]["template"]["spec"]["containers"][0]["env"]
+    expected = {"QUOTA_BACKEND_BYTES": "8589934592", "OIDC_AUDIENCE": "a,b", "HOLD_FEATURE_LEVEL": "true"}
+    for name, value in expected.items():
+        assert {"name": f"MARTLET_{name}", "value": value} in variables
+
+
+def test_scaling_restarts_no_pod():
+    assert pod_template(render("replicas=3")) == pod_template(render("replicas=7"))
+
+
+def test_with_cert_manager_the_output_is_reproducible_and_peers_have_their_own_ca():
+    settings = (
+        "tls.certManager.enabled=true,tls.certManager.issuerRef.name=corporate,auth.existingSecret=admin"
+    )
+    objects = render(settings)
+    assert objects == render(settings) and not any(kind == "Secret" for kind, _ in objects)
+    server, peer = (objects["Certificate", name]["spec"] for name in ("martlet-tls", "martlet-peer-tls"))
+    assert server["issuerRef"] == {"name": "corporate"}
+    assert ("Issuer", peer["issuerRef"]["name"]) in objects and "client auth" in peer["usages"]
+    volumes = pod_template(objects)["spec"]["volumes"]
+    mounted = {volume["secret"]["secretName"] for volume in volumes if "secret" in volume}
+    assert mounted == {server["secretName"], peer["secretName"], "admin"}
+
+
+def test_the_service_monitor_selects_one_service_under_a_job_that_the_alerts_match():
+    objects = render("monitoring.serviceMonitor.enabled=true,external.enabled=true,external.domain=x.test")
+    monitor = objects["ServiceMonitor", "martlet"]["spec"]
+    (service,) = (
+        item
+        for (kind, _), item in objects.items()
+        if kind == "Service"
+        and monitor["selector"]["matchLabels"].items() <= item["metadata"]["labels"].items()
+    )
+    (endpoint,) = monitor["endpoints"]
+    assert endpoint["port"] in [port["name"] for port in service["spec"]["ports"]]
+    pattern = re.search(r'job=~"(.*?)"', (ROOT / "Deploy/monitoring/alerts.yml").read_text())[1]
+    assert re.fullmatch(pattern, endpoint["relabelings"][0]["replacement"])
+
+
+def test_the_kustomize_base_and_the_example_follow_the_chart():
+    path = f"{os.path.dirname(program('helm'))}:{os.environ['PATH']}"
+    base = run("Packaging/kustomize-base", cwd=ROOT, env={"PATH": path}).stdout
+    assert base == (ROOT / "Deploy/kustomize/base/martlet.yaml").read_text(), "run `make kustomize`"
+    for overlay in ("dev", "ha"):
+        assert (
+            MARTLET_IMAGE
+            in run(program("kustomize"), "build", ROOT / "Deploy/kustomize/overlays" / overlay).stdout
+        )
+    assert MARTLET_IMAGE in (ROOT / "Deploy/keda/consumer.yaml").read_text()
+
+
+@pytest.mark.timeout(600)
+def test_install_delete_a_pod_and_upgrade_without_losing_a_write(tmp_path):
+    with KubeCluster(tmp_path) as kube, kube.logs_on_failure():
+        release = Release(kube, kube.create_namespace("data"))
+        release.helm("install", "minReadySeconds=0", "networkPolicy.enabled=true")
+        members = release.wait_healthy(3)
+        secrets = [kube.secret(f"martlet-{name}", "data") for name in ("admin", "tls", "peer-tls")]
+        kube.helm("test", "martlet", "--namespace=data")
+        nodes = json.loads(release.cli("cluster", "status", "-o", "json").stdout)
+        assert sorted(node["rack"] for node in nodes) == ["a", "b", "c"]
+
+        with release.traffic() as wait_for_progress:
+            deleted = release.pod(1)["metadata"]["uid"]
+            release.kubectl("delete", "pod", "martlet-1", "--wait=false")
+            wait_until(
+                lambda: release.is_ready(1) and release.pod(1)["metadata"]["uid"] != deleted, timeout=120
+            )
+            wait_for_progress()
+            release.helm("upgrade", "image.tag=next")
+
+        assert release.wait_healthy(3) == members
+        assert secrets == [kube.secret(f"martlet-{name}", "data") for name in ("admin", "tls", "peer-tls")]
+        for ordinal in range(3):
+            assert release.pod(ordinal)["spec"]["containers"][0]["image"] == NEXT_IMAGE
+            log = release.logs(ordinal)
+            assert "is safe to stop" in log and secrets[0]["password"] not in log
+            # The node logs this for each listener that is open while the cluster accepts anonymous clients.
+            assert "0.0.0.0:2379: anyone can" not in log
