@@ -127,11 +127,17 @@ def test_the_kustomize_base_and_the_example_follow_the_chart():
 def test_install_delete_a_pod_and_upgrade_without_losing_a_write(tmp_path):
     with KubeCluster(tmp_path) as kube, kube.logs_on_failure():
         release = Release(kube, kube.create_namespace("data"))
-        release.helm("install", "minReadySeconds=0", "networkPolicy.enabled=true")
+        release.helm(
+            "install",
+            "minReadySeconds=0",
+            "networkPolicy.enabled=true",
+            "zones.whenUnsatisfiable=DoNotSchedule",
+        )
         members = release.wait_healthy(3)
         secrets = [kube.secret(f"martlet-{name}", "data") for name in ("admin", "tls", "peer-tls")]
         kube.helm("test", "martlet", "--namespace=data")
-        nodes = json.loads(release.cli("cluster", "status", "-o", "json").stdout)
+        status = wait_until(lambda: release.cli("cluster", "status", "-o", "json"), ignore=AssertionError)
+        nodes = json.loads(status.stdout)
         assert sorted(node["rack"] for node in nodes) == ["a", "b", "c"]
 
         with release.traffic() as wait_for_progress:

@@ -14,7 +14,7 @@ test "$(admin consume "$name" --from start -n 1)" = ok
 {{- if .Values.auth.enabled }}
 
 code=0
-martlet kv get "$name" --endpoints {{ include "martlet.serviceHost" . }}:2379 --cacert /etc/martlet/tls/ca.crt || code=$?
+martlet kv get "$name" --timeout 30 --endpoints {{ include "martlet.serviceHost" . }}:2379 --cacert /etc/martlet/tls/ca.crt || code=$?
 test "$code" = 77
 echo "anonymous clients are rejected"
 {{- end }}
