@@ -124,6 +124,7 @@ let modules: [Module] = [
     ),
     Module(name: "CYAML", layer: .wire, isC: true, isSystem: true, hasTests: false),
     Module(name: "YAML", layer: .wire, uses: ["CYAML"], libraries: ["yaml"]),
+    Module(name: "JSON", layer: .wire, uses: ["YAML"], hasTests: false),
     Module(name: "CExpat", layer: .wire, isC: true, isSystem: true, hasTests: false),
     Module(
         name: "XML",
@@ -400,7 +401,7 @@ let modules: [Module] = [
         uses: [
             "Backup", "BackupService",
             "Bytes", "ClientCore", "Controller", "Credentials", "Digests", "EtcdWire", "HTTPFront",
-            "DiagnosticReports", "Doctor",
+            "DiagnosticReports", "Doctor", "JSON",
             "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient", "Resources",
             "Sessions",
             "Streams", "WebAssets", "YAML",

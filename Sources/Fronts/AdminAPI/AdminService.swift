@@ -60,6 +60,7 @@ public struct AdminService: HTTPService {
         table.addOpen(.get, "openapi.json") { _ in try OpenAPIDocument.response() }
         SessionRoutes(authenticator: authenticator, options: options).add(to: &table)
         ClusterRoutes.add(to: &table)
+        MemberRoutes.add(to: &table)
         TopicRoutes.add(to: &table)
         MessageRoutes.add(to: &table)
         GroupRoutes.add(to: &table)

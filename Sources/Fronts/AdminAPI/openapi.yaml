@@ -52,22 +52,90 @@ paths:
       operationId: getCluster
       summary: Reports the members and the health of all groups, as this node sees them. For cluster admins.
       tags: [cluster]
+      parameters:
+        - {name: consistency, in: query, description: "`linearizable` includes every completed change of members, and needs a quorum.", schema: {type: string, enum: [local, linearizable], default: local}}
       responses:
         "200": {description: The cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Cluster"}}}}
         default: {$ref: "#/components/responses/Error"}
-  /nodes/{id}:
-    parameters: [{name: id, in: path, required: true, schema: {type: string, pattern: "^[0-9a-f]{1,16}$"}}]
-    patch:
-      operationId: updateNode
-      summary: Starts or ends a node's drain, without waiting for its replicas to move.
+  /nodes:
+    post:
+      operationId: addNode
+      summary: Adds a member as a learner. Start its node with `--join`, and then promote it.
       tags: [cluster]
       requestBody:
         required: true
         content:
           application/json:
-            schema: {type: object, additionalProperties: false, required: [drained], properties: {drained: {type: boolean}}}
+            schema: {type: object, additionalProperties: false, required: [peer_url], properties: {peer_url: {type: string, examples: ["https://n4:2380"]}}}
+      responses:
+        "201": {description: The new member., content: {application/json: {schema: {type: object, required: [id], properties: {id: {type: string}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /nodes/{id}:
+    parameters: [{name: id, in: path, required: true, schema: {type: string, pattern: "^[0-9a-f]{1,16}$"}}]
+    patch:
+      operationId: updateNode
+      summary: Starts or ends a node's drain, promotes a learner, or cancels a removal. Give exactly one field.
+      tags: [cluster]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              minProperties: 1
+              maxProperties: 1
+              properties:
+                drained: {type: boolean, description: The response does not wait for replicas to move.}
+                learner: {const: false, description: "Fails with 409 until the learner has caught up. Repeat it after 503, until the node votes in every group."}
+                leaving: {const: false, description: Keeps a member that is still handing over its replicas.}
       responses:
         "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: removeNode
+      summary: Starts to move a member's replicas to other nodes, after which the cluster removes it.
+      description: >-
+        Keep the node running until `/cluster` lists it neither in `nodes` nor, with replicas or votes, in
+        `removed_nodes`. A removal that would lose a partition fails with 409.
+      tags: [cluster]
+      responses:
+        "204": {description: The removal has started.}
+        default: {$ref: "#/components/responses/Error"}
+  /upgrade:
+    get:
+      operationId: getUpgrade
+      summary: Reports the feature level in effect, and the levels of each member.
+      tags: [cluster]
+      responses:
+        "200":
+          description: The levels.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [level, newest_level, nodes]
+                properties:
+                  level: {type: integer}
+                  newest_level: {type: integer, description: The highest level that any member supports.}
+                  nodes:
+                    type: array
+                    items:
+                      type: object
+                      required: [id, down]
+                      properties: {id: {type: string}, down: {type: boolean}, level: {type: integer}, supported_level: {type: integer}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: finalizeUpgrade
+      summary: Raises the feature level, which cannot be undone. Fails with 409 while a node is down or runs an older version.
+      tags: [cluster]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, additionalProperties: false, properties: {dry_run: {type: boolean}}}
+      responses:
+        "200": {description: The level that the cluster is rising to., content: {application/json: {schema: {type: object, required: [level], properties: {level: {type: integer}}}}}}
         default: {$ref: "#/components/responses/Error"}
   /moves:
     get:
@@ -630,6 +698,16 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/BackupJob"}
         default: {$ref: "#/components/responses/Error"}
+  /backups/{name}:
+    delete:
+      operationId: deleteBackup
+      summary: Deletes one of this cluster's backups, and the data that no other backup shares. For cluster admins.
+      tags: [backups]
+      parameters:
+        - {name: name, in: path, required: true, description: "The backup's ID.", schema: {type: string}}
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
 
   /restores:
     post:
@@ -914,6 +992,18 @@ components:
         requires_authentication: {type: boolean}
         feature_level: {type: integer}
         nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}
+        removed_nodes:
+          type: array
+          description: Former members that some groups still count.
+          items:
+            type: object
+            required: [id, down, replicas, offline_replicas, votes]
+            properties:
+              id: {type: string}
+              down: {type: boolean}
+              replicas: {type: integer, description: Replicas that have not been rebuilt elsewhere yet.}
+              offline_replicas: {type: integer, description: Those of them whose group has no live majority.}
+              votes: {type: integer, description: Groups that still count its vote.}
         groups: {type: integer, description: "Raft groups: partitions, keyspaces, coordinators and the control group."}
         leaderless: {type: integer}
         under_replicated: {type: integer}

@@ -84,6 +84,19 @@ public actor BackupJobs {
         }
     }
 
+    /// Deletes one of this cluster's backups, and returns whether it existed.
+    public nonisolated func delete(_ id: String) async throws(BackupError) -> Bool {
+        do {
+            let (readable, unreadable) = try await options.repository.summaries(of: [id])
+            if let damaged = unreadable.first { throw damaged.error }
+            guard readable.first?.cluster == clusterID else { return false }
+            try await options.repository.delete([id])
+            return true
+        } catch {
+            throw BackupError(error)
+        }
+    }
+
     /// Starts a restore for a cluster admin at `host`.
     public func restore(
         _ request: RestoreRequest,

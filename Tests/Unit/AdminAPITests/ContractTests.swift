@@ -2,6 +2,7 @@ import FoundationEssentials
 import HTTPTypes
 import MartletBytes
 import MartletHTTPFront
+import MartletJSON
 import MartletNodeClient
 import MartletSessions
 import NIOPosix
@@ -100,14 +101,4 @@ import Testing
         #expect(BytesField(ByteSlice("a€b"), limit: 4).data == "a€")
         #expect(BytesField(ByteSlice([0xff, 0x80, 0x80]), limit: 3).encoding == .base64)
     }
-}
-
-extension JSONValue {
-    fileprivate var fields: [String: JSONValue] {
-        if case .object(let fields) = self { fields } else { [:] }
-    }
-    fileprivate var items: [JSONValue] { if case .list(let items) = self { items } else { [] } }
-    fileprivate var text: String? { if case .text(let text) = self { text } else { nil } }
-
-    fileprivate subscript(name: String) -> JSONValue? { fields[name] }
 }

@@ -1,4 +1,5 @@
 internal import Hummingbird
+internal import MartletJSON
 internal import MartletYAML
 
 /// The API's description, which is written in YAML and served as JSON.

@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletJSON
 internal import NIOCore
 
 /// The API's JSON: field names in snake case, and no unknown fields in requests.

@@ -23,6 +23,11 @@ enum BackupRoutes {
                 try await jobs.create(isFull: body.full == true, from: caller.host)
             }
         }
+        table.add(.delete, "backups/{name}") { request, caller in
+            let jobs = try await authorize(caller, to: "DeleteBackup", jobs)
+            try await delete(request.path(), jobs, caller)
+            return .done
+        }
         table.add(.post, "restores") { request, caller in
             let jobs = try await authorize(caller, to: "StartRestore", jobs)
             let body = try await request.body(RestoreRequest.self)
@@ -48,6 +53,18 @@ enum BackupRoutes {
                 )
             }
             return try .json(job)
+        }
+    }
+
+    private static func delete(_ id: String, _ jobs: BackupJobs, _ caller: Caller) async throws {
+        do {
+            guard try await jobs.delete(id) else {
+                throw APIError(.notFound, "this cluster has no such backup in the node's store")
+            }
+            caller.audit("DeleteBackup", "backup \(id)", .succeeded)
+        } catch let error as BackupError {
+            caller.audit("DeleteBackup", "backup \(id)", .failed)
+            throw APIError(.conflict, "\(error); \(error.fix)")
         }
     }
 

@@ -7,22 +7,22 @@ internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
 
-/// Members, health and moves.
+/// The state of the members and groups, and the moves between them.
 enum ClusterRoutes {
-    private struct Drain: Codable { let drained: Bool }
+    private enum Consistency: String, CaseIterable { case local, linearizable }
     private struct Pause: Codable { let paused: Bool }
 
     static func add(to table: inout RouteTable) {
-        table.add(.get, "cluster") { _, caller in
-            try .json(await caller.client.withEtcd { try await ClusterView($0, caller.metadata) })
-        }
-        table.add(.patch, "nodes/{id}") { request, caller in
-            guard let id = UInt64(try request.path("id"), radix: 16) else {
-                throw APIError(.invalidRequest, "id must be a node's ID in hexadecimal")
+        table.add(.get, "cluster", query: ["consistency"]) { request, caller in
+            let consistency: Consistency? = try request.choice("consistency")
+            let view = try await caller.client.withEtcd { client in
+                if consistency == .linearizable {
+                    let read = MemberListRequest(linearizable: true)
+                    let _: MemberListResponse = try await client.call(.memberList, read)
+                }
+                return try await ClusterView(client, caller.metadata)
             }
-            let isDrained = try await request.body(Drain.self).drained
-            try await caller.client.withEtcd { try await $0.setDrained(isDrained, member: id) }
-            return .done
+            return try .json(view)
         }
         table.add(.get, "moves") { _, caller in
             try .json(
@@ -51,10 +51,19 @@ private struct ClusterView: Encodable {
         let problem: String
     }
 
+    struct RemovedNode: Encodable {
+        let id: String
+        let down: Bool
+        let replicas: Int64
+        let offlineReplicas: Int64
+        let votes: Int64
+    }
+
     let id: String
     let requiresAuthentication: Bool
     let featureLevel: Int
     let nodes: [NodeView]
+    let removedNodes: [RemovedNode]
     let groups: Int64
     let leaderless: Int64
     let underReplicated: Int64
@@ -76,6 +85,15 @@ private struct ClusterView: Encodable {
                 health.nodes.first { $0.id == member.id } ?? StopSafetySummary()
             )
         }.sorted { ($0.name, $0.id) < ($1.name, $1.id) }
+        removedNodes = list.nodes.filter(\.isRemoved).map {
+            RemovedNode(
+                id: $0.id.hex,
+                down: $0.isDown,
+                replicas: $0.replicas,
+                offlineReplicas: $0.offline,
+                votes: $0.votes
+            )
+        }
         (groups, leaderless, underReplicated) = (
             health.groups, health.leaderless, health.underReplicated
         )

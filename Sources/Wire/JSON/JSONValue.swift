@@ -1,7 +1,7 @@
-internal import MartletYAML
+public import MartletYAML
 
 /// Any JSON value.
-enum JSONValue: Codable, Equatable {
+public enum JSONValue: Codable, Sendable, Equatable {
     case null
     case flag(Bool)
     case integer(Int64)
@@ -10,7 +10,7 @@ enum JSONValue: Codable, Equatable {
     case list([JSONValue])
     case object([String: JSONValue])
 
-    init(from decoder: any Decoder) throws {
+    public init(from decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()
         if container.decodeNil() {
             self = .null
@@ -30,7 +30,7 @@ enum JSONValue: Codable, Equatable {
     }
 
     /// Converts YAML, in which only scalars without quotes can be integers or booleans.
-    init(_ node: YAMLNode) {
+    public init(_ node: YAMLNode) {
         switch node.content {
         case .null: self = .null
         case .sequence(let items): self = .list(items.map(JSONValue.init))
@@ -44,7 +44,7 @@ enum JSONValue: Codable, Equatable {
         }
     }
 
-    func encode(to encoder: any Encoder) throws {
+    public func encode(to encoder: any Encoder) throws {
         var container = encoder.singleValueContainer()
         switch self {
         case .null: try container.encodeNil()
@@ -58,7 +58,7 @@ enum JSONValue: Codable, Equatable {
     }
 
     /// The path of a field that this value has and `other` lacks, such as `headers.0.nmae`.
-    func field(missingFrom other: JSONValue) -> String? {
+    public func field(missingFrom other: JSONValue) -> String? {
         var pairs: [(name: String, own: JSONValue, other: JSONValue?)] = []
         if case .object(let own) = self, case .object(let other) = other {
             pairs = own.sorted { $0.key < $1.key }.map { ($0.key, $0.value, other[$0.key]) }
@@ -72,5 +72,48 @@ enum JSONValue: Codable, Equatable {
             if let inner = own.field(missingFrom: other) { return "\(name).\(inner)" }
         }
         return nil
+    }
+}
+
+extension JSONValue {
+    /// The fields of an object; empty for any other value.
+    public var fields: [String: JSONValue] {
+        if case .object(let fields) = self { fields } else { [:] }
+    }
+
+    /// The items of a list; empty for any other value.
+    public var items: [JSONValue] { if case .list(let items) = self { items } else { [] } }
+
+    public var text: String? { if case .text(let text) = self { text } else { nil } }
+
+    /// A string, number or boolean as text.
+    public var scalarText: String? {
+        switch self {
+        case .text(let text): text
+        case .flag(let flag): "\(flag)"
+        case .integer(let integer): "\(integer)"
+        case .number(let number): "\(number)"
+        case .null, .list, .object: nil
+        }
+    }
+
+    public subscript(name: String) -> JSONValue? { fields[name] }
+
+    public static func texts(_ fields: [String: String]) -> JSONValue {
+        .object(fields.mapValues(JSONValue.text))
+    }
+}
+
+extension JSONValue: ExpressibleByStringInterpolation, ExpressibleByIntegerLiteral,
+    ExpressibleByBooleanLiteral, ExpressibleByArrayLiteral, ExpressibleByDictionaryLiteral
+{
+    public init(stringLiteral value: String) { self = .text(value) }
+    public init(integerLiteral value: Int64) { self = .integer(value) }
+    public init(booleanLiteral value: Bool) { self = .flag(value) }
+    public init(arrayLiteral items: JSONValue...) { self = .list(items) }
+
+    /// Omits the fields that are nil.
+    public init(dictionaryLiteral fields: (String, JSONValue?)...) {
+        self = .object(Dictionary(uniqueKeysWithValues: fields).compactMapValues(\.self))
     }
 }

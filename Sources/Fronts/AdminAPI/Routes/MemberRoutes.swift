@@ -1,0 +1,113 @@
+internal import HTTPTypes
+internal import Hummingbird
+internal import MartletClientCore
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletNodeClient
+
+/// Changes of members and of the feature level; no route waits for replicas to move.
+enum MemberRoutes {
+    private struct NewNode: Codable { let peerUrl: String }
+    private struct Finalization: Codable { let dryRun: Bool? }
+
+    private struct Update: Codable {
+        let drained: Bool?
+        let learner: Bool?
+        let leaving: Bool?
+    }
+
+    static func add(to table: inout RouteTable) {
+        table.add(.post, "nodes") { request, caller in
+            let url = try await request.body(NewNode.self).peerUrl
+            let response: MemberAddResponse = try await caller.client.withEtcd {
+                try await $0.call(.memberAdd, MemberAddRequest(peerURLs: [url], isLearner: true))
+            }
+            return try .json(["id": response.member?.id.hex ?? ""], status: .created)
+        }
+        table.add(.patch, "nodes/{id}") { request, caller in
+            let (id, body) = try await (nodeID(in: request), request.body(Update.self))
+            try await caller.client.withEtcd { try await update(id, body, $0) }
+            return .done
+        }
+        table.add(.delete, "nodes/{id}") { request, caller in
+            let removal = RemoveNodeRequest(id: try nodeID(in: request), force: false)
+            let _: RemoveNodeResponse = try await caller.client.withEtcd {
+                try await $0.call(.removeNode, removal)
+            }
+            return .done
+        }
+        table.add(.get, "upgrade") { _, caller in
+            try .json(UpgradeView(await caller.client.withEtcd { try await $0.upgradeStatus() }))
+        }
+        table.add(.post, "upgrade") { request, caller in
+            let isDryRun = try await request.body(Finalization.self).dryRun == true
+            let level = try await caller.client.withEtcd {
+                try await $0.finalizeUpgrade(isDryRun: isDryRun)
+            }
+            return try .json(["level": level])
+        }
+    }
+
+    private static func nodeID(in request: APIRequest) throws(APIError) -> UInt64 {
+        guard let id = UInt64(try request.path("id"), radix: 16) else {
+            throw APIError(.invalidRequest, "id must be a node's ID in hexadecimal")
+        }
+        return id
+    }
+
+    private static func update(_ id: UInt64, _ update: Update, _ client: EtcdClient) async throws {
+        switch (update.drained, update.learner, update.leaving) {
+        case (let isDrained?, nil, nil): try await client.setDrained(isDrained, member: id)
+        case (nil, false?, nil): try await promote(id, client)
+        case (nil, nil, false?):
+            let _: CancelRemovalResponse = try await client.call(
+                .cancelRemoval,
+                CancelRemovalRequest(id: id)
+            )
+        default:
+            throw APIError(
+                .invalidRequest,
+                "give exactly one of drained, learner: false and leaving: false"
+            )
+        }
+    }
+
+    /// Succeeds if the member already votes in every group, so that a client can repeat it.
+    private static func promote(_ id: UInt64, _ client: EtcdClient) async throws {
+        do {
+            let _: MemberPromoteResponse = try await client.call(
+                .memberPromote,
+                MemberPromoteRequest(id: id)
+            )
+        } catch {
+            guard APIError(error).message == "can only promote a learner member" else {
+                throw error
+            }
+        }
+    }
+}
+
+private struct UpgradeView: Encodable {
+    struct Node: Encodable {
+        let id: String
+        let down: Bool
+        let level: Int64?
+        let supportedLevel: Int64?
+    }
+
+    let level: Int64
+    let newestLevel: Int64
+    let nodes: [Node]
+
+    init(_ status: DescribeUpgradeResponse) {
+        (level, newestLevel) = (status.level, status.newestLevel)
+        nodes = status.nodes.map {
+            Node(
+                id: $0.id.hex,
+                down: $0.isDown,
+                level: $0.level > 0 ? $0.level : nil,
+                supportedLevel: $0.supportedLevel > 0 ? $0.supportedLevel : nil
+            )
+        }
+    }
+}
