@@ -458,6 +458,12 @@ let modules: [Module] = [
         packages: [coreMetrics, deque, logging, nioCore, nioSSL, serviceLifecycle, tracing]
     ),
     Module(
+        name: "Kubernetes",
+        layer: .client,
+        uses: ["JSON", "YAML"],
+        packages: [httpClient, logging, nioCore, nioHTTP1, nioSSL]
+    ),
+    Module(
         name: "Doctor",
         layer: .client,
         uses: [

@@ -1,0 +1,274 @@
+internal import AsyncHTTPClient
+internal import FoundationEssentials
+public import MartletJSON
+internal import NIOCore
+internal import NIOHTTP1
+internal import NIOSSL
+
+/// A client of one API server.
+///
+/// Its calls throw `KubernetesError` if the server rejects them, and the HTTP client's errors otherwise.
+public struct KubernetesClient: Sendable {
+    private struct PartialObject: Decodable { let metadata: ObjectMeta }
+
+    private struct Page<Object: Decodable>: Decodable {
+        struct Metadata: Decodable {
+            let resourceVersion: String
+            let `continue`: String?
+        }
+
+        let metadata: Metadata
+        let items: [Object]
+    }
+
+    static let responseBytesMax = 256 << 20
+    private static let pageSize = 200
+    private static let requestTimeout = Duration.seconds(30)
+
+    /// The server ends each watch after this long, so a longer silence means a dead connection.
+    private static let watchSeconds: Int64 = 300
+
+    private let configuration: KubernetesConfiguration
+    private let http: HTTPClient
+
+    /// The field manager of writes, and the source of events.
+    private let component: String
+
+    /// Runs `body` with a client, and then closes its connections.
+    public static func with(
+        _ configuration: KubernetesConfiguration,
+        component: String,
+        _ body: (KubernetesClient) async throws -> Void
+    ) async throws {
+        var settings = HTTPClient.Configuration(
+            tlsConfiguration: configuration.tls,
+            redirectConfiguration: .disallow,
+            timeout: .init(connect: .seconds(5), read: .seconds(watchSeconds + 30))
+        )
+        // Each watch holds a connection if the server, or a proxy before it, lacks HTTP/2.
+        settings.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 1_024
+        let http = HTTPClient(eventLoopGroupProvider: .singleton, configuration: settings)
+        do {
+            try await body(Self(configuration: configuration, http: http, component: component))
+        } catch {
+            try? await http.shutdown()
+            throw error
+        }
+        try await http.shutdown()
+    }
+
+    /// Returns nil if the object does not exist.
+    public func get<Object: KubernetesObject>(
+        _: Object.Type,
+        _ key: ObjectKey
+    ) async throws -> Object? {
+        try await ifFound { try await send(.GET, Object.type.path(of: key)) }.map(Self.decode)
+    }
+
+    /// Returns nil if the object does not exist.
+    public func metadata(of type: ResourceType, _ key: ObjectKey) async throws -> ObjectMeta? {
+        try await ifFound { try await send(.GET, type.path(of: key)) }.map(Self.metadata)
+    }
+
+    /// Reads a collection in pages; a nil namespace selects all.
+    public func list<Object: KubernetesObject>(
+        _: Object.Type,
+        in namespace: String?,
+        selector: String? = nil
+    ) async throws -> (items: [Object], version: String) {
+        var items: [Object] = []
+        var next: String?
+        while true {
+            let query = ["labelSelector": selector, "limit": "\(Self.pageSize)", "continue": next]
+            let page: Page<Object> = try Self.decode(
+                await send(.GET, Object.type.path(in: namespace), query)
+            )
+            items += page.items
+            next = page.metadata.continue
+            if next?.isEmpty != false { return (items, page.metadata.resourceVersion) }
+        }
+    }
+
+    /// Passes on the changes after a version until the server ends the watch.
+    func watch<Object: KubernetesObject>(
+        in namespace: String?,
+        selector: String?,
+        after version: String,
+        _ receive: (WatchEvent<Object>) async -> Void
+    ) async throws {
+        let query = [
+            "watch": "true", "allowWatchBookmarks": "true", "labelSelector": selector,
+            "resourceVersion": version, "timeoutSeconds": "\(Self.watchSeconds)",
+        ]
+        let response = try await open(request(.GET, Object.type.path(in: namespace), query))
+        var decoder = WatchDecoder<Object>()
+        for try await chunk in response.body {
+            decoder.append(chunk.readableBytesView)
+            while let event = try decoder.next() { await receive(event) }
+        }
+    }
+
+    /// Creates an object; it fails with a conflict if one of that name exists.
+    public func create(_ manifest: ObjectManifest) async throws {
+        let path = manifest.type.path(in: manifest.key.namespace)
+        _ = try await send(.POST, path, ["fieldManager": component], Self.encode(manifest))
+    }
+
+    /// Creates or updates an object by server-side apply, and takes over the fields that it sets.
+    public func apply(_ manifest: ObjectManifest, isDryRun: Bool = false) async throws {
+        _ = try await send(
+            .PATCH,
+            manifest.type.path(of: manifest.key),
+            ["fieldManager": component, "force": "true", "dryRun": isDryRun ? "All" : nil],
+            Self.encode(manifest),
+            as: "application/apply-patch+yaml"
+        )
+    }
+
+    /// Replaces an object's status; it fails with a conflict if the object has changed since it was read.
+    public func setStatus<Object: KubernetesObject>(
+        _ status: some Encodable,
+        of object: Object
+    ) async throws -> ObjectMeta {
+        let body: JSONValue = ["status": try Self.decode(Self.encode(status)) as JSONValue]
+        var manifest = ObjectManifest(Object.type, object.key, body)
+        manifest.resourceVersion = object.metadata.resourceVersion
+        let path = Object.type.path(of: object.key) + "/status"
+        return try Self.metadata(
+            await send(.PUT, path, ["fieldManager": component], Self.encode(manifest))
+        )
+    }
+
+    /// Sends a JSON merge patch; it fails with a conflict if the object has changed since it was read.
+    @discardableResult
+    public func patch<Object: KubernetesObject>(
+        _ object: Object,
+        metadata: JSONValue = [:],
+        spec: JSONValue? = nil
+    ) async throws -> ObjectMeta {
+        var fields = metadata.fields
+        fields["resourceVersion"] = object.metadata.resourceVersion.map(JSONValue.text)
+        let response = try await send(
+            .PATCH,
+            Object.type.path(of: object.key),
+            ["fieldManager": component],
+            Self.encode(["metadata": .object(fields), "spec": spec] as JSONValue),
+            as: "application/merge-patch+json"
+        )
+        return try Self.metadata(response)
+    }
+
+    /// Adds or removes one finalizer, and returns the object's new metadata.
+    @discardableResult
+    public func setFinalizer(
+        _ name: String,
+        isPresent: Bool,
+        on object: some KubernetesObject
+    ) async throws -> ObjectMeta {
+        let old = object.metadata.finalizers ?? []
+        guard old.contains(name) != isPresent else { return object.metadata }
+        let new = isPresent ? old + [name] : old.filter { $0 != name }
+        return try await patch(object, metadata: ["finalizers": .list(new.map(JSONValue.text))])
+    }
+
+    /// Deletes exactly this object, and never a successor of the same name.
+    public func delete<Object: KubernetesObject>(_ object: Object) async throws {
+        let options = ["preconditions": ["uid": object.metadata.uid ?? ""]]
+        _ = try await ifFound {
+            try await send(.DELETE, Object.type.path(of: object.key), [:], Self.encode(options))
+        }
+    }
+
+    /// Records an event, which `kubectl describe` shows.
+    public func record<Object: KubernetesObject>(
+        reason: String,
+        message: String,
+        isWarning: Bool,
+        about object: Object
+    ) async throws {
+        let now = JSONValue.text(Date().ISO8601Format())
+        var subject = object.ownerReference.fields
+        (subject["controller"], subject["namespace"]) = (nil, .text(object.key.namespace))
+        let body: JSONValue = [
+            "involvedObject": .object(subject), "reason": .text(reason),
+            "message": .text(String(message.prefix(Condition.messageLengthMax))),
+            "type": .text(isWarning ? "Warning" : "Normal"),
+            "source": ["component": .text(component)],
+            "firstTimestamp": now, "lastTimestamp": now, "count": 1,
+        ]
+        let name = "\(object.metadata.uid ?? "event").\(UInt64.random(in: 0...UInt64.max))"
+        try await create(ObjectManifest(.event, ObjectKey(object.key.namespace, name), body))
+    }
+}
+
+extension KubernetesClient {
+    static func decode<Value: Decodable>(_ data: Data) throws -> Value {
+        let decoder = JSONDecoder()
+        decoder.dateDecodingStrategy = .iso8601
+        return try decoder.decode(Value.self, from: data)
+    }
+
+    private static func metadata(_ data: Data) throws -> ObjectMeta {
+        (try decode(data) as PartialObject).metadata
+    }
+
+    private static func encode(_ value: some Encodable) throws -> Data {
+        let encoder = JSONEncoder()
+        encoder.dateEncodingStrategy = .iso8601
+        // Apply patches are parsed as YAML, which may reject `\/`.
+        encoder.outputFormatting = .withoutEscapingSlashes
+        return try encoder.encode(value)
+    }
+
+    private func ifFound(_ body: () async throws -> Data) async throws -> Data? {
+        do {
+            return try await body()
+        } catch {
+            guard (error as? KubernetesError)?.isNotFound == true else { throw error }
+            return nil
+        }
+    }
+
+    private func request(
+        _ method: HTTPMethod,
+        _ path: String,
+        _ query: [String: String?]
+    ) throws -> HTTPClientRequest {
+        let pairs = query.compactMap { name, value in value.map { "\(name)=\($0.percentEncoded)" } }
+        let suffix = pairs.isEmpty ? "" : "?" + pairs.sorted().joined(separator: "&")
+        var request = HTTPClientRequest(url: configuration.server + path + suffix)
+        request.method = method
+        request.headers = ["Accept": "application/json", "User-Agent": component]
+        if let authorization = try configuration.authorization() {
+            request.headers.add(name: "Authorization", value: authorization)
+        }
+        return request
+    }
+
+    private func open(_ request: HTTPClientRequest) async throws -> HTTPClientResponse {
+        let response = try await http.execute(request, timeout: TimeAmount(Self.requestTimeout))
+        guard response.status.code >= 300 else { return response }
+        let body = try await response.body.collect(upTo: Self.responseBytesMax)
+        let status: KubernetesError? = try? Self.decode(Data(body.readableBytesView))
+        throw status ?? KubernetesError(code: Int(response.status.code), message: nil)
+    }
+
+    private func send(
+        _ method: HTTPMethod,
+        _ path: String,
+        _ query: [String: String?] = [:],
+        _ body: Data? = nil,
+        as contentType: String = "application/json"
+    ) async throws -> Data {
+        var request = try request(method, path, query)
+        if let body {
+            request.headers.add(name: "Content-Type", value: contentType)
+            request.body = .bytes(Array(body))
+        }
+        return try await withTimeout(Self.requestTimeout) { [request] in
+            let response = try await open(request)
+            let body = try await response.body.collect(upTo: Self.responseBytesMax)
+            return Data(body.readableBytesView)
+        }
+    }
+}
