@@ -464,6 +464,12 @@ let modules: [Module] = [
         packages: [httpClient, logging, nioCore, nioHTTP1, nioSSL]
     ),
     Module(
+        name: "OperatorCore",
+        layer: .client,
+        uses: ["JSON", "Kubernetes", "Resources"],
+        packages: [crypto]
+    ),
+    Module(
         name: "Doctor",
         layer: .client,
         uses: [
@@ -520,6 +526,16 @@ let modules: [Module] = [
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
         ]
+    ),
+    Module(
+        name: "Operator",
+        layer: .programs,
+        uses: [
+            "AdminClient", "Backup", "ClientCore", "JSON", "Kubernetes", "OperatorCore", "PKI",
+            "Resources",
+        ],
+        packages: [argumentParser, httpTypes, hummingbird, logging, nioSSL],
+        hasTests: false
     ),
     Module(
         name: "Simulator",

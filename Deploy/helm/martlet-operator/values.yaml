@@ -1,0 +1,35 @@
+# One replica is elected. Another takes over within leaseSeconds if it fails.
+replicas: 2
+leaseSeconds: 15
+
+# The namespaces of the Clusters and of their teams. The operator gets no rights in any other.
+# An empty list means all namespaces.
+watchNamespaces: []
+
+# How often each resource is compared with its cluster, to undo changes that were made by other means.
+resyncSeconds: 120
+
+clusterDomain: cluster.local
+logLevel: info
+
+# Lets the standard roles `edit` and `admin` manage Keyspaces, Topics and Users, and `view` read all kinds.
+aggregateRoles: true
+
+image:
+  repository: ghcr.io/martlet/martlet-operator
+  # By default the chart's appVersion.
+  tag: ""
+  digest: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+resources:
+  requests: {cpu: 50m, memory: 128Mi}
+  limits: {cpu: "1", memory: 512Mi}
+
+podTemplate:
+  labels: {}
+  annotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""

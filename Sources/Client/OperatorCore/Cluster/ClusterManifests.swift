@@ -1,0 +1,75 @@
+internal import MartletJSON
+public import MartletKubernetes
+
+/// The Kubernetes objects of a cluster, other than its Secrets.
+public struct ClusterManifests: Sendable {
+    static let ports = [
+        ("etcd", ClusterNames.etcdPort), ("peer", 2380), ("http", 8080),
+        ("admin", ClusterNames.adminPort), ("kafka", ClusterNames.kafkaPort),
+    ]
+
+    private let names: ClusterNames
+
+    public init(_ names: ClusterNames) { self.names = names }
+
+    /// The StatefulSet comes last, so that its Pods find the others.
+    public func all(for plan: ClusterPlan) -> [ObjectManifest] {
+        let founders =
+            plan.workload.replicas < ClusterPlanner.foundersMax ? 1 : ClusterPlanner.foundersMax
+        let environment = [
+            PodTemplate.foundersKey: "\(founders)",
+            PodTemplate.holdKey: "\(plan.holdsFeatureLevel)",
+        ]
+        let budget: JSONValue = [
+            "maxUnavailable": 1, "selector": ["matchLabels": .texts(names.selectorLabels)],
+        ]
+        return [
+            service(names.headless, isHeadless: true), service(names.key, isHeadless: false),
+            object(.configMap, names.environment, ["data": .texts(environment)]),
+            object(.disruptionBudget, names.key, ["spec": budget]), statefulSet(plan.workload),
+        ]
+    }
+
+    /// With `OnDelete`, a Pod gets a new template only when the operator deletes it.
+    public func statefulSet(_ workload: Workload) -> ObjectManifest {
+        let claim: JSONValue = [
+            "metadata": ["name": "data", "labels": .texts(names.labels)],
+            "spec": [
+                "accessModes": ["ReadWriteOnce"],
+                "storageClassName": workload.storage.storageClassName.map(JSONValue.text),
+                "resources": ["requests": ["storage": .text(workload.storage.size)]],
+            ],
+        ]
+        let spec: JSONValue = [
+            "replicas": .integer(Int64(workload.replicas)),
+            "serviceName": .text(names.headless.name), "podManagementPolicy": "Parallel",
+            "updateStrategy": ["type": "OnDelete"],
+            "persistentVolumeClaimRetentionPolicy": [
+                "whenDeleted": "Retain", "whenScaled": "Retain",
+            ],
+            "selector": ["matchLabels": .texts(names.selectorLabels)],
+            "template": workload.template.content, "volumeClaimTemplates": [claim],
+        ]
+        var set = object(StatefulSet.type, names.key, ["spec": spec])
+        set.annotations = [Marks.workload: workload.sortedText]
+        return set
+    }
+
+    /// Nodes find each other through the headless Service before they are ready.
+    private func service(_ key: ObjectKey, isHeadless: Bool) -> ObjectManifest {
+        let ports = Self.ports.filter { isHeadless || !["peer", "http"].contains($0.0) }
+            .map { name, number -> JSONValue in
+                ["name": .text(name), "port": .integer(Int64(number)), "targetPort": .text(name)]
+            }
+        var spec: [String: JSONValue] = [
+            "selector": .texts(names.selectorLabels), "ports": .list(ports),
+        ]
+        if isHeadless { (spec["clusterIP"], spec["publishNotReadyAddresses"]) = ("None", true) }
+        return object(.service, key, ["spec": .object(spec)])
+    }
+
+    private func object(_ type: ResourceType, _ key: ObjectKey, _ body: JSONValue) -> ObjectManifest
+    {
+        ObjectManifest(type, key, labels: names.labels, body)
+    }
+}

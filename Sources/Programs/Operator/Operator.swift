@@ -1,0 +1,130 @@
+import ArgumentParser
+import Dispatch
+import FoundationEssentials
+import Glibc
+import Logging
+import MartletKubernetes
+import MartletOperatorCore
+
+@main
+struct Operator: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "martlet-operator",
+        abstract: "Run Martlet clusters on Kubernetes, and manage their tenants and resources.",
+        discussion: "Several copies may run: one is elected, and the others stand by."
+    )
+
+    @Option(help: "A kubeconfig file. (default: KUBECONFIG, or the Pod's service account)")
+    var kubeconfig: String?
+
+    @Option(help: "The kubeconfig's context. (default: its current context)")
+    var context: String?
+
+    @Option(help: "A namespace to manage. Repeatable. (default: all)")
+    var namespace: [String] = []
+
+    @Option(help: "Kubernetes's DNS domain.")
+    var clusterDomain = "cluster.local"
+
+    @Option(help: "The name of the Lease, in the operator's own namespace.")
+    var leaseName = Marks.manager
+
+    @Option(help: "How soon a standby takes over from a leader that has failed.")
+    var leaseSeconds: Int64 = 15
+
+    @Option(help: "How often each resource is compared with its cluster, to undo drift.")
+    var resyncSeconds = 120
+
+    @Option(help: "The address to serve /livez, /readyz and /metrics on.")
+    var httpHost = "127.0.0.1"
+
+    @Option(help: "Their port.")
+    var httpPort: UInt16 = 8081
+
+    @Option(help: "The lowest level to log: debug, info, warning or error.")
+    var logLevel = "info"
+
+    func validate() throws {
+        guard (4...3_600).contains(leaseSeconds) else {
+            throw ValidationError("--lease-seconds must be from 4 to 3600.")
+        }
+        guard (1...86_400).contains(resyncSeconds) else {
+            throw ValidationError("--resync-seconds must be from 1 to 86400.")
+        }
+        guard Logger.Level(rawValue: logLevel) != nil else {
+            throw ValidationError("--log-level must be debug, info, warning or error.")
+        }
+        guard !namespace.contains("") else {
+            throw ValidationError("--namespace must not be empty.")
+        }
+    }
+
+    func run() async throws {
+        LoggingSystem.bootstrap(StreamLogHandler.standardError(label:))
+        var logger = Logger(label: Marks.manager)
+        logger.logLevel = Logger.Level(rawValue: logLevel) ?? .info
+        let server = try apiServer()
+        try await KubernetesClient.with(server, component: Marks.manager) { [logger] client in
+            let host = ProcessInfo.processInfo.environment["HOSTNAME"] ?? Marks.manager
+            let election = LeaderElection(
+                client,
+                lease: ObjectKey(server.namespace, leaseName),
+                identity: "\(host)_\(UUID().uuidString.lowercased())",
+                seconds: leaseSeconds,
+                logger: logger
+            )
+            let environment = Environment(
+                client: client,
+                domain: clusterDomain,
+                resync: .seconds(resyncSeconds),
+                logger: logger
+            )
+            try await serve(Manager(environment, namespaces: namespace), election, environment)
+            await election.release()
+        }
+    }
+
+    /// Returns after a signal; it throws if the lease is lost, so that Kubernetes restarts the process.
+    private func serve(
+        _ manager: Manager,
+        _ election: LeaderElection,
+        _ environment: Environment
+    ) async throws {
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask { await Self.waitForSignal() }
+            group.addTask { await manager.watch() }
+            group.addTask {
+                try await ProbeServer(manager, environment).run(host: httpHost, port: Int(httpPort))
+            }
+            group.addTask {
+                // Decisions such as who manages a topic need complete caches.
+                while !manager.isSynced { try await Task.sleep(for: .milliseconds(100)) }
+                try await election.run { await manager.reconcile() }
+            }
+            defer { group.cancelAll() }
+            try await group.next()
+        }
+    }
+
+    /// There is no default file, so the operator never manages a cluster that nobody named.
+    private func apiServer() throws -> KubernetesConfiguration {
+        let variables = ProcessInfo.processInfo.environment
+        guard let path = kubeconfig ?? variables["KUBECONFIG"], !path.isEmpty else {
+            return try .inCluster(environment: variables)
+        }
+        return try .kubeconfig(at: path, context: context)
+    }
+
+    private static func waitForSignal() async {
+        let (signals, continuation) = AsyncStream.makeStream(of: Void.self)
+        let sources = [SIGTERM, SIGINT].map { number in
+            signal(number, SIG_IGN)
+            let source = DispatchSource.makeSignalSource(signal: number)
+            source.setEventHandler { @Sendable in continuation.finish() }
+            source.resume()
+            return source
+        }
+        for await _ in signals { break }
+        for source in sources { source.cancel() }
+    }
+}
