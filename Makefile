@@ -75,7 +75,7 @@ REGISTRY ?= ghcr.io/martlet
 IMAGE_TAG ?= $(VERSION)
 HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 
-.PHONY: sbom check-release chart kustomize image checksums publish kubernetes
+.PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
 	bench-data tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
@@ -130,6 +130,17 @@ kustomize: ## regenerate Deploy/kustomize/base from the chart
 image: ## build the container image with docker: REGISTRY, IMAGE_TAG; PUSH=1 pushes it
 	docker build --tag $(REGISTRY)/martlet:$(IMAGE_TAG) .
 	$(if $(PUSH),docker push $(REGISTRY)/martlet:$(IMAGE_TAG))
+
+operator: libraries ## build the Kubernetes operator, bin/martlet-operator
+	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" bin \
+		&& ln -sf "$$(clang -print-file-name=libz.a)" "$$products/libz.a"
+	swift build $(RELEASE) --product Operator
+	@strip -o bin/martlet-operator $(BUILT)/Operator
+	@Tools/check-binary bin/martlet-operator
+
+operator-image: ## build the operator's container image with docker: REGISTRY, IMAGE_TAG; PUSH=1 pushes it
+	docker build --file Packaging/operator.Dockerfile --tag $(REGISTRY)/martlet-operator:$(IMAGE_TAG) .
+	$(if $(PUSH),docker push $(REGISTRY)/martlet-operator:$(IMAGE_TAG))
 
 checksums: ## write dist/SHA256SUMS for all release files in dist/
 	cd dist && shopt -s nullglob && sha256sum -- *.deb *.tar.gz *.tgz *.zip *.cdx.json </dev/null >SHA256SUMS
@@ -243,6 +254,9 @@ mirror-faults: setup build ## mirroring with translated offsets, replaced source
 
 kubernetes: setup build ## the Helm chart and the Kustomize overlays: scaling, lost volumes and the manual's commands
 	$(PYTHON) -m pytest $(SUITE)/helm_lifecycle.py
+
+operator-lifecycle: setup build operator ## the operator: scaling, upgrades, lost volumes, its own failures, tenancy and deletion
+	MARTLET_OPERATOR=bin/martlet-operator $(PYTHON) -m pytest $(SUITE)/operator_lifecycle.py
 
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py

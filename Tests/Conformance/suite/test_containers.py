@@ -100,7 +100,7 @@ class Engine(ExitStack):
 
 
 def test_hadolint_accepts_the_dockerfile():
-    run(tool("hadolint"), ROOT / "Dockerfile")
+    run(tool("hadolint"), ROOT / "Dockerfile", ROOT / "Packaging/operator.Dockerfile")
 
 
 def test_image_is_built_with_the_projects_toolchain_and_libraries():

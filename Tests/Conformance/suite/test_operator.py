@@ -1,0 +1,32 @@
+"""A short run of the operator on Kubernetes. operator_lifecycle.py has scaling, failures and the rest."""
+
+import pytest
+
+from harness.kube import BROKEN_IMAGE, MARTLET_IMAGE, KubeCluster
+from harness.kube.martlet_operator import ManagedCluster, Operator
+
+
+@pytest.mark.timeout(900)
+def test_a_team_keeps_writing_while_a_broken_version_is_rolled_back(tmp_path):
+    with KubeCluster(tmp_path) as kube, kube.logs_on_failure():
+        operator = Operator(kube, "replicas=1", "leaseSeconds=60")
+        cluster = ManagedCluster(kube, "data").create()
+        cluster.tenant("acme", kube.create_namespace("team"))
+        foreign = cluster.add("Topic", f"{kube.create_namespace('other')}/foreign", tenant="acme")
+        invalid = cluster.add("Topic", "team/invalid", settings={"retention.ms": "soon"})
+        cluster.resource.wait()
+        application = cluster.writer("team")
+        assert application.secret["username"] == "acme/writer"
+        foreign.wait_for("NamespaceNotAllowed")
+        invalid.wait_for("Rejected", "retention.ms")
+        assert cluster.query("tenant", "describe", "acme")["topics"] == 1
+
+        pods = cluster.pod_ids()
+        with application.traffic():
+            cluster.resource.patch(image=BROKEN_IMAGE).wait("RolledBack")
+            cluster.resource.wait_for("RolledBack", "demo-2 keeps crashing")
+            cluster.resource.patch(image=MARTLET_IMAGE).wait()
+
+        assert cluster.images() == [MARTLET_IMAGE] * 3 and cluster.pod_ids()[:2] == pods[:2]
+        passwords = application.secret["password"], kube.secret("demo-admin", "data")["password"]
+        assert not [text for text in (*passwords, "forbidden") if text in operator.logs()]
