@@ -147,7 +147,7 @@ checksums: ## write dist/SHA256SUMS for all release files in dist/
 
 publish: chart ## publish the images, the charts and dist/ as a release; the release workflow runs this
 	$(MAKE) checksums
-	@$(HELM_PATH) Packaging/publish $(REGISTRY) $(VERSION) martlet
+	@$(HELM_PATH) Packaging/publish $(REGISTRY) $(VERSION) martlet martlet-operator
 
 run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 9092)
 	bin/martlet start --dev

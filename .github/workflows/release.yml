@@ -62,7 +62,7 @@ jobs:
         run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
       - env:
           ARCH: ${{ matrix.arch }}
-        run: make image PUSH=1 REGISTRY="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" IMAGE_TAG="${GITHUB_REF_NAME#v}-$ARCH"
+        run: make image operator-image PUSH=1 REGISTRY="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" IMAGE_TAG="${GITHUB_REF_NAME#v}-$ARCH"
 
   publish:
     needs: images

@@ -16,7 +16,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: 180
     container:
       image: swift:6.3.1-bookworm
       # The tests create network namespaces, mounts and loop devices.
@@ -39,6 +39,6 @@ jobs:
           init-shell: none
       - name: Run the make targets that every change must pass
         run: .ci/run
-      - name: Test the chart's whole life cycle
+      - name: Test the chart's and the operator's whole life cycle
         if: github.event_name != 'pull_request'
-        run: make kubernetes
+        run: make kubernetes operator-lifecycle

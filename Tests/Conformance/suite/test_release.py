@@ -89,6 +89,13 @@ def test_publish_uploads_the_chart_and_every_file_with_its_checksum(checkout, ve
     calls = (checkout / "calls").read_text().splitlines()
     image, chart = f"{REGISTRY}/martlet:{version}", f"martlet-{version}.tgz"
     assert f"docker buildx imagetools create --tag {image} {image}-amd64 {image}-arm64" in calls
+    assert (
+        sum(
+            f"martlet-operator:{version}-arm64" in call or "push dist/martlet-operator" in call
+            for call in calls
+        )
+        == 2
+    )
     assert f"helm push dist/{chart} oci://{REGISTRY}/charts" in calls
     checked = run("sha256sum", "--check", "SHA256SUMS", cwd=checkout / "dist").stdout
     assert calls[-1].startswith(f"gh release create v{version} ") and calls[-1].endswith(" dist/SHA256SUMS")
