@@ -29,8 +29,8 @@ import Testing
     func aReadFailsOverAndStaysWithTheNodeThatResponded(failure: FakeNode.Reply) async throws {
         let (first, second) = (FakeNode(failure), FakeNode())
         try await withClient(of: first, second) { client in
-            #expect(try await client.tenant("a") == nil)
-            #expect(try await client.tenant("b") == nil)
+            let found = try await [client.tenant("a"), client.tenant("b")]
+            #expect(found == [nil, nil])
         }
         #expect(first.requests == ["GET tenants/a"])
         #expect(second.requests == ["GET tenants/a", "GET tenants/b"])
@@ -94,7 +94,8 @@ import Testing
     @Test func aMissingTenantDoesNotBecomePartOfAUsersName() async throws {
         let node = FakeNode()
         try await withClient(of: node) { client in
-            #expect(try await client.deleteUser("bob", in: "gone") == false)
+            let existed = try await client.deleteUser("bob", in: "gone")
+            #expect(!existed)
             let error = await #expect(throws: AdminError.self) {
                 try await client.createUser("bob", password: "p", in: "gone")
             }
