@@ -164,6 +164,7 @@ public struct TenantPlanner {
             if new.settings?[TopicResource.regionsSetting] == nil {
                 old?.omitRegions(inheritedFrom: state.regions)
             }
+            old?.adoptSpelling(of: new.settings ?? [:])
             let partitions = Change.Field.value("partitions", old?.partitions, new.partitions)
             let replicas = Change.Field.value("replicas", old?.replicas, new.replicas)
             let fields = [partitions, replicas] + entries(old?.settings, new.settings)

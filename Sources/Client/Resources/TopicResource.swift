@@ -34,6 +34,21 @@ public struct TopicResource: Codable, Sendable, Equatable {
         if regions.map(Set.init) == Set(tenantRegions) { settings?[Self.regionsSetting] = nil }
     }
 
+    /// Takes the values of `wanted` that the cluster has stored in another spelling.
+    ///
+    /// The cluster trims values and the items of lists, and stores `true` and `false` in lower case.
+    public mutating func adoptSpelling(of wanted: [String: String]) {
+        for (name, value) in wanted {
+            let items = value.split(separator: ",", omittingEmptySubsequences: false)
+            let trimmed = items.map {
+                $0.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+            }
+            .joined(separator: ",")
+            let stored = Bool(trimmed.lowercased()).map { "\($0)" } ?? trimmed
+            if settings?[name] == stored { settings?[name] = value }
+        }
+    }
+
     public func validate() throws(ManifestError) {
         guard Self.isValid(name: name) else {
             throw ManifestError(

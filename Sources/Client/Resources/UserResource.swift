@@ -36,7 +36,7 @@ public struct UserResource: Codable, Sendable, Equatable, CustomStringConvertibl
         }
     }
 
-    static func validate(name: String) throws(ManifestError) {
+    public static func validate(name: String) throws(ManifestError) {
         guard UserRecord.isSound(name) else {
             throw ManifestError("a user name has 1 to 255 bytes, and no control characters")
         }

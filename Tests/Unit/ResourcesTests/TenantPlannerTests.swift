@@ -54,6 +54,14 @@ import Testing
         #expect(try plan().map(\.change.kind) == [.keyspace, .topic])
     }
 
+    @Test mutating func anotherSpellingOfAStoredSettingIsNoChange() throws {
+        let stored = ["list": "compact,delete", "flag": "true", "word": "delete"]
+        state.resources.topics = [TopicResource(name: "t", settings: stored)]
+        let wanted = ["list": "compact, delete ", "flag": "True", "word": "Delete"]
+        desired.topics = [TopicResource(name: "t", settings: wanted)]
+        #expect(try plan().flatMap(\.change.fields).map(\.name) == ["word"])
+    }
+
     @Test mutating func deletionsComeLastAndSpareTheCallerTheAdminsAndTheDefaultKeyspace() throws {
         state.caller = "me"
         state.resources.admins = ["boss"]
