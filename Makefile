@@ -149,6 +149,16 @@ publish: chart ## publish the images, the charts and dist/ as a release; the rel
 	$(MAKE) checksums
 	@$(HELM_PATH) Packaging/publish $(REGISTRY) $(VERSION) martlet martlet-operator
 
+.PHONY: provider terraform-faults
+provider: libraries ## build the Terraform provider as dist/*.zip, and into the filesystem mirror dist/terraform
+	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
+		&& ln -sf "$$(clang -print-file-name=libz.a)" "$$products/libz.a"
+	swift build $(RELEASE) --product TerraformProvider
+	@Tools/check-binary $(BUILT)/TerraformProvider
+	@Packaging/notices >$(BUILT)/THIRD-PARTY-NOTICES
+	@Packaging/provider $(BUILT)/TerraformProvider dist/terraform $(BUILT)/THIRD-PARTY-NOTICES
+	@cp dist/terraform/terraform.local/martlet/martlet/*.zip dist/
+
 run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 9092)
 	bin/martlet start --dev
 
@@ -257,6 +267,14 @@ kubernetes: setup build ## the Helm chart and the Kustomize overlays: scaling, l
 
 operator-lifecycle: setup build operator ## the operator: scaling, upgrades, lost volumes, its own failures, tenancy and deletion
 	MARTLET_OPERATOR=bin/martlet-operator $(PYTHON) -m pytest $(SUITE)/operator_lifecycle.py
+
+# The suite runs the provider that `make test` has built.
+conformance-suite: .build/debug/TerraformProvider
+.build/debug/TerraformProvider: | libraries
+	swift build $(SYMBOLS) --product TerraformProvider
+
+terraform-faults: setup build provider ## the provider's release build: guards of data, logins, lost responses
+	MARTLET_PROVIDER=$(BUILT)/TerraformProvider $(PYTHON) -m pytest $(SUITE)/test_terraform.py $(SUITE)/terraform_faults.py
 
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py

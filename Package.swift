@@ -538,6 +538,15 @@ let modules: [Module] = [
         hasTests: false
     ),
     Module(
+        name: "TerraformProvider",
+        layer: .programs,
+        uses: [
+            "AdminClient", "Bytes", "ClientCore", "Controller", "EtcdWire", "HTTP2Wire", "PKI",
+            "Resources", "Transport",
+        ],
+        packages: [nioCore, nioHPACK, nioHTTP2, nioPosix, nioSSL]
+    ),
+    Module(
         name: "Simulator",
         layer: .programs,
         uses: ["Checkers", "Controller", "Model", "Simulation"],

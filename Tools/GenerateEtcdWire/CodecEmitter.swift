@@ -96,7 +96,7 @@ struct CodecEmitter {
         lines.add("    \(oneof) = .\(name)(value)")
     }
 
-    private func length(_ message: Message, into lines: inout Lines) {
+    func length(_ message: Message, into lines: inout Lines) {
         guard !message.fields.isEmpty else {
             lines.add("public var encodedLength: Int { 0 }")
             return
@@ -125,7 +125,7 @@ struct CodecEmitter {
         }
     }
 
-    private func encode(_ message: Message, into lines: inout Lines) {
+    func encode(_ message: Message, into lines: inout Lines) {
         guard !message.fields.isEmpty else {
             lines.add("public func encode(into writer: inout ByteWriter) {}")
             return

@@ -6,6 +6,8 @@
 // The values go to Sources/Base/KeyspaceModel/Generated; the codecs, the table of methods and the
 // files' descriptors, which gRPC's server reflection tells, to Sources/Wire/EtcdWire/Generated. The parser knows what our files use of proto3 and refuses the
 // rest; the emitted code leans on WireReader and WireFields, which are written by hand.
+//
+// It also writes the Terraform provider's messages, from Protocols/terraform.
 
 #if canImport(FoundationEssentials)
 import FoundationEssentials
@@ -23,6 +25,7 @@ struct Generator {
     ]
     static let modelFolder = "Sources/Base/KeyspaceModel/Generated"
     static let codecFolder = "Sources/Wire/EtcdWire/Generated"
+    static let providerFolder = "Sources/Programs/TerraformProvider/Generated"
 
     static func main() {
         do {
@@ -30,7 +33,15 @@ struct Generator {
                 source: "Protocols/etcd",
                 tool: "GenerateEtcdWire",
                 folders: [modelFolder, codecFolder],
-                files: outputs(of: schema())
+                files: outputs(of: schema(of: sources, in: "Protocols/etcd"))
+            ).run()
+            let source = "Protocols/terraform"
+            let plugin = StandaloneEmitter(schema: try schema(of: ["plugin.proto"], in: source))
+            try GeneratedFiles(
+                source: source,
+                tool: "GenerateEtcdWire",
+                folders: [providerFolder],
+                files: [("\(providerFolder)/PluginMessages.swift", plugin.source(from: source))]
             ).run()
         } catch {
             print("GenerateEtcdWire: \(error)")
@@ -38,11 +49,11 @@ struct Generator {
         }
     }
 
-    private static func schema() throws -> Schema {
+    private static func schema(of sources: [String], in folder: String) throws -> Schema {
         let files = try sources.map { name in
             (
                 name: name,
-                source: try String(contentsOfFile: "Protocols/etcd/\(name)", encoding: .utf8)
+                source: try String(contentsOfFile: "\(folder)/\(name)", encoding: .utf8)
             )
         }
         let enumerations = try files.flatMap {

@@ -3,8 +3,8 @@ struct Lines {
     private(set) var text = ""
     private var depth = 0
 
-    init(imports: [String]) {
-        add(Self.heading)
+    init(heading: String = Lines.heading, imports: [String]) {
+        add(heading)
         add("")
         imports.forEach { add($0) }
     }

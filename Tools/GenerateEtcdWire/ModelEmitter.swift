@@ -18,7 +18,7 @@ struct ModelEmitter {
         return lines.text
     }
 
-    private func emit(_ message: Message, into lines: inout Lines) {
+    func emit(_ message: Message, into lines: inout Lines) {
         lines.comment(message.comment)
         lines.block("public struct \(message.name): Sendable, Equatable") { lines in
             for enumeration in message.enumerations {

@@ -1,23 +1,23 @@
-internal import MartletBytes
+public import MartletBytes
 internal import MartletKeyspaceModel
 
 /// What the generated code calls for a field; nothing is written for a default value.
 extension ByteWriter {
-    mutating func field(_ tag: UInt64, _ value: ByteSlice) {
+    public mutating func field(_ tag: UInt64, _ value: ByteSlice) {
         if !value.isEmpty { present(tag, value) }
     }
 
-    mutating func field(_ tag: UInt64, _ value: String) {
+    public mutating func field(_ tag: UInt64, _ value: String) {
         if !value.isEmpty { present(tag, value) }
     }
 
-    mutating func field(_ tag: UInt64, _ value: Bool) {
+    public mutating func field(_ tag: UInt64, _ value: Bool) {
         if value { scalar(tag, 1) }
     }
 
     mutating func field(_ tag: UInt64, _ value: Int32) { field(tag, Int64(value)) }
 
-    mutating func field(_ tag: UInt64, _ value: Int64) {
+    public mutating func field(_ tag: UInt64, _ value: Int64) {
         if value != 0 { scalar(tag, UInt64(bitPattern: value)) }
     }
 
@@ -33,11 +33,11 @@ extension ByteWriter {
         if value.varint != 0 { scalar(tag, value.varint) }
     }
 
-    mutating func field<Message: WireMessage>(_ tag: UInt64, _ message: Message?) {
+    public mutating func field<Message: WireMessage>(_ tag: UInt64, _ message: Message?) {
         if let message { present(tag, message) }
     }
 
-    mutating func field<Message: WireMessage>(_ tag: UInt64, _ messages: [Message]) {
+    public mutating func field<Message: WireMessage>(_ tag: UInt64, _ messages: [Message]) {
         for message in messages { present(tag, message) }
     }
 

@@ -1,22 +1,24 @@
-internal import MartletBytes
+public import MartletBytes
 internal import MartletKeyspaceModel
 
 /// How many bytes a field takes, its tag included; nothing for a field with its default value.
-enum WireLength {
-    static func field(_ tag: Int, _ value: ByteSlice) -> Int {
+public enum WireLength {
+    public static func field(_ tag: Int, _ value: ByteSlice) -> Int {
         value.isEmpty ? 0 : present(tag, value)
     }
 
-    static func field(_ tag: Int, _ value: String) -> Int {
+    public static func field(_ tag: Int, _ value: String) -> Int {
         value.isEmpty ? 0 : present(tag, value)
     }
 
-    static func field(_ tag: Int, _ value: Bool) -> Int { value ? tag + 1 : 0 }
+    public static func field(_ tag: Int, _ value: Bool) -> Int { value ? tag + 1 : 0 }
 
     /// A negative one takes ten bytes, as if it were of 64 bits.
     static func field(_ tag: Int, _ value: Int32) -> Int { field(tag, Int64(value)) }
 
-    static func field(_ tag: Int, _ value: Int64) -> Int { value == 0 ? 0 : present(tag, value) }
+    public static func field(_ tag: Int, _ value: Int64) -> Int {
+        value == 0 ? 0 : present(tag, value)
+    }
 
     static func field(_ tag: Int, _ value: UInt64) -> Int {
         value == 0 ? 0 : tag + ByteWriter.varintLength(value)
@@ -28,11 +30,11 @@ enum WireLength {
         field(tag, value.varint)
     }
 
-    static func field<Message: WireMessage>(_ tag: Int, _ message: Message?) -> Int {
+    public static func field<Message: WireMessage>(_ tag: Int, _ message: Message?) -> Int {
         message.map { present(tag, $0) } ?? 0
     }
 
-    static func field<Message: WireMessage>(_ tag: Int, _ messages: [Message]) -> Int {
+    public static func field<Message: WireMessage>(_ tag: Int, _ messages: [Message]) -> Int {
         var length = 0
         for message in messages { length += present(tag, message) }
         return length

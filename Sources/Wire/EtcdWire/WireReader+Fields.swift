@@ -1,19 +1,19 @@
-internal import MartletBytes
+public import MartletBytes
 internal import MartletKeyspaceModel
 
 /// What the generated code calls for a field, by the field's type.
 extension WireReader {
-    mutating func read(_ value: inout ByteSlice) throws(DecodeError) { value = try slice() }
+    public mutating func read(_ value: inout ByteSlice) throws(DecodeError) { value = try slice() }
 
-    mutating func read(_ value: inout String) throws(DecodeError) { value = try string() }
+    public mutating func read(_ value: inout String) throws(DecodeError) { value = try string() }
 
-    mutating func read(_ value: inout Bool) throws(DecodeError) { value = try varint() != 0 }
+    public mutating func read(_ value: inout Bool) throws(DecodeError) { value = try varint() != 0 }
 
     mutating func read(_ value: inout Int32) throws(DecodeError) {
         value = Int32(truncatingIfNeeded: try varint())
     }
 
-    mutating func read(_ value: inout Int64) throws(DecodeError) {
+    public mutating func read(_ value: inout Int64) throws(DecodeError) {
         value = Int64(bitPattern: try varint())
     }
 

@@ -1,7 +1,9 @@
-internal import MartletBytes
+public import MartletBytes
 
 /// One pass over a message's bytes; nested messages narrow its end for as long as they last.
-struct WireReader {
+///
+/// Its public methods are those that the generated codecs of other modules call.
+public struct WireReader {
     private let bytes: UnsafeRawBufferPointer
 
     /// The same bytes, to cut slices from.
@@ -39,7 +41,7 @@ struct WireReader {
     }
 
     /// Reads a message whose fields only the caller knows.
-    static func read(
+    public static func read(
         _ whole: ByteSlice,
         _ body: (inout WireReader) throws(DecodeError) -> Void
     ) throws(DecodeError) {
@@ -56,7 +58,7 @@ struct WireReader {
     }
 
     /// The next field's number and wire type, or nil at the message's end.
-    mutating func nextTag() throws(DecodeError) -> UInt32? {
+    public mutating func nextTag() throws(DecodeError) -> UInt32? {
         guard position < end else { return nil }
         let tag = try varint()
         guard tag >= 8, tag <= UInt64(UInt32.max) else {
@@ -100,7 +102,7 @@ struct WireReader {
         return Int(length)
     }
 
-    mutating func slice() throws(DecodeError) -> ByteSlice {
+    public mutating func slice() throws(DecodeError) -> ByteSlice {
         let length = try length()
         defer { position += length }
         return length == 0 ? .empty : whole[position..<position + length]
@@ -153,7 +155,7 @@ struct WireReader {
     }
 
     /// Steps over the value of a field that this version does not know.
-    mutating func skip(_ tag: UInt32) throws(DecodeError) {
+    public mutating func skip(_ tag: UInt32) throws(DecodeError) {
         try skip(tag, inGroups: 0)
     }
 

@@ -1,0 +1,170 @@
+import MartletAdminClient
+import MartletResources
+
+/// `martlet_acl`, which stands for the cluster's rules that differ only in their operation.
+///
+/// A change adds the new rules before it removes the old ones. A replacement would leave a gap, in which
+/// clients lose their access or escape a denial.
+struct ACLType: ResourceType {
+    private static let operations = ACLRule.Operation.allCases.map(\.rawValue)
+    private static let resourceTypes = ACLRule.ResourceType.allCases.map(\.rawValue)
+
+    let noun = "ACL"
+    let summary = "The operations that one user is allowed or denied on one resource."
+    let idFormat = "TENANT,USER,allow|deny,HOST,RESOURCE_TYPE,literal|prefix,RESOURCE_NAME"
+
+    let attributes: [Attribute] = [
+        .tenant,
+        Attribute("user", .string, .required, "A user of the tenant, or `*` for all."),
+        Attribute("operations", .stringSet, .required, "One or more of \(code(operations))."),
+        Attribute("resource_type", .string, .required, "One of \(code(resourceTypes))."),
+        Attribute(
+            "resource_name",
+            .string,
+            .optional,
+            "A name, or `*` for all. Every type but `cluster` needs one."
+        ),
+        Attribute(
+            "prefix",
+            .bool,
+            .defaulted(.bool(false)),
+            "Whether it covers all names that start with `resource_name`. Default: `false`."
+        ),
+        Attribute(
+            "deny",
+            .bool,
+            .defaulted(.bool(false)),
+            "Whether it denies the operations instead of allowing them. Default: `false`."
+        ),
+        Attribute(
+            "host",
+            .string,
+            .defaulted(.string("*")),
+            "The client's IP address. Default: `*`, for all."
+        ),
+    ]
+
+    /// The cluster has no name, so its ID ends with the resource type.
+    func id(of object: Object) -> [Value] {
+        let word = { (flag: String, words: (on: String, off: String)) in
+            object[flag].isKnown
+                ? Value.string(object[flag].isTrue ? words.on : words.off) : .unknown
+        }
+        var parts = [
+            object["tenant"], object["user"], word("deny", ("deny", "allow")), object["host"],
+            object["resource_type"],
+        ]
+        if object["resource_name"] != .null {
+            parts += [word("prefix", ("prefix", "literal")), object["resource_name"]]
+        }
+        return Array(parts.map { [$0] }.joined(separator: [.string(",")]))
+    }
+
+    /// Both names may contain commas, as a certificate's subject does.
+    func identity(fromID id: String) -> Object? {
+        let form = /([^,]*),(.*?),(allow|deny),([^,]*),([^,]*)(?:,(literal|prefix),(.*))?/
+        guard
+            let (_, tenant, user, effect, host, type, pattern, name) = id.wholeMatch(of: form)?
+                .output,
+            Self.resourceTypes.contains(String(type)), (type == "cluster") == (name == nil)
+        else { return nil }
+        return [
+            "tenant": .string(String(tenant)), "user": .string(String(user)),
+            "deny": .bool(effect == "deny"), "host": .string(String(host)),
+            "resource_type": .string(String(type)), "prefix": .bool(pattern == "prefix"),
+            "resource_name": Value(name.map(String.init)),
+        ]
+    }
+
+    func validate(_ config: Object) throws(Problem) {
+        func require(_ isValid: Bool, _ attribute: String, _ rule: String) throws(Problem) {
+            if !isValid { throw Problem("Invalid \(attribute)", rule, attribute: attribute) }
+        }
+        try config.validateUsers(in: "user", of: config.tenant)
+        try require(
+            config["operations"] != .list([])
+                && config["operations"].strings.allSatisfy(Self.operations.contains),
+            "operations",
+            "Expected one or more of \(Self.operations.joined(separator: ", "))."
+        )
+        guard let typeName = config["resource_type"].string else { return }
+        let (type, name) = (ACLRule.ResourceType(rawValue: typeName), config["resource_name"])
+        try require(
+            type != nil,
+            "resource_type",
+            "Expected one of \(Self.resourceTypes.joined(separator: ", "))."
+        )
+        guard type != .cluster else {
+            try require(name.string == nil, "resource_name", "The cluster has no name: omit it.")
+            return try require(!config["prefix"].isTrue, "prefix", "The cluster has no name.")
+        }
+        try require(
+            name != .null && name.string != "",
+            "resource_name",
+            "Give a name, or * for all."
+        )
+        try require(
+            type != .topic && type != .keyspace || name.string?.contains("/") != true,
+            "resource_name",
+            "Name the \(typeName) without its tenant."
+        )
+    }
+
+    func read(_ state: Object, _ client: AdminClient) async throws -> Object? {
+        let wanted = rule(of: state, .all)
+        let operations = try await client.acls(in: state.tenant, search: wanted.user)
+            .filter { $0 == rule(of: state, $0.operation) }.map(\.operation.rawValue)
+        return operations.isEmpty ? nil : ["operations": Value(set: operations)]
+    }
+
+    func create(_ change: ResourceChange, _ client: AdminClient) async throws {
+        try await client.updateACLs(adding: rules(of: change.planned), in: change.planned.tenant)
+    }
+
+    func update(
+        _ change: ResourceChange,
+        from prior: Object,
+        _ client: AdminClient
+    ) async throws -> Object {
+        let (planned, new) = (change.planned, rules(of: change.planned))
+        // The same operations are what an attempt that failed half way leaves.
+        if planned["id"] != prior["id"], let found = try await read(planned, client),
+            Set(found["operations"].strings) != Set(planned["operations"].strings)
+        {
+            throw alreadyExists(planned["id"].string ?? "")
+        }
+        try await client.updateACLs(
+            adding: new,
+            removing: rules(of: prior).filter { !new.contains($0) },
+            in: prior.tenant
+        )
+        return [:]
+    }
+
+    func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {
+        guard try await read(state, client) != nil else { return nil }
+        try await client.updateACLs(removing: rules(of: state), in: state.tenant)
+        return nil
+    }
+
+    private func rules(of object: Object) -> [ACLRule] {
+        object["operations"].strings.compactMap(ACLRule.Operation.init).map { rule(of: object, $0) }
+    }
+
+    private func rule(of object: Object, _ operation: ACLRule.Operation) -> ACLRule {
+        var rule = ACLRule(
+            user: object["user"].string ?? "",
+            operation: operation,
+            resourceType: object["resource_type"].string.flatMap(ACLRule.ResourceType.init)
+                ?? .topic,
+            resourceName: object["resource_name"].string
+        )
+        (rule.prefix, rule.deny) = (object["prefix"].isTrue, object["deny"].isTrue)
+        rule.host = object["host"].string
+        return rule.normalized
+    }
+
+    private static func code(_ words: [String]) -> String {
+        words.map { "`\($0)`" }.joined(separator: ", ")
+    }
+}

@@ -1,0 +1,102 @@
+import MartletAdminClient
+import MartletResources
+
+/// `martlet_tenant`.
+struct TenantType: ResourceType {
+    private static let permanent = "default"
+
+    let noun = "tenant"
+    let summary = "A tenant, which only a cluster admin can manage."
+    let idFormat = "NAME"
+    let holdsData = true
+
+    let attributes = [
+        Attribute("name", .string, .required, "The tenant's name.", isIdentity: true),
+        Attribute(
+            "admins",
+            .stringSet,
+            .defaulted(.list([])),
+            "The users that may do everything in the tenant. Default: none."
+        ),
+        Attribute(
+            "regions",
+            .stringSet,
+            .defaulted(.list([])),
+            "The only regions that may hold its data. Default: all."
+        ),
+        Attribute(
+            "suspended",
+            .bool,
+            .defaulted(.bool(false)),
+            "Whether all its clients are rejected. Default: `false`."
+        ),
+        Attribute(
+            "force_destroy",
+            .bool,
+            .defaulted(.bool(false)),
+            "Whether to delete it even if it still has topics, or keyspaces other than `default`. "
+                + "Default: `false`."
+        ),
+    ]
+
+    func id(of object: Object) -> [Value] { [object["name"]] }
+
+    func identity(fromID id: String) -> Object? { ["name": .string(id)] }
+
+    func validate(_ config: Object) throws(Problem) {
+        try Problem.check("name") { try TenantResource(name: config["name"].string).validate() }
+        try config.validateUsers(in: "admins", of: config["name"].string)
+    }
+
+    func read(_ state: Object, _ client: AdminClient) async throws -> Object? {
+        try await client.tenant(state.name).map {
+            [
+                "admins": Value(set: $0.admins), "regions": Value(set: $0.regions),
+                "suspended": .bool($0.suspended),
+            ]
+        }
+    }
+
+    func create(_ change: ResourceChange, _ client: AdminClient) async throws {
+        let planned = change.planned
+        try await client.createTenant(
+            planned.name,
+            admins: planned["admins"].strings,
+            regions: planned["regions"].strings
+        )
+        if planned["suspended"].isTrue {
+            try await client.updateTenant(planned.name, TenantUpdate(suspended: true))
+        }
+    }
+
+    func update(
+        _ change: ResourceChange,
+        from prior: Object,
+        _ client: AdminClient
+    ) async throws -> Object {
+        let changed = { (name: String) in
+            change.planned[name] == prior[name] ? nil : change.planned[name]
+        }
+        let update = TenantUpdate(
+            admins: changed("admins")?.strings,
+            regions: changed("regions")?.strings,
+            suspended: changed("suspended")?.isTrue
+        )
+        try await client.updateTenant(prior.name, update)
+        return [:]
+    }
+
+    func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {
+        guard state.name != Self.permanent else { return keptWarning(state.name) }
+        guard let tenant = try await client.tenant(state.name) else { return nil }
+        guard state["force_destroy"].isTrue || tenant.topics == 0 && tenant.keyspaces <= 1 else {
+            throw Problem(
+                "The tenant \(state.name) is not empty",
+                "Deleting it would delete its topics (\(tenant.topics)) and keyspaces "
+                    + "(\(tenant.keyspaces)). Delete them first, or apply force_destroy = true."
+            )
+        }
+        try await client.deleteTenant(state.name)
+        return nil
+    }
+}

@@ -1,0 +1,150 @@
+import MartletAdminClient
+import MartletResources
+
+/// `martlet_topic`.
+struct TopicType: ResourceType {
+    /// A mirror or a restore sets it to lock producers out, and removing it is up to them.
+    private static let importSetting = "import.source"
+
+    let noun = "topic"
+    let summary = "A topic of the Kafka protocol."
+    let holdsData = true
+
+    let attributes: [Attribute] = [
+        .tenant,
+        Attribute("name", .string, .required, "The topic's name.", isIdentity: true),
+        Attribute(
+            "partitions",
+            .integer(1...Int64(Int32.max)),
+            .unmanaged,
+            "The partition count, which can only be increased. If it is omitted, a new topic gets "
+                + "the cluster's default and an existing one keeps its count."
+        ),
+        Attribute(
+            "replicas",
+            .integer(1...Int64(Int16.max)),
+            .unmanaged,
+            "The replicas of each partition. If it is omitted, a new topic gets the cluster's "
+                + "default and an existing one keeps its count."
+        ),
+        Attribute(
+            "settings",
+            .stringMap,
+            .defaulted(.map([:])),
+            "Topic settings such as `retention.ms`. Those that it lacks have their defaults."
+        ),
+    ]
+
+    func validate(_ config: Object) throws(Problem) {
+        var topic = resource(config)
+        guard topic.settings?[TopicResource.replicasSetting] == nil else {
+            throw Problem(
+                "Invalid settings",
+                "Use the attribute replicas instead of \(TopicResource.replicasSetting).",
+                attribute: "settings"
+            )
+        }
+        guard config["name"].isKnown else { return }
+        try Problem.check("name") { try TopicResource(name: topic.name).validate() }
+        (topic.partitions, topic.replicas) = (nil, nil)
+        try Problem.check("settings") { try topic.validate() }
+    }
+
+    func review(_ change: inout ResourceChange, _ client: AdminClient?) async throws {
+        // An imported topic has the cluster's spelling, and a plan may keep an equivalent value.
+        if let prior = change.prior, change.planned["settings"].isKnown {
+            let wanted = change.planned["settings"].stringMap
+            var topic = resource(prior)
+            topic.adoptSpelling(of: wanted)
+            if topic.settings == wanted { change.planned["settings"] = prior["settings"] }
+        }
+        let (prior, planned) = (change.prior, change.planned)
+        if let count = prior?["partitions"].integer, let wanted = planned["partitions"].integer,
+            wanted < count
+        {
+            throw Problem(
+                "The partition count can only be increased",
+                "Topic \(prior?["id"].string ?? "") has \(count) partitions. Set partitions to at "
+                    + "least \(count), or create another topic and move the clients to it.",
+                attribute: "partitions"
+            )
+        }
+        guard let client, planned != prior, planned["name"].isKnown else { return }
+        try await checkSettings(of: planned, client)
+    }
+
+    /// Has the cluster reject invalid settings now, before a replacement has deleted the old topic.
+    ///
+    /// Quotas, rights and regions may depend on other changes in the same plan, so they are not checked.
+    private func checkSettings(of planned: Object, _ client: AdminClient) async throws {
+        var topic = resource(planned)
+        topic.partitions = nil
+        topic.settings = topic.settings?.filter { !$0.key.hasPrefix("placement.") }
+        var tenant = TenantResource(name: planned.tenant)
+        tenant.topics = [topic]
+        var request = ApplyRequest(Manifest(tenants: [tenant]), prune: false)
+        request.dryRun = true
+        do {
+            _ = try await client.apply(request)
+        } catch {
+            guard error.code == .forbidden || error.code == .conflict else { throw error }
+        }
+    }
+
+    func read(_ state: Object, _ client: AdminClient) async throws -> Object? {
+        let tenant = try await client.visibleTenant(state.tenant)
+        guard var topic = try await client.topic(state.name, in: state.tenant) else { return nil }
+        let managed = state["settings"].stringMap
+        topic.adoptSpelling(of: managed)
+        if managed[TopicResource.regionsSetting] == nil {
+            topic.omitRegions(inheritedFrom: tenant?.regions ?? [])
+        }
+        if managed[Self.importSetting] == nil { topic.settings?[Self.importSetting] = nil }
+        guard let settings = topic.settings else {
+            throw Problem(
+                "Cannot read the settings of topic \(state.name)",
+                "The provider's login needs the operation describe-configs on it."
+            )
+        }
+        return [
+            "partitions": Value(topic.partitions), "replicas": Value(topic.replicas),
+            "settings": .map(settings.mapValues(Value.string)),
+        ]
+    }
+
+    func create(_ change: ResourceChange, _ client: AdminClient) async throws {
+        try await client.create(resource(change.planned), in: change.planned.tenant)
+    }
+
+    func update(
+        _ change: ResourceChange,
+        from prior: Object,
+        _ client: AdminClient
+    ) async throws -> Object {
+        let (old, new) = (resource(prior), resource(change.planned))
+        var settings = (new.settings ?? [:]).changes(since: old.settings)
+        if let replicas = new.replicas, replicas != old.replicas {
+            settings[TopicResource.replicasSetting] = "\(replicas)"
+        }
+        let partitions = new.partitions == old.partitions ? nil : new.partitions
+        try await client.update(
+            TopicUpdate(name: new.name, partitions: partitions, settings: settings),
+            in: prior.tenant
+        )
+        return [:]
+    }
+
+    func delete(_ state: Object, _ client: AdminClient) async throws -> Problem? {
+        try await client.deleteTopic(state.name, in: state.tenant)
+        return nil
+    }
+
+    private func resource(_ object: Object) -> TopicResource {
+        TopicResource(
+            name: object.name,
+            partitions: object["partitions"].integer.map { Int32(clamping: $0) },
+            replicas: object["replicas"].integer.map { Int16(clamping: $0) },
+            settings: object["settings"].stringMap
+        )
+    }
+}
