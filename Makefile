@@ -74,6 +74,12 @@ JOBS ?= 3
 RELEASED_COMMIT := 5426670
 RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 
+VERSION = $(shell sed -n 's/^version: //p' Deploy/helm/martlet/Chart.yaml)
+REGISTRY ?= ghcr.io/martlet
+IMAGE_TAG ?= $(VERSION)
+HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
+
+.PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
 	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
@@ -113,6 +119,50 @@ uninstall: ## remove what `make install` installed, except the configuration
 package: build ## write a tarball, a Debian package and their checksums to dist/
 	@Packaging/package
 
+sbom: build ## write the binary's bill of materials to dist/
+	@Packaging/sbom
+
+check-release: build ## check that all versions match TAG=v1.2.3, and write the release notes to dist/
+	@Packaging/check-release '$(TAG)'
+
+chart: ## pack the Helm charts into dist/; REGISTRY holds their images
+	@$(HELM_PATH) Packaging/chart $(REGISTRY)
+
+kustomize: ## regenerate Deploy/kustomize/base from the chart
+	@base=$$($(HELM_PATH) Packaging/kustomize-base) && echo "$$base" >Deploy/kustomize/base/martlet.yaml
+
+image: ## build the container image with docker: REGISTRY, IMAGE_TAG; PUSH=1 pushes it
+	docker build --tag $(REGISTRY)/martlet:$(IMAGE_TAG) .
+	$(if $(PUSH),docker push $(REGISTRY)/martlet:$(IMAGE_TAG))
+
+operator: libraries ## build the Kubernetes operator, bin/martlet-operator
+	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" bin \
+		&& ln -sf "$$(clang -print-file-name=libz.a)" "$$products/libz.a"
+	swift build $(RELEASE) --product Operator
+	@strip -o bin/martlet-operator $(BUILT)/Operator
+	@Tools/check-binary bin/martlet-operator
+
+operator-image: ## build the operator's container image with docker: REGISTRY, IMAGE_TAG; PUSH=1 pushes it
+	docker build --file Packaging/operator.Dockerfile --tag $(REGISTRY)/martlet-operator:$(IMAGE_TAG) .
+	$(if $(PUSH),docker push $(REGISTRY)/martlet-operator:$(IMAGE_TAG))
+
+checksums: ## write dist/SHA256SUMS for all release files in dist/
+	cd dist && shopt -s nullglob && sha256sum -- *.deb *.tar.gz *.tgz *.zip *.cdx.json </dev/null >SHA256SUMS
+
+publish: chart ## publish the images, the charts and dist/ as a release; the release workflow runs this
+	$(MAKE) checksums
+	@$(HELM_PATH) Packaging/publish $(REGISTRY) $(VERSION) martlet martlet-operator
+
+.PHONY: provider terraform-faults
+provider: libraries ## build the Terraform provider as dist/*.zip, and into the filesystem mirror dist/terraform
+	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
+		&& ln -sf "$$(clang -print-file-name=libz.a)" "$$products/libz.a"
+	swift build $(RELEASE) --product TerraformProvider
+	@Tools/check-binary $(BUILT)/TerraformProvider
+	@Packaging/notices >$(BUILT)/THIRD-PARTY-NOTICES
+	@Packaging/provider $(BUILT)/TerraformProvider dist/terraform $(BUILT)/THIRD-PARTY-NOTICES
+	@cp dist/terraform/terraform.local/martlet/martlet/*.zip dist/
+
 run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 9092)
 	bin/martlet start --dev
 
@@ -127,7 +177,7 @@ debug-products: libraries
 verify: ## run the long checks, which take hours; STEPS='upgrade fuzz' selects steps
 	@Tools/verify $(STEPS)
 
-lint: setup ## ruff, mypy and shellcheck, except on the files in Tools/lint-exempt.txt
+lint: setup ## ruff, mypy, shellcheck and actionlint, except on the files in Tools/lint-exempt.txt
 	@Tools/lint $(VENV)
 
 test-tools: setup ## test the scripts in Tools, and the manual's links
@@ -220,6 +270,20 @@ upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade from the last rele
 
 mirror-faults: setup build ## mirroring with translated offsets, replaced sources, regions and restarts
 	$(PYTHON) -m pytest $(SUITE)/mirror_faults.py
+
+kubernetes: setup build ## the Helm chart and the Kustomize overlays: scaling, lost volumes and the manual's commands
+	$(PYTHON) -m pytest $(SUITE)/helm_lifecycle.py
+
+operator-lifecycle: setup build operator ## the operator: scaling, upgrades, lost volumes, its own failures, tenancy and deletion
+	MARTLET_OPERATOR=bin/martlet-operator $(PYTHON) -m pytest $(SUITE)/operator_lifecycle.py
+
+# The suite runs the provider that `make test` has built.
+conformance-suite: .build/debug/TerraformProvider
+.build/debug/TerraformProvider: | libraries
+	swift build $(SYMBOLS) --product TerraformProvider
+
+terraform-faults: setup build provider ## the provider's release build: guards of data, logins, lost responses
+	MARTLET_PROVIDER=$(BUILT)/TerraformProvider $(PYTHON) -m pytest $(SUITE)/test_terraform.py $(SUITE)/terraform_faults.py
 
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py

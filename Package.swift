@@ -129,6 +129,7 @@ let modules: [Module] = [
     ),
     Module(name: "CYAML", layer: .wire, isC: true, isSystem: true, hasTests: false),
     Module(name: "YAML", layer: .wire, uses: ["CYAML"], libraries: ["yaml"]),
+    Module(name: "JSON", layer: .wire, uses: ["YAML"], hasTests: false),
     Module(name: "CExpat", layer: .wire, isC: true, isSystem: true, hasTests: false),
     Module(
         name: "XML",
@@ -405,8 +406,7 @@ let modules: [Module] = [
         uses: [
             "Backup", "BackupService",
             "Bytes", "Client", "ClientCore", "Controller", "Credentials", "Digests", "EtcdWire",
-            "HTTPFront",
-            "DiagnosticReports", "Doctor",
+            "DiagnosticReports", "Doctor", "HTTPFront", "JSON",
             "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient", "Resources",
             "Sessions",
             "Streams", "WebAssets", "YAML",
@@ -439,6 +439,12 @@ let modules: [Module] = [
     Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging]),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
     Module(
+        name: "AdminClient",
+        layer: .client,
+        uses: ["Backup", "ClientCore", "ObjectStorage", "Resources", "Transport"],
+        packages: [httpClient, nioCore, nioHTTP1, nioPosix, nioSSL]
+    ),
+    Module(
         name: "ClientCore",
         layer: .client,
         uses: [
@@ -460,6 +466,18 @@ let modules: [Module] = [
         ],
         testUses: ["Testing"],
         testPackages: [inMemoryTracing]
+    ),
+    Module(
+        name: "Kubernetes",
+        layer: .client,
+        uses: ["JSON", "YAML"],
+        packages: [httpClient, logging, nioCore, nioHTTP1, nioSSL]
+    ),
+    Module(
+        name: "OperatorCore",
+        layer: .client,
+        uses: ["JSON", "Kubernetes", "Resources"],
+        packages: [crypto]
     ),
     Module(
         name: "Doctor",
@@ -538,11 +556,30 @@ let modules: [Module] = [
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
             "ObjectStorage", "S3Storage",
-            "Mirroring", "Node",
+            "AdminClient", "Mirroring", "Node",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
         ]
+    ),
+    Module(
+        name: "Operator",
+        layer: .programs,
+        uses: [
+            "AdminClient", "Backup", "ClientCore", "JSON", "Kubernetes", "OperatorCore", "PKI",
+            "Resources",
+        ],
+        packages: [argumentParser, httpTypes, hummingbird, logging, nioSSL],
+        hasTests: false
+    ),
+    Module(
+        name: "TerraformProvider",
+        layer: .programs,
+        uses: [
+            "AdminClient", "Bytes", "ClientCore", "Controller", "EtcdWire", "HTTP2Wire", "PKI",
+            "Resources", "Transport",
+        ],
+        packages: [nioCore, nioHPACK, nioHTTP2, nioPosix, nioSSL]
     ),
     Module(
         name: "Simulator",
