@@ -78,7 +78,7 @@ public struct Traffic: Encodable, Sendable {
 
     /// Computes rates from two collections of the traffic section, each member's by its own clock.
     public init(from earlier: [MemberAnswer], to later: [MemberAnswer], order: Order = .bytes) {
-        timeMs = Int64(Date().timeIntervalSince1970 * 1_000)
+        timeMs = Date().milliseconds
         var sums = TrafficSums()
         for member in later {
             guard let new = member.report?.traffic,

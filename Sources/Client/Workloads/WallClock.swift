@@ -1,9 +1,10 @@
 internal import FoundationEssentials
+internal import MartletClientCore
 
 /// The time of day, for record timestamps and sample data.
 enum WallClock {
     /// Milliseconds since 1970.
-    static var now: Int64 { Int64(Date().timeIntervalSince1970 * 1_000) }
+    static var now: Int64 { Date().milliseconds }
 
     /// Formats RFC 3339 without fractions of a second.
     static func text(_ milliseconds: Int64) -> String {

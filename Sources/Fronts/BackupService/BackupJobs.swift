@@ -236,7 +236,3 @@ public actor BackupJobs {
         }
     }
 }
-
-extension Date {
-    var milliseconds: Int64 { Int64(timeIntervalSince1970 * 1_000) }
-}

@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import MartletBackup
+internal import MartletClientCore
 internal import MartletModel
 internal import MartletNodeRuntime
 internal import MartletTelemetry

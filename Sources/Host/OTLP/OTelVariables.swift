@@ -1,3 +1,5 @@
+internal import MartletBytes
+
 /// A variable whose value was ignored; the message never repeats the value.
 public struct OTLPWarning: Sendable, Equatable {
     public var variable: String
@@ -74,7 +76,7 @@ struct OTelVariables {
                     maxSplits: 1,
                     omittingEmptySubsequences: false
                 )
-                .compactMap { Self.percentDecoded(Self.trimmed($0)) }
+                .compactMap { String(percentDecoding: Self.trimmed($0)) }
                 guard parts.count == 2, !parts[0].isEmpty, isValid(parts[0], parts[1]) else {
                     return nil
                 }
@@ -99,21 +101,5 @@ struct OTelVariables {
     private static func trimmed(_ text: Substring) -> String {
         guard let last = text.lastIndex(where: { !$0.isWhitespace }) else { return "" }
         return String(text[...last].drop(while: \.isWhitespace))
-    }
-
-    private static func percentDecoded(_ text: String) -> String? {
-        var bytes: [UInt8] = []
-        var rest = text.utf8[...]
-        while let byte = rest.popFirst() {
-            guard byte == UInt8(ascii: "%") else {
-                bytes.append(byte)
-                continue
-            }
-            let digits = rest.prefix(2).compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
-            guard digits.count == 2 else { return nil }
-            bytes.append(UInt8(digits[0] << 4 | digits[1]))
-            rest = rest.dropFirst(2)
-        }
-        return String(validating: bytes, as: UTF8.self)
     }
 }

@@ -49,7 +49,7 @@ public enum RecordPosition: Sendable, Equatable {
                 partitions: partitions
             )
         case .ago(let milliseconds):
-            let time = max(0, Int64(Date().timeIntervalSince1970 * 1_000) - milliseconds)
+            let time = max(0, Date().milliseconds - milliseconds)
             return try await client.offsets(of: .time(time), in: topic, partitions: partitions)
         case .offset, .beforeEnd: break
         }

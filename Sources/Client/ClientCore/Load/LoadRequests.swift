@@ -16,7 +16,7 @@ struct LoadRequests {
 
     private let digits: Int
     private let keySpace: UInt64
-    private var random: LoadRandom?
+    private var random: SeededRandom?
     private var next: UInt64
 
     /// Connections share a sequence: each takes every so many-th key.
@@ -34,7 +34,7 @@ struct LoadRequests {
         keySpace = UInt64(max(1, plan.keySpace))
         next = UInt64(connection)
         stride = UInt64(max(1, plan.connections))
-        if plan.isRandom { random = LoadRandom(seed: plan.seed &+ UInt64(connection)) }
+        if plan.isRandom { random = SeededRandom(seed: plan.seed &+ UInt64(connection)) }
         for start in message.indices where message[start...].starts(with: key) {
             digitEnds.append(start + key.count)
         }
@@ -90,20 +90,5 @@ struct LoadRequests {
             let txn = TxnRequest(compare: [compare], success: [operation], failure: [operation])
             return (.txn, txn.encoded)
         }
-    }
-}
-
-/// SplitMix64 (Steele, Lea & Flood 2014): the same keys for the same seed.
-struct LoadRandom {
-    private var state: UInt64
-
-    init(seed: UInt64) { state = seed }
-
-    mutating func next() -> UInt64 {
-        state &+= 0x9e37_79b9_7f4a_7c15
-        var mixed = state
-        mixed = (mixed ^ (mixed >> 30)) &* 0xbf58_476d_1ce4_e5b9
-        mixed = (mixed ^ (mixed >> 27)) &* 0x94d0_49bb_1331_11eb
-        return mixed ^ (mixed >> 31)
     }
 }

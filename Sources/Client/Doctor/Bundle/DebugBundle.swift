@@ -77,7 +77,7 @@ public struct DebugBundle: Sendable {
     /// The bundle as a tar.gz file; nil if there is no memory to compress it.
     public var archive: ByteSlice? {
         let manifest = Manifest(
-            createdMs: Int64(createdAt.timeIntervalSince1970 * 1_000),
+            createdMs: createdAt.milliseconds,
             source: facts.name(of: facts.source),
             files: files.map(\.path).sorted(),
             missing: omissions

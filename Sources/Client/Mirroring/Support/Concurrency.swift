@@ -1,4 +1,5 @@
 internal import FoundationEssentials
+internal import MartletClientCore
 internal import Synchronization
 
 /// Exponential backoff with jitter, from 0.1 to 5 seconds.
@@ -17,7 +18,7 @@ struct Backoff {
 func pause(_ duration: Duration) async { try? await Task.sleep(for: duration) }
 
 /// Milliseconds since 1970.
-func wallTime() -> Int64 { Int64(Date().timeIntervalSince1970 * 1_000) }
+func wallTime() -> Int64 { Date().milliseconds }
 
 extension Array where Element: Sendable {
     /// Like `map`, with up to `Limits.concurrentCallsMax` calls at a time.

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MartletClientCore
 
 /// How operations are spread over keys or partitions; lower numbers are the hotter ones.
 public enum Distribution: Sendable, Equatable {

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MartletClientCore
 
 /// The intended start times of an open loop: a Poisson process whose rate rises during bursts.
 struct ArrivalSchedule {

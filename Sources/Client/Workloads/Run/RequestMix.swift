@@ -1,3 +1,5 @@
+internal import MartletClientCore
+
 /// Draws a workload's requests, the same ones for the same seed.
 struct RequestMix {
     struct Request: Sendable, Equatable {

@@ -1,4 +1,5 @@
 internal import FoundationEssentials
+internal import MartletClientCore
 internal import MartletController
 internal import MartletNodeClient
 internal import MartletSessions
@@ -58,9 +59,4 @@ struct Caller: Sendable {
             )
         )
     }
-}
-
-extension Date {
-    /// The time since the Unix epoch.
-    var milliseconds: Int64 { Int64(timeIntervalSince1970 * 1_000) }
 }

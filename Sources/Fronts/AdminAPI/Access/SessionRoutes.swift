@@ -2,6 +2,7 @@ internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletBytes
+internal import MartletClientCore
 internal import MartletController
 internal import MartletHTTPFront
 internal import MartletSessions

@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletBytes
 internal import MartletHTTPFront
 internal import NIOCore
 
@@ -116,20 +117,9 @@ struct APIRequest: Sendable {
 
     /// Unlike the lenient decoders of URL libraries, it rejects a name that it would have to change.
     private static func decode(_ text: Substring, of subject: String) throws(APIError) -> String {
-        let invalid = APIError(.invalidRequest, "\(subject) is not percent-encoded UTF-8")
-        var bytes: [UInt8] = []
-        var rest = text.utf8[...]
-        while let byte = rest.popFirst() {
-            guard byte == UInt8(ascii: "%") else {
-                bytes.append(byte)
-                continue
-            }
-            let digits = rest.prefix(2).compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
-            guard digits.count == 2 else { throw invalid }
-            bytes.append(UInt8(digits[0] << 4 | digits[1]))
-            rest = rest.dropFirst(2)
+        guard let decoded = String(percentDecoding: text) else {
+            throw APIError(.invalidRequest, "\(subject) is not percent-encoded UTF-8")
         }
-        guard let decoded = String(validating: bytes, as: UTF8.self) else { throw invalid }
         return decoded
     }
 }

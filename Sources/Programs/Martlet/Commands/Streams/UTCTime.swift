@@ -1,4 +1,5 @@
 import FoundationEssentials
+import MartletClientCore
 
 /// Converts between RFC 3339 and milliseconds since 1970.
 enum UTCTime {
@@ -7,7 +8,7 @@ enum UTCTime {
     /// Foundation cannot format arbitrarily late dates.
     private static let secondsMax: Int64 = 3_093_527_980_800
 
-    static var now: Int64 { Int64(Date().timeIntervalSince1970 * 1_000) }
+    static var now: Int64 { Date().milliseconds }
 
     /// Parses RFC 3339.
     ///

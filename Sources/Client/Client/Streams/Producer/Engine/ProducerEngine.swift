@@ -73,7 +73,7 @@ final class ProducerEngine: Sendable {
 
     /// Adds the time and the current trace context to a record.
     func prepare(_ record: ProducerRecord) throws(MartletError) -> ProducedRecord {
-        let timestamp = record.timestamp ?? Int64(Date().timeIntervalSince1970 * 1_000)
+        let timestamp = record.timestamp ?? Date().milliseconds
         guard timestamp >= 0 else {
             throw MartletError(.invalidArgument, "a record's timestamp must not be negative")
         }
