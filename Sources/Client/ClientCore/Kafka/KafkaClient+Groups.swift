@@ -60,6 +60,11 @@ extension KafkaClient {
                 at: coordinator(of: group)
             )
             try response.errorCode.check(about: "offsets of group '\(group)'")
+            // Such a partition has no offset in the response, although the group has one.
+            for partition in response.topics.flatMap(\.partitions)
+            where partition.errorCode == .unstableOffsetCommit {
+                try partition.errorCode.check(about: "offsets of group '\(group)'")
+            }
             return response.committed.sorted {
                 ($0.topic, $0.partition) < ($1.topic, $1.partition)
             }
