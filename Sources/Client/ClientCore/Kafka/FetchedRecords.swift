@@ -1,20 +1,22 @@
+public import MartletKafkaWire
+public import MartletRecords
 internal import MartletBytes
 internal import MartletCompression
-internal import MartletKafkaWire
 internal import MartletModel
-internal import MartletRecords
 
-/// What a fetch brought of one partition, read from the place that was asked for.
+/// The record batches that a fetch returned for one partition and that a consumer may see.
 ///
-/// A node sends whole batches as they lie in the log: the first may begin before that place, the last
-/// may be cut off, markers of transactions are among them, and so is what was aborted, with a list.
-struct FetchedRecords: Equatable {
-    private(set) var records: [Record] = []
+/// A broker sends batches as they are stored: the first may begin before the requested offset, the
+/// last may be truncated, and transaction markers and aborted batches are among them.
+public struct FetchedBatches: Sendable {
+    /// The complete data batches, with verified checksums and still compressed.
+    public private(set) var batches: [RecordBatch] = []
 
-    /// Where the next fetch begins.
-    private(set) var nextOffset: Int64
+    /// The offset at which the next fetch begins.
+    public private(set) var nextOffset: Int64
 
-    init(
+    /// Splits the response to a fetch that began at `position`.
+    public init(
         _ answer: FetchResponse.Partition,
         from position: Int64
     ) throws(KafkaClientError) {
@@ -28,35 +30,64 @@ struct FetchedRecords: Equatable {
             } catch {
                 throw .invalidResponse("a batch in partition \(answer.index): \(error)")
             }
-            guard batch.hasSoundChecksum else {
+            // The checksum does not cover the base offset.
+            guard batch.hasSoundChecksum,
+                (0...RecordLimits.offsetMax).contains(batch.header.baseOffset.number)
+            else {
                 throw .invalidResponse(
                     "the batch at \(batch.header.baseOffset) of partition \(answer.index) is damaged"
                 )
             }
-            if !aborted.drops(batch) { try append(batch, from: position) }
-            let last = batch.header.baseOffset + Int64(batch.header.lastOffsetDelta)
-            nextOffset = max(nextOffset, last.number + 1)
+            if !aborted.drops(batch) { batches.append(batch) }
+            nextOffset = max(nextOffset, batch.nextOffset)
             rest = rest[byteCount..<rest.count]
         }
     }
+}
 
-    private mutating func append(
-        _ batch: RecordBatch,
-        from position: Int64
-    ) throws(KafkaClientError) {
+extension RecordBatch {
+    /// The offset after the batch's last one.
+    public var nextOffset: Int64 { header.baseOffset.number + Int64(header.lastOffsetDelta) + 1 }
+
+    /// Appends the records that have one of these offsets, and returns the decompressed size.
+    @discardableResult
+    public func decodeRecords(
+        at offsets: Range<Int64>,
+        into records: inout [Record]
+    ) throws(KafkaClientError) -> Int {
         let payload: ByteSlice
         do throws(CompressionError) {
-            payload = try batch.decompressedPayload()
+            payload = try decompressedPayload()
         } catch {
-            throw .invalidResponse("the batch at \(batch.header.baseOffset): \(error)")
+            throw .invalidResponse("the batch at \(header.baseOffset): \(error)")
         }
-        var reader = batch.records(in: payload)
+        var reader = self.records(in: payload)
         do throws(DecodeError) {
             while let record = try reader.next() {
-                if record.offset.number >= position { records.append(record) }
+                if offsets.contains(record.offset.number) { records.append(record) }
             }
         } catch {
-            throw .invalidResponse("a record in the batch at \(batch.header.baseOffset): \(error)")
+            throw .invalidResponse("a record in the batch at \(header.baseOffset): \(error)")
+        }
+        return payload.count
+    }
+}
+
+/// The records that a fetch returned for one partition, from the requested offset on.
+struct FetchedRecords: Equatable {
+    private(set) var records: [Record] = []
+
+    /// The offset at which the next fetch begins.
+    let nextOffset: Int64
+
+    init(
+        _ answer: FetchResponse.Partition,
+        from position: Int64
+    ) throws(KafkaClientError) {
+        let fetched = try FetchedBatches(answer, from: position)
+        nextOffset = fetched.nextOffset
+        for batch in fetched.batches {
+            try batch.decodeRecords(at: position..<Int64.max, into: &records)
         }
     }
 }
