@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletClient
 internal import MartletClientCore
 internal import MartletKafkaWire
 internal import MartletModel
@@ -104,51 +105,40 @@ struct TopicTraffic: Sendable {
     /// Runs one member of a group until the task is cancelled.
     ///
     /// `joined` is called once, when the member is reading or has failed to join.
-    func consume(in group: Group, joined: ((any Error)?) -> Void) async {
-        let consumer = KafkaConsumer(admin, topic: group.topic, group: group.name, starts: [:])
-        do {
-            try await Retry.run(for: patienceSeconds) {
-                try await consumer.begin()
-                count(try await consumer.next(), in: group)
-            }
-            joined(nil)
-            await read(consumer, in: group)
-        } catch {
-            joined(error)
+    func consume(in group: Group, joined: @escaping @Sendable ((any Error)?) -> Void) async {
+        let hasJoined = Mutex(false)
+        let report: @Sendable ((any Error)?) -> Bool = { error in
+            let isFirst = hasJoined.withLock { !exchange(&$0, with: true) }
+            if isFirst { joined(error) }
+            return isFirst
         }
-        await consumer.close()
-    }
-
-    private func read(_ consumer: KafkaConsumer, in group: Group) async {
-        var nextCommit = ContinuousClock.now + Self.commitInterval
-        var hasFailed = false
-        while !Task.isCancelled {
+        var configuration = ConsumerConfiguration(group: group.name, topics: [group.topic])
+        configuration.commitPolicy = .automatic(interval: Self.commitInterval)
+        configuration.onRebalance = { _, _ in _ = report(nil) }
+        while true {
             do {
-                if hasFailed { try await consumer.begin() }
-                hasFailed = false
-                count(try await consumer.next(), in: group)
-                guard ContinuousClock.now >= nextCommit else { continue }
-                try await consumer.commit()
-                nextCommit = .now + Self.commitInterval
+                try await admin.withConsumer(configuration) { consumer in
+                    for try await batch in consumer.batches() { count(batch, in: group) }
+                }
             } catch {
-                // A failure that lasts is counted as records that never arrived.
-                hasFailed = true
-                if await Retry.pause() { recorder.update(.consume) { $0.retries += 1 } }
+                // After the join, a failure that lasts is counted as records that never arrived.
+                guard !report(error), await Retry.pause() else { return }
+                recorder.update(.consume) { $0.retries += 1 }
             }
         }
     }
 
-    private func count(_ batches: [KafkaConsumer.Batch], in group: Group) {
-        for batch in batches {
-            guard let last = batch.records.last else { continue }
-            let first = group.counted.withLock { counted in
-                let first = counted[batch.partition, default: 0]
-                counted[batch.partition] = max(first, last.offset.number + 1)
-                return first
+    private func count(_ batch: ConsumerBatch, in group: Group) {
+        let firsts = group.counted.withLock { counted in
+            defer {
+                for (place, next) in batch.nextOffsets {
+                    counted[place.partition] = max(counted[place.partition] ?? 0, next)
+                }
             }
-            let fresh = batch.records.filter { $0.offset.number >= first }
-            recorder.delivered(fresh.map { $0.value ?? .empty }, .consume)
+            return counted
         }
+        let fresh = batch.filter { $0.offset >= firsts[$0.partition] ?? 0 }
+        recorder.delivered(fresh.map { $0.wireRecord.value ?? .empty }, .consume)
     }
 
     /// The size of all replicas of the topics on the running nodes; nil if a node does not tell.

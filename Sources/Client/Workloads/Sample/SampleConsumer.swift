@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MartletClient
 internal import MartletClientCore
 
 /// One member of a demo consumer group.
@@ -20,27 +21,23 @@ struct SampleConsumer: Sendable {
 
     /// Reads and commits until the task is cancelled.
     func consume(with client: KafkaClient) async throws {
-        let starts = try await client.offsets(of: .start, in: topic)
-        let consumer = KafkaConsumer(client, topic: topic, group: group, starts: starts)
-        do {
-            try await consumer.begin()
+        var configuration = ConsumerConfiguration(group: group, topics: [topic])
+        configuration.commitPolicy =
+            delaySeconds > 0 ? .manual : .automatic(interval: Self.commitInterval)
+        try await client.withConsumer(configuration) { consumer in
             var nextCommit = ContinuousClock.now
-            while true {
-                try Task.checkCancellation()
-                _ = try await consumer.next()
-                guard ContinuousClock.now >= nextCommit else { continue }
-                try await consumer.commit(except: unprocessed(client))
+            for try await _ in consumer.batches()
+            where delaySeconds > 0 && ContinuousClock.now >= nextCommit {
+                let limits = try await unprocessed(client)
+                let offsets = consumer.positions.map { ($0, min($1, limits[$0.partition] ?? $1)) }
+                try await consumer.commitIfPossible(Dictionary(uniqueKeysWithValues: offsets))
                 nextCommit = .now + Self.commitInterval
             }
-        } catch {
-            await consumer.close()
-            throw error
         }
     }
 
     /// The first offsets that a lagging group pretends not to have processed yet.
     private func unprocessed(_ client: KafkaClient) async throws -> [Int32: Int64] {
-        guard delaySeconds > 0 else { return [:] }
         let now = WallClock.now
         // The delay changes more slowly than time passes, so offsets never move back.
         let delay = delaySeconds * (1 + 0.4 * sin(Double(now) / 100_000))

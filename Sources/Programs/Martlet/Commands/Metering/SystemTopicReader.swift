@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletClient
 import MartletClientCore
 import MartletKafkaWire
 import MartletModel
@@ -19,27 +20,15 @@ struct SystemTopicReader {
 
     /// Passes each record's offset and value to `body`, until that returns false.
     func read(from start: Int64, _ body: (Int64, ByteSlice) throws -> Bool) async throws {
-        let end = try await offset(of: .end)
-        let consumer = KafkaConsumer(
-            client,
-            topic: topic,
-            starts: [0: start],
-            readsUncommitted: true
-        )
-        do {
-            try await consumer.begin()
-            reading: while consumer.positions[0] ?? end < end {
-                for record in try await consumer.next().flatMap(\.records)
-                where record.offset.number < end {
-                    guard try body(record.offset.number, record.value ?? .empty) else {
-                        break reading
-                    }
-                }
+        let partition = MartletClient.TopicPartition(topic: topic, partition: 0)
+        var configuration = ConsumerConfiguration(partitions: [partition])
+        configuration.initialOffsets = [partition: start]
+        configuration.endOffsets = [partition: try await offset(of: .end)]
+        configuration.isolation = .readUncommitted
+        try await client.withConsumer(configuration) { consumer in
+            for try await record in consumer.records {
+                guard try body(record.offset, record.wireRecord.value ?? .empty) else { return }
             }
-            await consumer.close()
-        } catch {
-            await consumer.close()
-            throw error
         }
     }
 

@@ -1,6 +1,7 @@
 import MartletNodeSettings
 import ArgumentParser
 import MartletBytes
+import MartletClient
 import MartletClientCore
 import MartletKafkaWire
 import MartletModel
@@ -21,6 +22,9 @@ struct Consume: AsyncParsableCommand {
             --format expands \(RecordFormat.syntax).
             """
     )
+
+    /// Each batch costs a write and, in a group, a commit.
+    private static let batchRecords = 50_000
 
     @Argument(help: "The topic's name.")
     var topic: String
@@ -107,79 +111,72 @@ struct Consume: AsyncParsableCommand {
         let wanted = partition.isEmpty ? nil : partition
         let end = uncommitted ? OffsetQuery.end : .committedEnd
         let ends = follow ? [:] : try await client.offsets(of: end, in: topic, partitions: wanted)
-        let consumer = KafkaConsumer(
-            client,
-            topic: topic,
-            group: group,
-            starts: starts,
-            readsUncommitted: uncommitted
-        )
-        do {
-            try await consumer.begin()
-            var printer = RecordPrinter(topic: topic, format: format, left: count ?? .max)
-            while !stop.isRequested, follow || consumer.isBefore(ends) {
-                let batches = try await consumer.next()
-                let wantsMore = printer.print(batches, upTo: ends)
-                Progress.update(
-                    "read \(Count.of((count ?? .max) - printer.left, "record")) from \(topic)"
+        let firsts = starts.byPartition(of: topic)
+        var configuration =
+            group.map { ConsumerConfiguration(group: $0, topics: [topic]) }
+            ?? ConsumerConfiguration(partitions: firsts.keys)
+        configuration.initialOffsets = firsts
+        configuration.endOffsets = follow ? nil : ends.byPartition(of: topic)
+        configuration.isolation = uncommitted ? .readUncommitted : .readCommitted
+        configuration.commitPolicy = .manual
+        try await client.withConsumer(configuration) { consumer in
+            stop.attach(consumer)
+            guard try await printRecords(from: consumer, as: format), group != nil else { return }
+            // Transaction markers advance a position without a record.
+            if consumer.positions.contains(where: { $0.value != firsts[$0.key] ?? 0 }) {
+                try await consumer.commitIfPossible()
+            }
+        }
+    }
+
+    /// Prints and commits records; false if the limit was reached or standard output was closed.
+    private func printRecords(from consumer: Consumer, as format: RecordFormat) async throws -> Bool
+    {
+        let limit = count ?? .max
+        var printed = 0
+        for try await batch in consumer.batches(maxRecords: Self.batchRecords) {
+            let wanted = batch.prefix(limit - printed)
+            var bytes: [UInt8] = []
+            for record in wanted {
+                format.write(record.wireRecord, topic, record.partition, into: &bytes)
+            }
+            let isOpen = Output.write(bytes)
+            printed += wanted.count
+            Progress.update("read \(Count.of(printed, "record")) from \(topic)")
+            if group != nil {
+                let unprinted = batch.dropFirst(wanted.count).map { ($0.topicPartition, $0.offset) }
+                try await consumer.commitIfPossible(
+                    unprinted.isEmpty
+                        ? nil : consumer.positions.merging(unprinted, uniquingKeysWith: min)
                 )
-                try await consumer.commit(except: printer.unwritten)
-                guard wantsMore else { break }
             }
-            await consumer.close()
-        } catch {
-            await consumer.close()
-            throw error
+            guard isOpen, printed < limit else { return false }
         }
+        return true
     }
 }
 
-extension KafkaConsumer {
-    /// Whether an assigned partition has unread records before its end offset.
-    fileprivate func isBefore(_ ends: [Int32: Int64]) -> Bool {
-        positions.contains { $0.value < ends[$0.key] ?? 0 }
+extension [Int32: Int64] {
+    fileprivate func byPartition(of topic: String) -> [MartletClient.TopicPartition: Int64] {
+        reduce(into: [:]) { $0[.init(topic: topic, partition: $1.key)] = $1.value }
     }
 }
 
-/// Set by a signal handler, on any thread.
+/// Passes a signal on to the consumer, which may not exist yet.
 private final class StopRequest: Sendable {
-    private let flag = Atomic(false)
+    private let state = Mutex<(isRequested: Bool, consumer: Consumer?)>((false, nil))
 
-    var isRequested: Bool { flag.load(ordering: .relaxed) }
-
-    func request() { flag.store(true, ordering: .relaxed) }
-}
-
-/// Prints records up to a limit.
-private struct RecordPrinter {
-    let topic: String
-    let format: RecordFormat
-    var left: Int
-
-    /// By partition, the offset of the first record that was fetched but not printed.
-    private(set) var unwritten: [Int32: Int64] = [:]
-
-    init(topic: String, format: RecordFormat, left: Int) {
-        self.topic = topic
-        self.format = format
-        self.left = left
+    func request() {
+        state.withLock { state in
+            state.isRequested = true
+            state.consumer?.stop()
+        }
     }
 
-    /// Returns false once the limit is reached or standard output is closed.
-    ///
-    /// Records from `ends` on were produced after the command started, and are skipped.
-    mutating func print(_ batches: [KafkaConsumer.Batch], upTo ends: [Int32: Int64]) -> Bool {
-        var bytes: [UInt8] = []
-        for batch in batches {
-            let end = ends[batch.partition] ?? .max
-            let wanted = batch.records.prefix(left).prefix { $0.offset.number < end }
-            for record in wanted { format.write(record, topic, batch.partition, into: &bytes) }
-            left -= wanted.count
-            guard unwritten[batch.partition] == nil, wanted.count < batch.records.count else {
-                continue
-            }
-            unwritten[batch.partition] = batch.records[wanted.count].offset.number
+    func attach(_ consumer: Consumer) {
+        state.withLock { state in
+            state.consumer = consumer
+            if state.isRequested { consumer.stop() }
         }
-        return Output.write(bytes) && left > 0
     }
 }
