@@ -78,7 +78,7 @@ RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
 	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
-	package fresh-clone console-at-scale diagnosis mirror-faults debug-products
+	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -221,6 +221,9 @@ upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade from the last rele
 mirror-faults: setup build ## mirroring with translated offsets, replaced sources, regions and restarts
 	$(PYTHON) -m pytest $(SUITE)/mirror_faults.py
 
+pipeline-faults: setup build debug-products ## the exactly-once example while nodes and instances are killed or frozen
+	$(PYTHON) -m pytest $(SUITE)/sdk_pipeline_faults.py
+
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
 
@@ -312,6 +315,7 @@ bench-sdk: setup build ## benchmark the Swift SDK
 	swift build $(RELEASE) --product SDKBenchmark
 	$(BUILT)/SDKBenchmark overhead
 	SDK_BENCHMARK=$(BUILT)/SDKBenchmark PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/sdk_streams.py
+	SDK_BENCHMARK=$(BUILT)/SDKBenchmark PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/sdk_consume.py
 
 hooks: ## lint what is staged before each commit
 	git config core.hooksPath Tools/hooks

@@ -585,7 +585,7 @@ for module in modules {
 let sdk = ["Client", "Resilience", "Testing"]
 
 /// The programs in Examples, which use only the SDK's public API.
-let examples = ["LeaderElectedJob", "LiveConfiguration"]
+let examples = ["LeaderElectedJob", "LiveConfiguration", "OrderPipeline"]
 
 /// Whether SwiftPM reads this manifest for another package: from a git tag, or in its own checkout.
 ///

@@ -7,7 +7,8 @@ struct SDKBenchmark: AsyncParsableCommand {
         commandName: "SDKBenchmark",
         abstract: "Generates load with the SDK and prints the results as JSON.",
         subcommands: [
-            OverheadCommand.self, ProduceCommand.self,
+            OverheadCommand.self, ProduceCommand.self, ConsumeCommand.self,
+            GroupMembersCommand.self,
         ]
     )
 }
