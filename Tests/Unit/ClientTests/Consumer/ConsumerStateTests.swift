@@ -214,7 +214,6 @@ struct ConsumerStateTests {
 
     @Test func invalidConfigurationsAreRejected() {
         let changes: [(inout ConsumerConfiguration) -> Void] = [
-            { $0 = ConsumerConfiguration(group: "", topics: ["t"]) },
             { $0 = ConsumerConfiguration(topics: []) },
             { $0.assignmentStrategies = [] },
             { $0.heartbeatInterval = $0.sessionTimeout },

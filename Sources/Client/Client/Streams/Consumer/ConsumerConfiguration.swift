@@ -164,11 +164,10 @@ public struct ConsumerConfiguration: Sendable {
             if !condition { throw MartletError(.invalidConfiguration, message) }
         }
         try require(!topics.isEmpty, "a consumer needs at least one topic or partition")
-        let names = topics + [groupID, instanceID].compactMap { $0 }
-        try require(
-            names.allSatisfy { (1...Int(Int16.max)).contains($0.utf8.count) },
-            "a topic name, group ID or instance ID is empty or longer than \(Int16.max) bytes"
-        )
+        for topic in topics { try MartletError.validate(name: topic, of: "topic") }
+        if let instanceID { try MartletError.validate(name: instanceID, of: "group instance") }
+        // Whether a group ID may be empty is for the broker to say.
+        if let groupID, !groupID.isEmpty { try MartletError.validate(name: groupID, of: "group") }
         try require(!assignmentStrategies.isEmpty, "assignmentStrategies must not be empty")
         try require(isGroupMember || instanceID == nil, "only a group member has an instanceID")
         let durations = [
