@@ -16,6 +16,13 @@ from .system import Process, wait_until
 
 PARTITIONS = 4
 INVALID_EVERY = 50
+# By default, librdkafka waits a minute for a frozen node.
+IMPATIENT = {
+    "socket.timeout.ms": 10_000,
+    "socket.connection.setup.timeout.ms": 5_000,
+    "topic.metadata.refresh.interval.ms": 2_000,
+    "log_level": 0,
+}
 
 
 class OrderPipeline:
@@ -27,7 +34,7 @@ class OrderPipeline:
         # These were frozen, and are fenced if that outlasted their transaction's timeout.
         self.zombies: set[str] = set()
         self._env = example_env(cluster)
-        self._config = cluster.kafka_config()
+        self._config = cluster.kafka_config(IMPATIENT)
         self._interval = 1 / orders_per_second
         self._cents: dict[str, int] = {}
         self._totals: Counter[str] = Counter()
@@ -57,7 +64,7 @@ class OrderPipeline:
     def restart(self, instance: str, how: signal.Signals = signal.SIGKILL) -> None:
         self._check_running()
         code = self.instances[instance].stop(how)
-        assert how == signal.SIGKILL or code == 0, self.instances[instance].log[-3000:]
+        assert code in (0, -how), self.instances[instance].log[-3000:]
         self.start(instance)
 
     def _check_running(self) -> None:
@@ -97,7 +104,12 @@ class OrderPipeline:
         self._check_running()
         request = [ConsumerGroupTopicPartitions("order-pipeline")]
         answer = self._admin.list_consumer_group_offsets(request, request_timeout=5)["order-pipeline"]
-        offsets = {place.partition: place.offset for place in answer.result().topic_partitions}
+        try:
+            offsets = {place.partition: place.offset for place in answer.result().topic_partitions}
+        except KafkaException:
+            # The client may have cached a frozen coordinator.
+            self._admin = AdminClient(self._config)
+            raise
         return {partition: max(0, offsets.get(partition, 0)) for partition in range(PARTITIONS)}
 
     def wait_for_progress(self) -> None:
@@ -118,7 +130,8 @@ class OrderPipeline:
         count = len(self._cents) + len(self._invalid)
         wait_until(lambda: sum(self._committed().values()) == count, "the last order", 150, KafkaException)
         for process in self.instances.values():
-            assert process.stop() == 0, process.log[-3000:]
+            # One that has only just started has no signal handler yet.
+            assert process.stop() in (0, -signal.SIGTERM), process.log[-3000:]
 
         # A transaction's markers may reach its partitions after its offsets have become visible.
         def charges() -> list:
