@@ -1,4 +1,8 @@
+#if canImport(FoundationEssentials)
 internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
 
 /// Base64 (RFC 4648) for byte slices, computed by FoundationEssentials.
 public enum Base64 {

@@ -1,7 +1,12 @@
 public import MartletBytes
 internal import Crypto
 internal import CryptoExtras
+
+#if canImport(FoundationEssentials)
 internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
 
 /// A SHA-2 hash function, with the HMAC and PBKDF2 built on it.
 ///

@@ -1,5 +1,10 @@
-internal import FoundationEssentials
 internal import MartletKafkaWire
+
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
 
 /// A position that applies to each partition of a topic.
 public enum RecordPosition: Sendable, Equatable {
