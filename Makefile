@@ -78,7 +78,8 @@ RELEASED_MARTLET ?= .build-released/$(RELEASED_COMMIT)/bin/martlet
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
 	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
-	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products
+	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
+	outside-package api-docs
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -120,9 +121,10 @@ test: check ## check formatting and generated code, then run the Swift tests
 	swift test --parallel $(SYMBOLS) --skip '$(CLUSTER_TESTS)'
 	swift test --skip-build --parallel --filter '$(CLUSTER_TESTS)'
 
-# The suite runs the SDK's tests and the examples against real nodes. After `make test` they are built.
+# The suite runs the SDK's tests and the examples against real nodes. This builds them with
+# the flags of `make test`, so after that it has nothing to do.
 debug-products: libraries
-	swift build --build-tests $(SYMBOLS)
+	swift test list $(SYMBOLS) >/dev/null
 
 verify: ## run the long checks, which take hours; STEPS='upgrade fuzz' selects steps
 	@Tools/verify $(STEPS)
@@ -235,6 +237,13 @@ tiering-faults: setup build ## tiered storage with damaged objects, unshared sto
 
 diagnosis: setup build $(RELEASED_MARTLET) ## the doctor, top and the debug bundle under the slower faults
 	RELEASED_MARTLET=$(abspath $(RELEASED_MARTLET)) $(PYTHON) -m pytest $(SUITE)/diagnosis_faults.py
+
+outside-package: libraries ## build and run a package that depends on the SDK by git URL and version
+	Tools/outside-package
+
+api-docs: libraries ## build the SDK's DocC archives into .build-docs; a warning is an error
+	swift build $(SYMBOLS) --target MartletTesting
+	Tools/docc
 
 fresh-clone: setup ## build a new clone of HEAD from scratch, then test its packages and quick start
 	Tools/fresh-clone $(VENV)
