@@ -141,7 +141,8 @@ struct Tidy {
         }
         expectNone(in: tests, holding: ["sleep("]) { line, file in
             let isVirtual =
-                file.path.hasPrefix("Tests/Unit/ResilienceTests/") && line.contains("clock.sleep(")
+                file.path.hasPrefix("Tests/Unit/ResilienceTests/")
+                && (line.contains("clock.sleep(") || line.contains("func sleep("))
             return !isVirtual
                 && line.contains(/\b(sleep|usleep|nanosleep)\(/.wordBoundaryKind(.simple))
         }
