@@ -84,7 +84,8 @@ HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
 	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
-	package fresh-clone console-at-scale diagnosis mirror-faults debug-products
+	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
+	outside-package api-docs
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -170,9 +171,10 @@ test: check ## check formatting and generated code, then run the Swift tests
 	swift test --parallel $(SYMBOLS) --skip '$(CLUSTER_TESTS)'
 	swift test --skip-build --parallel --filter '$(CLUSTER_TESTS)'
 
-# The suite runs the SDK's tests and the examples against real nodes. After `make test` they are built.
+# The suite runs the SDK's tests and the examples against real nodes. This builds them with
+# the flags of `make test`, so after that it has nothing to do.
 debug-products: libraries
-	swift build --build-tests $(SYMBOLS)
+	swift test list $(SYMBOLS) >/dev/null
 
 verify: ## run the long checks, which take hours; STEPS='upgrade fuzz' selects steps
 	@Tools/verify $(STEPS)
@@ -277,13 +279,11 @@ kubernetes: setup build ## the Helm chart and the Kustomize overlays: scaling, l
 operator-lifecycle: setup build operator ## the operator: scaling, upgrades, lost volumes, its own failures, tenancy and deletion
 	MARTLET_OPERATOR=bin/martlet-operator $(PYTHON) -m pytest $(SUITE)/operator_lifecycle.py
 
-# The suite runs the provider that `make test` has built.
-conformance-suite: .build/debug/TerraformProvider
-.build/debug/TerraformProvider: | libraries
-	swift build $(SYMBOLS) --product TerraformProvider
-
 terraform-faults: setup build provider ## the provider's release build: guards of data, logins, lost responses
 	MARTLET_PROVIDER=$(BUILT)/TerraformProvider $(PYTHON) -m pytest $(SUITE)/test_terraform.py $(SUITE)/terraform_faults.py
+
+pipeline-faults: setup build debug-products ## the exactly-once example while nodes and instances are killed or frozen
+	$(PYTHON) -m pytest $(SUITE)/sdk_pipeline_faults.py
 
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
@@ -296,6 +296,13 @@ tiering-faults: setup build ## tiered storage with damaged objects, unshared sto
 
 diagnosis: setup build $(RELEASED_MARTLET) ## the doctor, top and the debug bundle under the slower faults
 	RELEASED_MARTLET=$(abspath $(RELEASED_MARTLET)) $(PYTHON) -m pytest $(SUITE)/diagnosis_faults.py
+
+outside-package: libraries ## build and run a package that depends on the SDK by git URL and version
+	Tools/outside-package
+
+api-docs: libraries ## build the SDK's DocC archives into .build-docs; a warning is an error
+	swift build $(SYMBOLS) --target MartletTesting
+	Tools/docc
 
 fresh-clone: setup ## build a new clone of HEAD from scratch, then test its packages and quick start
 	Tools/fresh-clone $(VENV)
@@ -376,6 +383,7 @@ bench-sdk: setup build ## benchmark the Swift SDK
 	swift build $(RELEASE) --product SDKBenchmark
 	$(BUILT)/SDKBenchmark overhead
 	SDK_BENCHMARK=$(BUILT)/SDKBenchmark PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/sdk_streams.py
+	SDK_BENCHMARK=$(BUILT)/SDKBenchmark PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/sdk_consume.py
 
 hooks: ## lint what is staged before each commit
 	git config core.hooksPath Tools/hooks
