@@ -37,6 +37,27 @@ struct BulkheadTests {
         }
     }
 
+    @Test(arguments: [nil, Duration.seconds(5)])
+    func maxWaitKeepsCallsSucceedingUnderSustainedOverload(maxWait: Duration?) async throws {
+        try await VirtualTime.run { time in
+            let resilience = time.pipeline {
+                Deadline(.seconds(10))
+                Bulkhead(maxConcurrent: 2, maxQueued: 100, maxWait: maxWait)
+            }
+            let lateSuccesses = Shared(0)
+            try await concurrently(240) { index in
+                try await time.pass(250.ms * index)
+                try? await resilience.run { _ in
+                    try await time.pass(.seconds(1))
+                    if (40...59).contains(time.now.components.seconds) {
+                        lateSuccesses.update { $0 += 1 }
+                    }
+                }
+            }
+            #expect(lateSuccesses.value == (maxWait == nil ? 0 : 40))
+        }
+    }
+
     /// Runs on real threads, where a cancellation can race with the grant of a permit.
     @Test func racingCancellationsLoseNoPermit() async throws {
         let bulkhead = Bulkhead(maxConcurrent: 2, maxQueued: 100)

@@ -83,7 +83,7 @@ struct PipelineTests {
 
     /// Makes calls through shuffled policies, checks the invariants, and returns the calls' outcomes.
     private static func exercise(_ time: VirtualTime) async throws -> [String] {
-        let bulkhead = Bulkhead(maxConcurrent: 4, maxQueued: 4)
+        let bulkhead = Bulkhead(maxConcurrent: 4, maxQueued: 4, maxWait: 30.ms)
         let limiter = AdaptiveLimiter(initialLimit: 5, maxQueued: 4)
         let policies: [any ResiliencePolicy] = [
             bulkhead, limiter, Deadline(200.ms), AttemptTimeout(60.ms), Hedge(after: 20.ms),

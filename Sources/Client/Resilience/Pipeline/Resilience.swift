@@ -44,7 +44,7 @@ public struct Resilience: ResiliencePolicy {
     /// ``Retry`` with up to 20 attempts, and an ``AttemptTimeout`` for idempotent calls.
     ///
     /// - Parameters:
-    ///   - timeout: The time limit for a call, including queueing and retries.
+    ///   - timeout: The time limit for a call, including retries. Half of it may be spent queueing.
     ///   - attemptTimeout: The time limit for one attempt of an idempotent call, or `nil` for none.
     ///     Other calls are not interrupted early, because they could not be retried.
     ///   - budget: The limit on retries.
@@ -58,7 +58,7 @@ public struct Resilience: ResiliencePolicy {
     ) -> Resilience {
         Resilience(environment: environment) {
             Deadline(timeout)
-            Bulkhead(maxConcurrent: 1024, maxQueued: 8192)
+            Bulkhead(maxConcurrent: 1024, maxQueued: 8192, maxWait: timeout / 2)
             Retry(maxAttempts: 20, budget: budget)
             if let attemptTimeout {
                 AttemptTimeout(attemptTimeout, idempotentOnly: true)

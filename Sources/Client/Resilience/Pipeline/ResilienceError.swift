@@ -11,13 +11,13 @@ public struct ResilienceError: ClassifiedError, CustomStringConvertible {
         /// A ``CircuitBreaker`` is open.
         case circuitOpen = "circuit_open"
 
-        /// A ``Bulkhead`` and its queue are full.
+        /// A ``Bulkhead`` is full, and the call could not wait for its turn.
         case bulkheadFull = "bulkhead_full"
 
         /// A ``RateLimiter`` has no permit that the call could wait for.
         case rateLimited = "rate_limited"
 
-        /// An ``AdaptiveLimiter`` is at its limit and its queue is full.
+        /// An ``AdaptiveLimiter`` is at its limit, and the call could not wait for its turn.
         case concurrencyLimited = "concurrency_limited"
     }
 

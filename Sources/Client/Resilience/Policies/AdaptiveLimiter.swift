@@ -18,16 +18,18 @@ public final class AdaptiveLimiter: ResiliencePolicy {
     ///   - limits: The range of the limit, starting at 1 or more.
     ///   - tolerance: The multiple of the baseline latency that is acceptable; at least 1.
     ///   - maxQueued: The most calls that wait for their turn.
+    ///   - maxWait: The longest wait in the queue, or `nil` for no limit.
     public init(
         initialLimit: Int = 20,
         limits: ClosedRange<Int> = 1...1000,
         tolerance: Double = 1.5,
-        maxQueued: Int = 0
+        maxQueued: Int = 0,
+        maxWait: Duration? = nil
     ) {
         precondition(limits.lowerBound >= 1, "limits must start at 1 or more")
         precondition(tolerance >= 1, "tolerance must be at least 1")
         let initial = GradientLimit(initial: initialLimit, range: limits, tolerance: tolerance)
-        permits = PermitPool(limit: initial.limit, maxQueued: maxQueued)
+        permits = PermitPool(limit: initial.limit, maxQueued: maxQueued, maxWait: maxWait)
         estimator = Mutex(initial)
     }
 

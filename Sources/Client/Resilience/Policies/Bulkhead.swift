@@ -1,7 +1,8 @@
 /// A fixed limit on concurrent calls, with a bounded first-in, first-out queue.
 ///
-/// A call that finds the queue full fails with ``ResilienceError/Code/bulkheadFull``. Put a
-/// ``Deadline`` outside the bulkhead to limit the time in the queue.
+/// A call that finds the queue full, or waits too long, fails with ``ResilienceError/Code/bulkheadFull``.
+/// Keep `maxWait` well below the ``Deadline``: otherwise, under sustained overload, every call leaves
+/// the queue with too little time to finish.
 public struct Bulkhead: ResiliencePolicy {
     private let permits: PermitPool
 
@@ -10,9 +11,10 @@ public struct Bulkhead: ResiliencePolicy {
     /// - Parameters:
     ///   - maxConcurrent: The most calls that run at once; at least 1.
     ///   - maxQueued: The most calls that wait for their turn.
-    public init(maxConcurrent: Int, maxQueued: Int = 0) {
+    ///   - maxWait: The longest wait in the queue, or `nil` for no limit.
+    public init(maxConcurrent: Int, maxQueued: Int = 0, maxWait: Duration? = nil) {
         precondition(maxConcurrent >= 1, "maxConcurrent must be at least 1")
-        permits = PermitPool(limit: maxConcurrent, maxQueued: maxQueued)
+        permits = PermitPool(limit: maxConcurrent, maxQueued: maxQueued, maxWait: maxWait)
     }
 
     /// The number of calls that are running.

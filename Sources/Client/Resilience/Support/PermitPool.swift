@@ -17,18 +17,20 @@ final class PermitPool: Sendable {
     }
 
     private let maxQueued: Int
+    private let maxWait: Duration?
     private let state: Mutex<State>
 
-    init(limit: Int, maxQueued: Int) {
+    init(limit: Int, maxQueued: Int, maxWait: Duration? = nil) {
         precondition(maxQueued >= 0, "maxQueued must not be negative")
         self.maxQueued = maxQueued
+        self.maxWait = maxWait
         state = Mutex(State(limit: limit))
     }
 
     var inUse: Int { state.withLock { $0.inUse } }
     var queued: Int { state.withLock { $0.queue.count } }
 
-    /// Takes a permit, or throws: with `code` if the queue is full, or because the task was cancelled.
+    /// Takes a permit, or throws: with `code` if it cannot wait, or because the task was cancelled.
     func acquire(for call: CallContext, orFailWith code: ResilienceError.Code) async throws {
         try Task.checkCancellation()
         switch admit() {
@@ -37,14 +39,17 @@ final class PermitPool: Sendable {
         case .rejected:
             throw call.reject(code)
         case .queued(let waiter):
-            let isGranted = await withTaskCancellationHandler {
-                await waiter.wait()
-            } onCancel: {
-                // A waiter that has left the queue is about to be granted its permit.
-                if state.withLock({ $0.queue.remove(waiter) }) { waiter.finish(fired: false) }
+            let isGranted: Bool
+            if let maxWait {
+                isGranted = try await call.clock.cancelling(at: call.clock.now + maxWait) {
+                    await self.wait(waiter)
+                }
+            } else {
+                isGranted = await wait(waiter)
             }
             if isGranted && !Task.isCancelled { return }
             if isGranted { release() }
+            guard Task.isCancelled else { throw call.reject(code) }
             // Unlike a bare cancellation, this error tells the caller that nothing was applied.
             if let expired = TimeLimit.expired { throw call.reject(expired) }
             throw CancellationError()
@@ -61,6 +66,16 @@ final class PermitPool: Sendable {
             return granted
         }
         for waiter in granted { waiter.finish(fired: true) }
+    }
+
+    /// Returns whether the waiter got a permit before the task was cancelled.
+    private func wait(_ waiter: Waiter) async -> Bool {
+        await withTaskCancellationHandler {
+            await waiter.wait()
+        } onCancel: {
+            // A waiter that has left the queue is about to be granted its permit.
+            if state.withLock({ $0.queue.remove(waiter) }) { waiter.finish(fired: false) }
+        }
     }
 
     private func admit() -> Admission {
