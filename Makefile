@@ -323,6 +323,7 @@ bench-capacity: setup build ## compare the predictions of martlet plan with meas
 bench-sdk: setup build ## benchmark the Swift SDK
 	swift build $(RELEASE) --product SDKBenchmark
 	$(BUILT)/SDKBenchmark overhead
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/sdk_brownout.py $(BUILT)/SDKBenchmark
 	SDK_BENCHMARK=$(BUILT)/SDKBenchmark PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/sdk_streams.py
 	SDK_BENCHMARK=$(BUILT)/SDKBenchmark PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/sdk_consume.py
 

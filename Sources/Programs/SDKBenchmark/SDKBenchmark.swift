@@ -7,7 +7,7 @@ struct SDKBenchmark: AsyncParsableCommand {
         commandName: "SDKBenchmark",
         abstract: "Generates load with the SDK and prints the results as JSON.",
         subcommands: [
-            OverheadCommand.self, ProduceCommand.self, ConsumeCommand.self,
+            OverheadCommand.self, BrownoutCommand.self, ProduceCommand.self, ConsumeCommand.self,
             GroupMembersCommand.self,
         ]
     )
