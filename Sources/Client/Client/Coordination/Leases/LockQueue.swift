@@ -79,31 +79,34 @@ struct LockQueue: Sendable {
 
     private func acquire(_ lock: DistributedLock, within timeout: Duration?) async throws {
         guard let timeout else { return try await waitForTurn(of: lock) }
+        let failure = MartletError(.lockUnavailable, "lock '\(name)' is held", isRetryable: true)
+        guard timeout > .zero else { throw failure }
         let expire: @Sendable () async throws -> Void = {
             try await channel.clock.sleep(for: timeout)
-            throw MartletError(.lockUnavailable, "lock '\(name)' is held", isRetryable: true)
+            throw failure
         }
         try await supervise(by: [expire]) { try await waitForTurn(of: lock) }
     }
 
+    /// Waits for all earlier contenders, with plain reads: etcd 3.5.1 crashes if a read-only
+    /// transaction is cancelled.
     private func waitForTurn(of lock: DistributedLock) async throws {
         var request = holderRequest
         request.sortOrder = .descend
         request.maxCreateRevision = lock.fencingToken - 1
-        let check = KeyTransaction().when(.holding(lock)).then(
-            .init(request: .requestRange(request))
-        )
         while true {
-            let result = try await channel.persistently { try await channel.commit(check, .read) }
-            guard result.succeeded else {
-                throw lock.lease.lose("the key '\(lock.key.name)' was deleted")
-            }
-            guard let predecessor = result.reads.first?.pairs.first else { return }
+            let response = try await channel.persistently { try await channel.range(request) }
+            guard let predecessor = response.kvs.first else { break }
             try await waitForDeletion(
                 of: predecessor.key,
                 createdAt: predecessor.createRevision,
-                after: result.revision
+                after: response.header?.revision ?? predecessor.createRevision
             )
+        }
+        let read = RangeRequest(key: lock.key.slice, keysOnly: true)
+        let own = try await channel.persistently { try await channel.range(read) }
+        guard own.kvs.first?.createRevision == lock.fencingToken else {
+            throw lock.lease.lose("the key '\(lock.key.name)' was deleted")
         }
     }
 

@@ -13,7 +13,7 @@ public struct KeyTransactionResult: Sendable {
     public private(set) var deletedCount = 0
 
     /// The reads that ran, in order, including those of nested transactions.
-    private(set) var reads: [(request: RangeRequest, pairs: [KeyValue])] = []
+    private var reads: [(request: RangeRequest, pairs: [KeyValue])] = []
 
     init(_ request: TxnRequest, _ response: TxnResponse) {
         succeeded = response.succeeded
