@@ -19,13 +19,7 @@ import Testing
         channel.connect(to: try SocketAddress(ipAddress: "127.0.0.1", port: 1), promise: nil)
         let server = Server()
         let (answers, continuation) = AsyncStream.makeStream(of: ClientSession.Answer.self)
-        session.start(
-            .snapshot,
-            .empty,
-            endsRequest: true,
-            timeoutNanoseconds: nil,
-            continuation
-        )
+        session.start(.snapshot, .empty, .blockingStream, CallOptions(), continuation)
         try exchange(channel, server)
         let stream = try #require(server.stream)
         server.http.respondHeaders(stream)
@@ -42,6 +36,30 @@ import Testing
         session.taken(Self.message.count, of: stream)
         #expect(reads.count == 0)
         session.taken(Self.message.count, of: stream)
+        #expect(reads.count == 1)
+        withExtendedLifetime(answers) {}
+    }
+
+    @Test func aResumableStreamIsCancelledInsteadOfStoppingTheReading() throws {
+        let reads = ReadCounter()
+        let session = ClientSession(authority: "localhost")
+        let channel = EmbeddedChannel()
+        try channel.pipeline.syncOperations.addHandlers([reads, session])
+        channel.connect(to: try SocketAddress(ipAddress: "127.0.0.1", port: 1), promise: nil)
+        let server = Server()
+        let (answers, continuation) = AsyncStream.makeStream(of: ClientSession.Answer.self)
+        let kind = ClientSession.Kind.resumableStream(idleInterval: .seconds(1))
+        session.start(.watch, .empty, kind, CallOptions(), continuation)
+        try exchange(channel, server)
+        let stream = try #require(server.stream)
+        server.http.respondHeaders(stream)
+        for count in 1...4 {
+            server.http.sendMessage(stream, Self.message)
+            try exchange(channel, server)
+            #expect((server.stream == nil) == (count == 4))
+        }
+        reads.count = 0
+        channel.read()
         #expect(reads.count == 1)
         withExtendedLifetime(answers) {}
     }
