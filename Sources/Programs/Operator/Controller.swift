@@ -29,16 +29,36 @@ struct Draft<Spec: ResourceSpec> {
         object.status.set(type, isTrue, outcome, of: object.metadata, now: environment.now)
     }
 
-    /// Fails with a conflict if anyone else has changed the object, such as a newer leader.
+    /// Fails with a conflict if the spec has changed, or if a newer leader has written the status.
     mutating func save() async throws {
         guard object.status != saved else { return }
-        object.metadata = try await environment.client.setStatus(object.status, of: object)
+        object.metadata = try await writeStatus()
         let (old, new) = (saved.conditions["Ready"], object.status.conditions["Ready"])
         saved = object.status
         guard let new, new.reason != old?.reason,
             let reason = Reason.allCases.first(where: { $0.text == new.reason })
         else { return }
         await environment.announce(Outcome(reason, new.message), about: object)
+    }
+
+    /// Edits of labels and annotations do not invalidate a decision, and frequent ones must not block it.
+    private func writeStatus() async throws -> ObjectMeta {
+        var (current, retriesLeft) = (object, 5)
+        while true {
+            do {
+                return try await environment.client.setStatus(object.status, of: current)
+            } catch {
+                guard (error as? KubernetesError)?.isConflict == true, retriesLeft > 0,
+                    let latest = try await environment.client.get(
+                        CustomResource<Spec>.self,
+                        object.key
+                    ),
+                    latest.metadata.uid == object.metadata.uid,
+                    latest.metadata.generation == object.metadata.generation, latest.status == saved
+                else { throw error }
+                (current, retriesLeft) = (latest, retriesLeft - 1)
+            }
+        }
     }
 }
 
