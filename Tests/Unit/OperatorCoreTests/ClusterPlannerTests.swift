@@ -13,7 +13,9 @@ import Testing
     @Test(arguments: [0, 3, 4, 5]) func scalingMovesDataFirst(period: Int) throws {
         var model = try ModelCluster(crashPeriod: period)
         model.spec["replicas"] = 5
-        try model.run { $0.status.isReady && $0.report.members.count == 5 }
+        try model.run { $0.ready == "ScalingUp" }
+        try model.run { $0.ready != "ScalingUp" }
+        #expect(model.status.isReady && model.report.members.count == 5)
         model.spec["replicas"] = 3
         try model.run { $0.status.isReady && $0.volumes.count == 3 }
         #expect(model.report.members.keys.sorted() == [0, 1, 2])

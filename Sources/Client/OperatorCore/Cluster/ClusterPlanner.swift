@@ -111,7 +111,13 @@ public struct ClusterPlanner {
             if !member.isLeaving { plan.action = .removeMember(member.id) }
             return Outcome(.scalingDown, "removing \(names.pod(ordinal)), which has no Pod")
         }
-        guard spec.replicas > replicas else { return nil }
+        guard spec.replicas > replicas else {
+            // The last node has to join before the scaling is over.
+            guard plan.status.conditions["Ready"]?.reason == Reason.scalingUp.text else {
+                return nil
+            }
+            return gate.outage.map { Outcome(.scalingUp, "waiting for all nodes: \($0)") }
+        }
         let name = names.pod(replicas)
         let isVacant = plan.workload.retiredVolume == nil && observed.pods[replicas] == nil
         // One at a time, because a cluster accepts few learners.
