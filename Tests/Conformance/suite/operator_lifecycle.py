@@ -13,7 +13,15 @@ import yaml
 from harness import ROOT, Process, free_port, run, wait_until
 from harness.kube import BROKEN_IMAGE, CHART, MARTLET_IMAGE, NEXT_IMAGE, KubeCluster
 from harness.kube.api import APIError
-from harness.kube.martlet_operator import NAME, OPERATOR, Application, ManagedCluster, Operator, Resource
+from harness.kube.martlet_operator import (
+    DENIED,
+    NAME,
+    OPERATOR,
+    Application,
+    ManagedCluster,
+    Operator,
+    Resource,
+)
 
 pytestmark = pytest.mark.timeout(1500)
 EVERYTHING = [
@@ -26,7 +34,7 @@ def operator(tmp_path_factory):
     with KubeCluster(tmp_path_factory.mktemp("kube")) as kube:
         operator = Operator(kube, "resyncSeconds=10")
         yield operator
-        assert "forbidden" not in operator.logs()
+        assert DENIED not in operator.logs()
 
 
 @pytest.fixture
@@ -449,8 +457,6 @@ def test_the_manuals_example_works_with_an_operator_that_has_only_those_namespac
         with Process([OPERATOR, *flags], tmp_path / "outside.log") as outside:
             wait_until(lambda: "became the leader" in outside.log, "the operator outside")
             assert outside.stop() == 0
-        assert (
-            kube.get(f"lease/{NAME}")["spec"]["holderIdentity"] == "" and "forbidden" not in operator.logs()
-        )
+        assert kube.get(f"lease/{NAME}")["spec"]["holderIdentity"] == "" and DENIED not in operator.logs()
     missing = run(OPERATOR, f"--kubeconfig={tmp_path}/missing", check=False)
     assert missing.returncode == 1 and "cannot read" in missing.stderr

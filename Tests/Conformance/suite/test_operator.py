@@ -3,7 +3,7 @@
 import pytest
 
 from harness.kube import BROKEN_IMAGE, MARTLET_IMAGE, KubeCluster
-from harness.kube.martlet_operator import ManagedCluster, Operator
+from harness.kube.martlet_operator import DENIED, ManagedCluster, Operator
 
 
 @pytest.mark.timeout(900)
@@ -29,4 +29,4 @@ def test_a_team_keeps_writing_while_a_broken_version_is_rolled_back(tmp_path):
 
         assert cluster.images() == [MARTLET_IMAGE] * 3 and cluster.pod_ids()[:2] == pods[:2]
         passwords = application.secret["password"], kube.secret("demo-admin", "data")["password"]
-        assert not [text for text in (*passwords, "forbidden") if text in operator.logs()]
+        assert not [text for text in (*passwords, DENIED) if text in operator.logs()]

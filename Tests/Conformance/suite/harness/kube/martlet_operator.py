@@ -12,6 +12,8 @@ from .release import TOPIC, Release
 OPERATOR = Path(os.environ.get("MARTLET_OPERATOR") or ROOT / ".build/debug/Operator").resolve()
 OPERATOR_CHART = ROOT / "Deploy/helm/martlet-operator"
 NAME = "martlet-operator"
+# The start of the API server's message for a request that RBAC denies.
+DENIED = "forbidden: User"
 
 
 class Operator:
