@@ -46,6 +46,8 @@ COMMA := ,
 
 # These run nodes in real time, so they do not share the cores with the simulations.
 CLUSTER_TESTS := ^(ClientTests|TestingTests|MartletSnippets)\.
+# These have timeouts, which expire while the simulations occupy all threads of their process.
+TIMED_TESTS := ^(AdminClient|Backup|Kubernetes|ObjectStorage|Resilience|S3Storage)Tests\.
 
 # Sizes of a run; those of CI are in .ci/run.
 SECONDS ?= 600
@@ -168,7 +170,8 @@ run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 909
 	bin/martlet start --dev
 
 test: check ## check formatting and generated code, then run the Swift tests
-	swift test --parallel $(SYMBOLS) --skip '$(CLUSTER_TESTS)'
+	swift test --parallel $(SYMBOLS) --skip '$(CLUSTER_TESTS)|$(TIMED_TESTS)'
+	swift test --skip-build --parallel --filter '$(TIMED_TESTS)'
 	swift test --skip-build --parallel --filter '$(CLUSTER_TESTS)'
 
 # The suite runs the SDK's tests and the examples against real nodes. This builds them with

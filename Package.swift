@@ -129,7 +129,6 @@ let modules: [Module] = [
     ),
     Module(name: "CYAML", layer: .wire, isC: true, isSystem: true, hasTests: false),
     Module(name: "YAML", layer: .wire, uses: ["CYAML"], libraries: ["yaml"]),
-    Module(name: "JSON", layer: .wire, uses: ["YAML"], hasTests: false),
     Module(name: "CExpat", layer: .wire, isC: true, isSystem: true, hasTests: false),
     Module(
         name: "XML",
@@ -203,6 +202,7 @@ let modules: [Module] = [
         packages: [deque],
         testUses: ["SystemEnvironment"]
     ),
+    Module(name: "JSON", layer: .host, uses: ["YAML"], hasTests: false),
     Module(name: "ObjectStorage", layer: .host, uses: ["Bytes", "Digests"]),
     Module(name: "Bcrypt", layer: .host, uses: ["Bytes", "Credentials", "KeyspaceModel"]),
     Module(

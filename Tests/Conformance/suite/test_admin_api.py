@@ -105,6 +105,10 @@ def test_every_route_needs_a_login_and_rights(tenants):
     acl = {"user": "nobody", "operation": "all", "resource_type": "cluster"}
     bodies = {
         "PATCH /nodes/{id}": {"drained": True},
+        "POST /nodes": {"peer_url": "https://localhost:1"},
+        "POST /upgrade": {"dry_run": True},
+        "POST /backups": {},
+        "POST /restores": {"backup": "20270131-020000-9f3c01d2"},
         "PATCH /moves": {"paused": True},
         "POST /topics": {"name": "new"},
         "PATCH /topics/{name}": {"partitions": 2},
