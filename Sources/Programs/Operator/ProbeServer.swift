@@ -25,7 +25,14 @@ struct ProbeServer {
             configuration: .init(address: .hostname(host, port: port)),
             logger: environment.logger
         )
-        try await application.run()
+        // Hummingbird traps if it is cancelled while it accepts a connection, so the server runs until
+        // the process exits, and cancellation ends only this wait for its failure.
+        let (failures, continuation) = AsyncStream.makeStream(of: (any Error).self)
+        Task {
+            do { try await application.run() } catch { continuation.yield(error) }
+            continuation.finish()
+        }
+        for await error in failures { throw error }
     }
 }
 
