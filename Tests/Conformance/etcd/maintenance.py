@@ -165,7 +165,8 @@ def refusals(checks, cluster, file):
     with Cluster("etcd") as etcd:
         bolt = cluster.folder / "bolt"
         etcdctl(CTLS["3.5"], etcd.nodes[0].etcd, "snapshot", "save", str(bolt))
-    for name, wrong in {"damaged": damaged, "cut": short, "etcd's": bolt}.items():
+    bolt.write_bytes(bolt.read_bytes()[:-100])
+    for name, wrong in {"damaged": damaged, "cut": short, "etcd's and cut": bolt}.items():
         folder = cluster.folder / f"from-{wrong.name}"
         done = martlet("snapshot", "restore", str(wrong), "--data-dir", str(folder))
         checks.check(f"a file that is {name} is not restored",
