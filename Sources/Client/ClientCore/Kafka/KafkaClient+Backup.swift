@@ -78,7 +78,11 @@ extension KafkaClient {
             resourceType: Self.groupResource,
             resourceName: group,
             configs: settings.map {
-                IncrementalAlterConfigsRequest.Config(name: $0.name, configOperation: 0, value: $0.value)
+                IncrementalAlterConfigsRequest.Config(
+                    name: $0.name,
+                    configOperation: 0,
+                    value: $0.value
+                )
             }
         )
         let response: IncrementalAlterConfigsResponse = try await call(
