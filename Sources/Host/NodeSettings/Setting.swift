@@ -39,7 +39,8 @@ public struct Setting: Sendable, Hashable {
     public static let all: [Setting] = [
         dev, config, name, dataDirectory, cluster, join, peer, peerAdvertised, rack, region,
         holdFeatureLevel, forceNewCluster, recreateLostPartitions,
-        etcd, etcdAdvertised, kafka, kafkaAdvertised, http, listener, adminAPI, adminHosts,
+        etcd, etcdAdvertised, kafka, kafkaAdvertised, http, resp, dns, xds, listener,
+        adminAPI, adminHosts,
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, peerVerifyMemberID, kafkaAuth, kafkaSessionLifetime,
         oidcIssuer, oidcAudience, oidcJWKS, oidcRefresh, oidcCA, oidcUserClaim, oidcTenantClaim,
@@ -48,7 +49,8 @@ public struct Setting: Sendable, Hashable {
         objectStoreCredentials,
         backupStore, backupInterval, backupKeep,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
-        heartbeat, electionTimeout, shards, memory, recordMemory, diskReserve, usageInterval,
+        heartbeat, electionTimeout, shards, memory, recordMemory, cacheMemory, cacheEviction,
+        diskReserve, usageInterval,
         metricsMaxNames, metricsPublicNames, logLevel, logFormat, slowRequestThreshold,
         traceRateLimit,
     ]
@@ -158,11 +160,29 @@ public struct Setting: Sendable, Hashable {
         default: "127.0.0.1:8080",
         "An address for health checks, metrics, the admin API and the console, in plain text. Repeatable."
     )
+    static let resp = Setting(
+        "resp",
+        "host:port",
+        arity: .list,
+        "An address to serve the cache on, with Redis's protocol. The node then holds a share of the cache. Repeatable."
+    )
+    static let dns = Setting(
+        "dns",
+        "host:port",
+        arity: .list,
+        "An address to answer DNS queries for services on, over UDP and TCP. Repeatable."
+    )
+    static let xds = Setting(
+        "xds",
+        "host:port",
+        arity: .list,
+        "An address to serve xDS on, for Envoy and gRPC clients. Repeatable."
+    )
     static let listener = Setting(
         "listener",
         "key=value,...",
         arity: .list,
-        "A listener with its own security. Keys: protocol (etcd, kafka or http), address, name, advertise, tls, auth, cert-file, key-file, client-ca-file. Repeatable."
+        "A listener with its own security. Keys: protocol (etcd, kafka, http, resp, dns or xds), address, name, advertise, tls, auth, cert-file, key-file, client-ca-file. Repeatable."
     )
     static let adminAPI = Setting(
         "admin-api",
@@ -328,6 +348,17 @@ public struct Setting: Sendable, Hashable {
         "record-memory-bytes",
         "size",
         "The memory for recent records of all partitions. By default an eighth of --memory, up to 128 MiB."
+    )
+    static let cacheMemory = Setting(
+        "cache-memory",
+        "size",
+        "The memory for this node's share of the cache. By default an eighth of --memory."
+    )
+    static let cacheEviction = Setting(
+        "cache-eviction",
+        "policy",
+        default: "lru",
+        "Which keys a full cache evicts: lru (least recently used) or lfu (least frequently used)."
     )
     static let diskReserve = Setting(
         "disk-reserve-bytes",

@@ -4,7 +4,7 @@ internal import Synchronization
 /// An administrative change or a denial; no field may contain a secret or user data.
 public struct AuditEvent: Sendable, Equatable {
     public enum API: String, Sendable {
-        case etcd, kafka, http
+        case etcd, kafka, http, resp, xds
     }
 
     public enum Outcome: String, Sendable {

@@ -23,6 +23,9 @@ public enum FrontNoteKind: UInt8, Sendable {
     /// A backup's requests to pause a tenant's transaction commits, and their answers.
     case commitBarrier = 0xee
 
+    /// Cache commands on their way to the node that owns their keys, and the replies.
+    case cache = 0xf1
+
     public init?(of note: ByteSlice) {
         guard !note.isEmpty else { return nil }
         self.init(rawValue: note[0])

@@ -4,7 +4,7 @@ internal import NIOCore
 internal import MartletTransport
 
 extension CLIError {
-    /// Explains why the listener for `role` (etcd, kafka, http or peer) could not be opened.
+    /// Explains why the listener for `role` (a protocol, or peer) could not be opened.
     static func cannotListen(on address: Address, for role: String, _ error: any Error) -> CLIError
     {
         let other = "change the \(role) listener's address (--\(role))"

@@ -19,7 +19,8 @@ final class ConnectionPlacement: Sendable {
             return switch service {
             case .etcd: isHome ? 0 : Self.preference
             case .kafka: isHome ? Self.preference : 0
-            case .http: isHome ? 0 : Int.max / 2
+            case .resp: 0
+            case .http, .dns, .xds: isHome ? 0 : Int.max / 2
             }
         }
         loads = Mutex(handicaps)

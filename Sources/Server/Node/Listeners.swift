@@ -146,6 +146,12 @@ struct Listeners: Sendable {
                 }
             }
             try http.accept(channel, from: client)
+        case .resp:
+            channel.close(promise: nil)
+        case .dns:
+            channel.close(promise: nil)
+        case .xds:
+            channel.close(promise: nil)
         }
     }
 }

@@ -99,7 +99,7 @@ extension Checks {
         case "peer":
             guard !listener.tls else { return nil }
             return Verdict(.critical, "has no TLS, so anyone can act as a node", fix: useTLS)
-        case "etcd", "kafka":
+        case "etcd", "kafka", "resp", "xds":
             let hasLogin =
                 host.requiresAuthentication || listener.authenticates
                 || listener.service == "etcd" && host.hasEtcdAuthentication

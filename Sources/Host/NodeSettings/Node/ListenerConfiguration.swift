@@ -5,9 +5,18 @@ public struct ListenerConfiguration: Sendable, Equatable {
 
         /// Health checks, metrics, the admin API and the console.
         case http
+
+        /// The cache, over Redis's protocol.
+        case resp
+
+        /// The service catalogue, over UDP and TCP; it has neither TLS nor authentication.
+        case dns
+
+        /// The service catalogue and certificates, for Envoy and gRPC clients.
+        case xds
     }
 
-    /// The name of the first listener that `--etcd`, `--kafka` or `--http` opens.
+    /// The name of the first listener that a flag such as `--etcd` or `--kafka` opens.
     public static let defaultName = "default"
 
     public var service: Service
@@ -24,7 +33,7 @@ public struct ListenerConfiguration: Sendable, Equatable {
     /// Nil for plain text.
     public var tls: ServerTLSFiles?
 
-    /// Whether Kafka clients must log in with SASL.
+    /// Whether Kafka clients must log in with SASL, or cache clients with AUTH.
     public var requiresPassword = false
 
     /// Whether this is a Kafka listener without an authentication mode of its own.

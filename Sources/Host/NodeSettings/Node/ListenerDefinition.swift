@@ -71,14 +71,21 @@ struct ListenerDefinition {
         let authority = try fields["client-ca-file"].map(settings.path)
         security.files?.clientAuthority = authority ?? inherited.files?.clientAuthority
         let namesFiles = own != nil || authority != nil
+        let isPlainByDefault = listener.service == .http || listener.service == .dns
         let usesTLS =
             try fields["tls"]?.boolean()
-            ?? (namesFiles || security.files != nil && listener.service != .http)
-        let isOpen = listener.service == .http && !usesTLS
+            ?? (namesFiles || security.files != nil && !isPlainByDefault)
+        let isOpen = isPlainByDefault && !usesTLS
         let authentication: ListenerSecurity.Authentication =
             try fields["auth"]?.word()
             ?? (authority != nil
                 ? .certificate : isOpen ? .none : security.authentication(for: listener.service))
+        if listener.service == .dns, usesTLS || authentication != .none {
+            throw error(
+                "a DNS listener has neither TLS nor authentication",
+                fix: "remove tls, auth and the certificate files"
+            )
+        }
         if usesTLS, security.files == nil {
             throw error("TLS needs a certificate", fix: "add cert-file=FILE,key-file=FILE")
         }
@@ -97,9 +104,9 @@ struct ListenerDefinition {
                 fix: usesTLS ? "add client-ca-file=FILE" : "set auth explicitly, such as auth=none"
             )
         }
-        if authentication == .password, listener.service != .kafka {
+        if authentication == .password, listener.service != .kafka, listener.service != .resp {
             throw error(
-                "auth=password applies only to Kafka listeners",
+                "auth=password applies only to Kafka listeners and the cache's",
                 fix: "for etcd clients, run 'etcdctl auth enable'"
             )
         }

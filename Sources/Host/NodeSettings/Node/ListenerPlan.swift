@@ -25,6 +25,7 @@ struct ListenerPlan {
             try add(.http, at: try value.address(), usesTLS: false, from: value)
         }
         try addURLs(EtcdSettings.listenMetrics, as: .http)
+        try addServiceListeners()
         for value in settings.values(.listener) {
             let listener = try ListenerDefinition(value).listener(inheriting: security, settings)
             try add(listener, label: value.label)
@@ -32,6 +33,18 @@ struct ListenerPlan {
         }
         if let peer { try requireFree(peer, for: "--peer") }
         try warnOfPlainText()
+    }
+
+    private mutating func addServiceListeners() throws(CLIError) {
+        for value in settings.items(.resp) {
+            try add(.resp, at: try value.address(), usesTLS: security.files != nil, from: value)
+        }
+        for value in settings.items(.dns) {
+            try add(.dns, at: try value.address(), usesTLS: false, from: value)
+        }
+        for value in settings.items(.xds) {
+            try add(.xds, at: try value.address(), usesTLS: security.files != nil, from: value)
+        }
     }
 
     private mutating func addURLs(

@@ -4,7 +4,7 @@ struct ListenerSecurity {
         /// Anonymous clients are accepted; a password that is sent must still be right.
         case none
 
-        /// SASL with SCRAM or PLAIN; Kafka only.
+        /// SASL with SCRAM or PLAIN for Kafka, or the cache's AUTH command.
         case password
         case certificate
     }

@@ -117,6 +117,9 @@ public struct NodeConfiguration: Sendable {
 
     public var memory = MemoryBudget(.unlimited)
 
+    /// Applies only if the node has a `resp` listener.
+    public var cache = CacheSettings()
+
     /// The memory for records of all partitions together.
     public var recordMemoryBytes: Int { memory.recordBytes }
 

@@ -112,6 +112,15 @@ extension Settings {
             recordBytes: records,
             requestBytesMax: node.requestBytesMax
         )
+        node.cache = try CacheSettings(self, nodeMemory: limit)
+        if node.cache.memoryBytes > limit.bytes / 4 * 3 {
+            let message =
+                "the cache may take most of the node's \(limit.bytes >> 20) MiB: lower its limit, "
+                + "or give the node more memory"
+            node.warnings.append(
+                SettingWarning(setting: Setting.cacheMemory.flag, message: message)
+            )
+        }
         if limit.bytes > available.bytes {
             let message =
                 "the memory setting exceeds the \(available.bytes >> 20) MiB that are available, "

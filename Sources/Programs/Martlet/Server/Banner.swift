@@ -47,6 +47,9 @@ struct Banner: CustomStringConvertible {
             case .etcd: "etcd v3 API"
             case .kafka: "Kafka API"
             case .http: "HTTP"
+            case .resp: "Cache"
+            case .dns: "DNS"
+            case .xds: "xDS"
             }
         let isNamed = !listener.name.hasPrefix(ListenerConfiguration.defaultName)
         return isNamed ? "\(service) (\(listener.name))" : service
@@ -55,9 +58,12 @@ struct Banner: CustomStringConvertible {
     private func security(of listener: ListenerConfiguration) -> String {
         var parts = [listener.tls == nil ? "plain text" : "TLS"]
         if listener.tls?.clientAuthority != nil { parts.append("client certificate") }
-        if listener.requiresPassword { parts.append("SASL password") }
+        if listener.requiresPassword {
+            parts.append(listener.service == .kafka ? "SASL password" : "password")
+        }
         let takesTokens =
-            listener.service != .http && (listener.tls != nil || listener.address.isLoopback)
+            listener.service != .http && listener.service != .dns
+            && (listener.tls != nil || listener.address.isLoopback)
         if node.oidc != nil, takesTokens { parts.append("OIDC token") }
         return parts.joined(separator: ", ")
     }

@@ -51,7 +51,9 @@ struct ExposureWarning {
             return
                 "etcd \(listener.address): anyone can use the keyspaces without etcd authentication"
         case .kafka: return "kafka \(listener.address): anyone can read, write and delete topics"
-        case .http: return nil
+        case .resp: return "resp \(listener.address): anyone can read and write the cache"
+        case .xds: return "xds \(listener.address): anyone can read the service catalogue"
+        case .http, .dns: return nil
         }
     }
 
