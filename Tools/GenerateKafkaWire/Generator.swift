@@ -19,7 +19,8 @@ import Foundation
 struct Generator {
     static let source = "Protocols/kafka"
     static let tables = [
-        "log", "cluster", "topics", "groups", "consumer-groups", "transactions", "security",
+        "log", "cluster", "topics", "groups", "consumer-groups", "share-groups", "transactions",
+        "security",
     ]
     static let codecFolder = "Sources/Wire/KafkaWire/Generated"
     static let testFolder = "Tests/Unit/KafkaWireTests/Generated"

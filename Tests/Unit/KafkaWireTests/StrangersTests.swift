@@ -53,6 +53,13 @@ import Testing
             missing.map(\.name) == [
                 "ConsumerGroupHeartbeatRequest", "ConsumerGroupHeartbeatResponse",
                 "ConsumerGroupDescribeRequest", "ConsumerGroupDescribeResponse",
+                "ShareGroupHeartbeatRequest", "ShareGroupHeartbeatResponse",
+                "ShareGroupDescribeRequest", "ShareGroupDescribeResponse",
+                "ShareFetchRequest", "ShareFetchResponse",
+                "ShareAcknowledgeRequest", "ShareAcknowledgeResponse",
+                "DescribeShareGroupOffsetsRequest", "DescribeShareGroupOffsetsResponse",
+                "AlterShareGroupOffsetsRequest", "AlterShareGroupOffsetsResponse",
+                "DeleteShareGroupOffsetsRequest", "DeleteShareGroupOffsetsResponse",
             ]
         )
     }

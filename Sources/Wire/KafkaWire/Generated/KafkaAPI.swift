@@ -106,6 +106,20 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
     case listConfigResources = 74
     /// Partitions of topics, by pages.
     case describeTopicPartitions = 75
+    /// Joins, stays in or leaves a share group, and returns the member's assignment.
+    case shareGroupHeartbeat = 76
+    /// The state and members of share groups.
+    case shareGroupDescribe = 77
+    /// Acquires records for a member of a share group, and optionally acknowledges earlier ones.
+    case shareFetch = 78
+    /// Acknowledges acquired records without fetching more.
+    case shareAcknowledge = 79
+    /// The start offset and lag of share groups in their partitions.
+    case describeShareGroupOffsets = 90
+    /// Resets the start offsets of a share group that has no members.
+    case alterShareGroupOffsets = 91
+    /// Deletes the progress in these topics of a share group that has no members.
+    case deleteShareGroupOffsets = 92
 
     /// Kafka's name, as in its documentation and metrics.
     public var name: String {
@@ -162,6 +176,13 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .consumerGroupDescribe: "ConsumerGroupDescribe"
         case .listConfigResources: "ListConfigResources"
         case .describeTopicPartitions: "DescribeTopicPartitions"
+        case .shareGroupHeartbeat: "ShareGroupHeartbeat"
+        case .shareGroupDescribe: "ShareGroupDescribe"
+        case .shareFetch: "ShareFetch"
+        case .shareAcknowledge: "ShareAcknowledge"
+        case .describeShareGroupOffsets: "DescribeShareGroupOffsets"
+        case .alterShareGroupOffsets: "AlterShareGroupOffsets"
+        case .deleteShareGroupOffsets: "DeleteShareGroupOffsets"
         }
     }
 
@@ -220,6 +241,13 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .consumerGroupDescribe: 0...1
         case .listConfigResources: 0...1
         case .describeTopicPartitions: 0...0
+        case .shareGroupHeartbeat: 1...1
+        case .shareGroupDescribe: 1...1
+        case .shareFetch: 1...2
+        case .shareAcknowledge: 1...2
+        case .describeShareGroupOffsets: 0...1
+        case .alterShareGroupOffsets: 0...0
+        case .deleteShareGroupOffsets: 0...0
         }
     }
 
@@ -280,6 +308,13 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .consumerGroupDescribe: 0...1
         case .listConfigResources: 0...1
         case .describeTopicPartitions: 0...0
+        case .shareGroupHeartbeat: 1...1
+        case .shareGroupDescribe: 1...1
+        case .shareFetch: 1...2
+        case .shareAcknowledge: 1...2
+        case .describeShareGroupOffsets: 0...1
+        case .alterShareGroupOffsets: 0...0
+        case .deleteShareGroupOffsets: 0...0
         }
     }
 
@@ -338,6 +373,13 @@ public enum KafkaAPI: Int16, CaseIterable, Sendable {
         case .consumerGroupDescribe: 0
         case .listConfigResources: 0
         case .describeTopicPartitions: 0
+        case .shareGroupHeartbeat: 1
+        case .shareGroupDescribe: 1
+        case .shareFetch: 1
+        case .shareAcknowledge: 1
+        case .describeShareGroupOffsets: 0
+        case .alterShareGroupOffsets: 0
+        case .deleteShareGroupOffsets: 0
         }
     }
 }

@@ -2447,6 +2447,450 @@ extension DescribeTopicPartitionsResponse.Cursor: RandomlyMade {
     }
 }
 
+extension ShareGroupHeartbeatRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        groupID = random.text()
+        memberID = random.text()
+        memberEpoch = random.int32()
+        rackID = random.optionalString()
+        subscribedTopicNames = random.optionalTexts()
+    }
+}
+
+extension ShareGroupHeartbeatResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        memberID = random.optionalText()
+        memberEpoch = random.int32()
+        heartbeatIntervalMs = random.int32()
+        assignment = random.optionalStructure(version)
+    }
+}
+
+extension ShareGroupHeartbeatResponse.Assignment: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        topicPartitions = random.structures(version)
+    }
+}
+
+extension ShareGroupHeartbeatResponse.TopicPartitions: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        topicID = random.uuid()
+        partitions = random.int32s()
+    }
+}
+
+extension ShareGroupDescribeRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        groupIDs = random.texts()
+        includeAuthorizedOperations = random.bool()
+    }
+}
+
+extension ShareGroupDescribeResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        groups = random.structures(version)
+    }
+}
+
+extension ShareGroupDescribeResponse.Group: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        groupID = random.text()
+        groupState = random.string()
+        groupEpoch = random.int32()
+        assignmentEpoch = random.int32()
+        assignorName = random.string()
+        members = random.structures(version)
+        authorizedOperations = random.int32()
+    }
+}
+
+extension ShareGroupDescribeResponse.Member: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        memberID = random.text()
+        rackID = random.optionalString()
+        memberEpoch = random.int32()
+        clientID = random.text()
+        clientHost = random.string()
+        subscribedTopicNames = random.texts()
+        assignment = .init(random: &random, version: version)
+    }
+}
+
+extension ShareGroupDescribeResponse.TopicPartitions: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        topicID = random.uuid()
+        name = random.text()
+        partitions = random.int32s()
+    }
+}
+
+extension ShareGroupDescribeResponse.Assignment: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        topicPartitions = random.structures(version)
+    }
+}
+
+extension ShareFetchRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        groupID = random.optionalText()
+        memberID = random.optionalText()
+        shareSessionEpoch = random.int32()
+        maxWaitMs = random.int32()
+        minBytes = random.int32()
+        maxBytes = random.int32()
+        maxRecords = random.int32()
+        batchSize = random.int32()
+        if version >= 2 { shareAcquireMode = random.int8() }
+        if version >= 2 { isRenewAck = random.bool() }
+        topics = random.structures(version)
+        forgottenTopics = random.structures(version)
+    }
+}
+
+extension ShareFetchRequest.Topic: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        topicID = random.uuid()
+        partitions = random.structures(version)
+    }
+}
+
+extension ShareFetchRequest.Partition: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        index = random.int32()
+        acknowledgementBatches = random.structures(version)
+    }
+}
+
+extension ShareFetchRequest.AcknowledgementBatch: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        firstOffset = random.int64()
+        lastOffset = random.int64()
+        acknowledgeTypes = random.int8s()
+    }
+}
+
+extension ShareFetchRequest.ForgottenTopic: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        topicID = random.uuid()
+        partitions = random.int32s()
+    }
+}
+
+extension ShareFetchResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        acquisitionLockTimeoutMs = random.int32()
+        topics = random.structures(version)
+        nodeEndpoints = random.structures(version)
+    }
+}
+
+extension ShareFetchResponse.Topic: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        topicID = random.uuid()
+        partitions = random.structures(version)
+    }
+}
+
+extension ShareFetchResponse.Partition: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        index = random.int32()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        acknowledgeErrorCode = random.error()
+        acknowledgeErrorMessage = random.optionalString()
+        currentLeader = .init(random: &random, version: version)
+        records = random.records()
+        acquiredRecords = random.structures(version)
+    }
+}
+
+extension ShareFetchResponse.LeaderIDAndEpoch: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        leaderID = random.int32()
+        leaderEpoch = random.int32()
+    }
+}
+
+extension ShareFetchResponse.AcquiredRecords: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        firstOffset = random.int64()
+        lastOffset = random.int64()
+        deliveryCount = random.int16()
+    }
+}
+
+extension ShareFetchResponse.NodeEndpoint: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        nodeID = random.int32()
+        host = random.string()
+        port = random.int32()
+        rack = random.optionalString()
+    }
+}
+
+extension ShareAcknowledgeRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        groupID = random.optionalText()
+        memberID = random.optionalText()
+        shareSessionEpoch = random.int32()
+        if version >= 2 { isRenewAck = random.bool() }
+        topics = random.structures(version)
+    }
+}
+
+extension ShareAcknowledgeRequest.Topic: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        topicID = random.uuid()
+        partitions = random.structures(version)
+    }
+}
+
+extension ShareAcknowledgeRequest.Partition: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        index = random.int32()
+        acknowledgementBatches = random.structures(version)
+    }
+}
+
+extension ShareAcknowledgeRequest.AcknowledgementBatch: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        firstOffset = random.int64()
+        lastOffset = random.int64()
+        acknowledgeTypes = random.int8s()
+    }
+}
+
+extension ShareAcknowledgeResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        if version >= 2 { acquisitionLockTimeoutMs = random.int32() }
+        topics = random.structures(version)
+        nodeEndpoints = random.structures(version)
+    }
+}
+
+extension ShareAcknowledgeResponse.Topic: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        topicID = random.uuid()
+        partitions = random.structures(version)
+    }
+}
+
+extension ShareAcknowledgeResponse.Partition: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        index = random.int32()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        currentLeader = .init(random: &random, version: version)
+    }
+}
+
+extension ShareAcknowledgeResponse.LeaderIDAndEpoch: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        leaderID = random.int32()
+        leaderEpoch = random.int32()
+    }
+}
+
+extension ShareAcknowledgeResponse.NodeEndpoint: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        nodeID = random.int32()
+        host = random.string()
+        port = random.int32()
+        rack = random.optionalString()
+    }
+}
+
+extension DescribeShareGroupOffsetsRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        groups = random.structures(version)
+    }
+}
+
+extension DescribeShareGroupOffsetsRequest.Group: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        groupID = random.text()
+        topics = random.optionalStructures(version)
+    }
+}
+
+extension DescribeShareGroupOffsetsRequest.Topic: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        name = random.text()
+        partitions = random.int32s()
+    }
+}
+
+extension DescribeShareGroupOffsetsResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        groups = random.structures(version)
+    }
+}
+
+extension DescribeShareGroupOffsetsResponse.Group: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        groupID = random.text()
+        topics = random.structures(version)
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+    }
+}
+
+extension DescribeShareGroupOffsetsResponse.Topic: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        name = random.text()
+        topicID = random.uuid()
+        partitions = random.structures(version)
+    }
+}
+
+extension DescribeShareGroupOffsetsResponse.Partition: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        index = random.int32()
+        startOffset = random.int64()
+        leaderEpoch = random.int32()
+        if version >= 1 { lag = random.int64() }
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+    }
+}
+
+extension AlterShareGroupOffsetsRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        groupID = random.text()
+        topics = random.structures(version)
+    }
+}
+
+extension AlterShareGroupOffsetsRequest.Topic: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        name = random.text()
+        partitions = random.structures(version)
+    }
+}
+
+extension AlterShareGroupOffsetsRequest.Partition: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        index = random.int32()
+        startOffset = random.int64()
+    }
+}
+
+extension AlterShareGroupOffsetsResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        topics = random.structures(version)
+    }
+}
+
+extension AlterShareGroupOffsetsResponse.Topic: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        name = random.text()
+        topicID = random.uuid()
+        partitions = random.structures(version)
+    }
+}
+
+extension AlterShareGroupOffsetsResponse.Partition: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        index = random.int32()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+    }
+}
+
+extension DeleteShareGroupOffsetsRequest: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        groupID = random.text()
+        topics = random.structures(version)
+    }
+}
+
+extension DeleteShareGroupOffsetsRequest.Topic: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        name = random.text()
+    }
+}
+
+extension DeleteShareGroupOffsetsResponse: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        throttleTimeMs = random.int32()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+        topics = random.structures(version)
+    }
+}
+
+extension DeleteShareGroupOffsetsResponse.Topic: RandomlyMade {
+    init(random: inout RandomFields, version: Int16) {
+        self.init()
+        name = random.text()
+        topicID = random.uuid()
+        errorCode = random.error()
+        errorMessage = random.optionalString()
+    }
+}
+
 extension ConsumerAssignment: RandomlyMade {
     init(random: inout RandomFields, version: Int16) {
         self.init()
