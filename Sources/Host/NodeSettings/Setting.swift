@@ -47,6 +47,7 @@ public struct Setting: Sendable, Hashable {
         encryptionKeyFile, vaultAddress, vaultKey, vaultTokenFile, vaultCA,
         objectStore, objectStoreEndpoint, objectStoreRegion, objectStoreAddressing, objectStoreCA,
         objectStoreCredentials,
+        dnsDomain,
         backupStore, backupInterval, backupKeep,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
         heartbeat, electionTimeout, shards, memory, recordMemory, cacheMemory, cacheEviction,
@@ -195,6 +196,13 @@ public struct Setting: Sendable, Hashable {
         "name,...",
         arity: .list,
         "Further host names by which the admin API is reached without TLS, such as through a proxy."
+    )
+
+    static let dnsDomain = Setting(
+        "dns-domain",
+        "name",
+        default: DNSSettings.defaultDomain,
+        "The zone that --dns serves; a service is SERVICE.TENANT followed by this name."
     )
 
     static let certificate = Setting(

@@ -14,6 +14,7 @@ public struct NodeConfiguration: Sendable {
     public var clientURLs: [String]
     public var tlsRestrictions = TLSRestrictions()
     public var adminAPI = AdminAPISettings()
+    public var dns = DNSSettings()
 
     /// Consumers with the same `client.rack` read from this node.
     public var rack = ""

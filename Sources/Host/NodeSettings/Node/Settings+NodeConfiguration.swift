@@ -34,6 +34,7 @@ extension Settings {
         node.recreatesLostPartitions = try self[.recreateLostPartitions]?.boolean() ?? false
         node.tlsRestrictions = try TLSRestrictions(self)
         node.adminAPI = try AdminAPISettings(self)
+        node.dns = try DNSSettings(self)
         node.oidc = try OIDCSettings(self)
         node.sharedObjectStore = try ObjectStoreSettings(.objectStore, in: self)
         node.ownBackupStore = try ObjectStoreSettings(.backupStore, in: self)
