@@ -29,6 +29,9 @@ public struct CertificateAuthority: Sendable {
         case peer(hosts: [String], uri: String)
         case server(hosts: [String])
         case client
+
+        /// Dials and accepts connections between services, under a SPIFFE ID (an X.509-SVID).
+        case workload(uri: String)
     }
 
     /// Why a certificate cannot serve as a CA.
@@ -60,6 +63,12 @@ public struct CertificateAuthority: Sendable {
         guard now < certificate.notValidAfter else {
             throw Problem.expired(certificate.notValidAfter)
         }
+    }
+
+    /// Loads a CA from the PEM texts that ``create(name:days:now:)`` returned.
+    public init(certificate: String, key: String, now: Date = Date()) throws {
+        let der = try PEMDocument(pemString: certificate).derBytes
+        try self.init(certificates: [der], key: key, now: now)
     }
 
     /// Creates a self-signed CA that cannot sign other CAs.
@@ -99,6 +108,16 @@ public struct CertificateAuthority: Sendable {
         days: Int,
         now: Date = Date()
     ) throws -> IssuedCertificate {
+        try issue(commonName: commonName, for: purpose, seconds: Double(days) * 86_400, now: now)
+    }
+
+    /// Issues a certificate whose lifetime is given in seconds.
+    public func issue(
+        commonName: String,
+        for purpose: Purpose,
+        seconds: TimeInterval,
+        now: Date = Date()
+    ) throws -> IssuedCertificate {
         let leafKey = P256.Signing.PrivateKey()
         let publicKey = Certificate.PublicKey(leafKey.publicKey)
         let issuerID = try certificate.extensions.subjectKeyIdentifier?.keyIdentifier
@@ -109,7 +128,7 @@ public struct CertificateAuthority: Sendable {
             serialNumber: Certificate.SerialNumber(),
             publicKey: publicKey,
             notValidBefore: now - Self.backdating,
-            notValidAfter: min(now + Double(days) * 86_400, certificate.notValidAfter),
+            notValidAfter: min(now + seconds, certificate.notValidAfter),
             issuer: certificate.subject,
             subject: try DistinguishedName { CommonName(commonName) },
             extensions: try Certificate.Extensions {
@@ -157,7 +176,7 @@ public struct CertificateAuthority: Sendable {
 extension CertificateAuthority.Purpose {
     fileprivate var usages: [ExtendedKeyUsage.Usage] {
         switch self {
-        case .peer: [.serverAuth, .clientAuth]
+        case .peer, .workload: [.serverAuth, .clientAuth]
         case .server: [.serverAuth]
         case .client: [.clientAuth]
         }
@@ -168,6 +187,7 @@ extension CertificateAuthority.Purpose {
         case .peer(let hosts, let uri): hosts.map(Self.name) + [.uniformResourceIdentifier(uri)]
         case .server(let hosts): hosts.map(Self.name)
         case .client: []
+        case .workload(let uri): [.uniformResourceIdentifier(uri)]
         }
     }
 
