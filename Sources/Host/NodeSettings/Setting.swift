@@ -40,7 +40,7 @@ public struct Setting: Sendable, Hashable {
         dev, config, name, dataDirectory, cluster, join, peer, peerAdvertised, rack, region,
         holdFeatureLevel, forceNewCluster, recreateLostPartitions,
         etcd, etcdAdvertised, kafka, kafkaAdvertised, http, resp, dns, xds, listener,
-        adminAPI, adminHosts,
+        adminAPI, adminHosts, xdsCertificateLifetime,
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, peerVerifyMemberID, kafkaAuth, kafkaSessionLifetime,
         oidcIssuer, oidcAudience, oidcJWKS, oidcRefresh, oidcCA, oidcUserClaim, oidcTenantClaim,
@@ -178,6 +178,12 @@ public struct Setting: Sendable, Hashable {
         "host:port",
         arity: .list,
         "An address to serve xDS on, for Envoy and gRPC clients. Repeatable."
+    )
+    static let xdsCertificateLifetime = Setting(
+        "xds-certificate-lifetime",
+        "duration",
+        default: "1h",
+        "How long the service certificates that xDS clients get are valid. They are replaced after half of it."
     )
     static let listener = Setting(
         "listener",

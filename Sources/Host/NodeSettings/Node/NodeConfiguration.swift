@@ -136,6 +136,9 @@ public struct NodeConfiguration: Sendable {
     /// How often usage records are written; nil for the default.
     public var usageIntervalNanoseconds: UInt64?
 
+    /// How long service certificates are valid; nil for the default.
+    public var xdsCertificateNanoseconds: UInt64?
+
     /// The names of each kind that the metrics show; nil for the default.
     public var metricsNamesMax: Int?
     public var hasPublicMetricNames = false

@@ -48,6 +48,8 @@ extension Settings {
             try self[.kafkaSessionLifetime]?.nanoseconds(atLeast: "10s", example: "1h")
         node.usageIntervalNanoseconds =
             try self[.usageInterval]?.nanoseconds(atLeast: "250ms", example: "15s")
+        node.xdsCertificateNanoseconds =
+            try self[.xdsCertificateLifetime]?.nanoseconds(atLeast: "4s", example: "1h")
         node.metricsNamesMax = try self[.metricsMaxNames]?.integer(in: 0...100_000, example: 5_000)
         node.hasPublicMetricNames = try self[.metricsPublicNames]?.boolean() ?? false
         try readLimits(into: &node)
