@@ -451,7 +451,7 @@ let modules: [Module] = [
             "Bytes", "Compression", "Credentials", "EtcdWire", "HTTP2Wire", "KafkaWire",
             "KeyspaceModel", "Model", "Records", "SASLWire", "Sockets",
         ],
-        packages: [deque, nioCore, nioPosix, nioSSL],
+        packages: [deque, nioCore, nioHTTP1, nioPosix, nioSSL],
         testPackages: [nioEmbedded]
     ),
     Module(
@@ -556,7 +556,7 @@ let modules: [Module] = [
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
             "ObjectStorage", "S3Storage",
-            "AdminClient", "Mirroring", "Node",
+            "AdminClient", "Mirroring", "Node", "Resilience",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,

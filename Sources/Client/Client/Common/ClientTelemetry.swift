@@ -18,7 +18,7 @@ final class ClientTelemetry: Sendable {
     /// Bounded by the number of operations times the number of error codes.
     private let timers = Mutex<[TimerKey: CoreMetrics.Timer]>([:])
 
-    /// Creates the telemetry of one client, whose `api` is `coordination` or `streams`.
+    /// Creates the telemetry of one client, whose `api` is `coordination`, `streams` or `services`.
     init(api: String, _ configuration: ClientConfiguration) {
         self.api = api
         factory = configuration.metrics ?? MetricsSystem.factory

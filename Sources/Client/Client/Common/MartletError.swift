@@ -23,7 +23,7 @@ public struct MartletError: Error, Sendable {
     /// Whether the request left the client; retrying one that did not costs no retry budget.
     public var wasSent = true
 
-    /// The gRPC status code or Kafka error code, if the server sent one.
+    /// The gRPC status code, Kafka error code or HTTP status, if the server sent one.
     public var serverCode: Int?
 
     /// The error that led to this one.
@@ -36,7 +36,7 @@ public struct MartletError: Error, Sendable {
     ///   - message: What failed and why.
     ///   - isRetryable: Whether the failure is transient.
     ///   - isOutcomeUnknown: Whether the call was a write that may have been applied.
-    ///   - serverCode: The gRPC status code or Kafka error code.
+    ///   - serverCode: The gRPC status code, Kafka error code or HTTP status.
     ///   - cause: The error that led to this one.
     public init(
         _ code: Code,

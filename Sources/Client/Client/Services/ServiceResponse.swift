@@ -1,0 +1,30 @@
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
+
+/// A node's complete response to a `ServiceRequest`.
+package struct ServiceResponse: Sendable {
+    package let status: Int
+
+    /// By their names in lower case.
+    package let headers: [String: String]
+    package let body: [UInt8]
+
+    /// Decodes the JSON body, whose fields are in snake case.
+    package func decode<Value: Decodable>(_ type: Value.Type = Value.self) throws -> Value {
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        do {
+            return try decoder.decode(type, from: Data(body))
+        } catch {
+            throw MartletError(
+                .invalidResponse,
+                "the response is not the expected JSON",
+                serverCode: status,
+                cause: error
+            )
+        }
+    }
+}
