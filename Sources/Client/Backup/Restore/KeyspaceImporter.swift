@@ -19,6 +19,11 @@ public final class KeyspaceImporter {
         /// The placement of the keyspace, if the import creates it.
         public var policy: KeyspacePolicy?
 
+        /// If set, the snapshot's leases are left out, and so is the history of keys with this prefix.
+        ///
+        /// No other key may have a lease.
+        public var leasedPrefix: String?
+
         public init(
             revisionBump: Int64 = 0,
             marksCompacted: Bool = false,
@@ -106,9 +111,15 @@ public final class KeyspaceImporter {
         let byteCount: Int
         switch item {
         case .header(let header): return try await begin(header)
-        case .lease(let lease): byteCount = lease.encodedLength
+        case .lease(let lease):
+            guard options.leasedPrefix == nil else { return }
+            byteCount = lease.encodedLength
         case .access(let record): byteCount = record.encodedLength
-        case .version(let version): byteCount = version.encodedLength
+        case .version(let version):
+            if let prefix = options.leasedPrefix, version.key.array.starts(with: prefix.utf8) {
+                return
+            }
+            byteCount = version.encodedLength
         }
         if chunkBytes + byteCount > Self.chunkBytesMax || chunk.itemCount == Self.chunkItemsMax {
             try await flush()
