@@ -40,7 +40,7 @@ public struct Setting: Sendable, Hashable {
         dev, config, name, dataDirectory, cluster, join, peer, peerAdvertised, rack, region,
         holdFeatureLevel, forceNewCluster, recreateLostPartitions,
         etcd, etcdAdvertised, kafka, kafkaAdvertised, http, resp, dns, xds, listener,
-        adminAPI, adminHosts, xdsCertificateLifetime,
+        adminAPI, adminHosts, adminQueries, xdsCertificateLifetime,
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, peerVerifyMemberID, kafkaAuth, kafkaSessionLifetime,
         oidcIssuer, oidcAudience, oidcJWKS, oidcRefresh, oidcCA, oidcUserClaim, oidcTenantClaim,
@@ -202,6 +202,12 @@ public struct Setting: Sendable, Hashable {
         "name,...",
         arity: .list,
         "Further host names by which the admin API is reached without TLS, such as through a proxy."
+    )
+    static let adminQueries = Setting(
+        "admin-api-queries",
+        "count",
+        default: "2",
+        "How many SQL queries of the console and the admin API the node runs at once; 0 turns them off."
     )
 
     static let dnsDomain = Setting(

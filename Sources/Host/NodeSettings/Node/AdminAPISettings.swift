@@ -14,11 +14,17 @@ public struct AdminAPISettings: Sendable, Equatable {
     /// Host names in lower case that are accepted without TLS, besides the listeners' own.
     public var hosts: [String] = []
 
+    /// How many SQL queries the node runs at once; 0 turns the route off.
+    public var concurrentQueries = 2
+
     public init(mode: Mode = .authenticated) { self.mode = mode }
 
     init(_ settings: Settings) throws(CLIError) {
         mode =
             try (settings[.adminAPI] ?? settings.defaultValue(.adminAPI))?.word() ?? .authenticated
+        if let value = settings[.adminQueries] {
+            concurrentQueries = try value.integer(in: 0...64, example: 2)
+        }
         for value in settings.items(.adminHosts) {
             let isName = value.text.allSatisfy {
                 $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0))
