@@ -72,6 +72,15 @@ public enum RecordFault: Error, Equatable, Sendable {
 
     /// A compacted topic keeps the last value of each key.
     case keyMissing
+
+    /// The topic validates schema IDs, and the key or value does not start with one.
+    case schemaIDMissing(RecordPart)
+
+    /// The schema ID is not registered under the topic's subject.
+    case schemaIDNotRegistered(SchemaIDUse)
+
+    /// The record's schema ID is one more than a batch may have.
+    case tooManySchemaIDs(limit: Int)
 }
 
 /// A record that caused its batch to be rejected (KIP-467).

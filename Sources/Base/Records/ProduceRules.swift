@@ -24,6 +24,10 @@ public struct ProduceRules: Sendable, Equatable {
     /// The level for recompressing to `codec`, on Kafka's scale; nil is the codec's default.
     public var compressionLevel: Int32?
 
+    /// Whether keys, and values, that are not null must start with a schema ID.
+    public var keysNeedSchemaID: Bool
+    public var valuesNeedSchemaID: Bool
+
     /// Kafka's defaults.
     public init(
         batchBytesMax: Int = 1_048_588,
@@ -33,7 +37,9 @@ public struct ProduceRules: Sendable, Equatable {
         isCompacted: Bool = false,
         allowsZstd: Bool = true,
         codec: CompressionCodec? = nil,
-        compressionLevel: Int32? = nil
+        compressionLevel: Int32? = nil,
+        keysNeedSchemaID: Bool = false,
+        valuesNeedSchemaID: Bool = false
     ) {
         self.batchBytesMax = batchBytesMax
         self.timestampAfterMillisecondsMax = timestampAfterMillisecondsMax
@@ -43,6 +49,8 @@ public struct ProduceRules: Sendable, Equatable {
         self.allowsZstd = allowsZstd
         self.codec = codec
         self.compressionLevel = compressionLevel
+        self.keysNeedSchemaID = keysNeedSchemaID
+        self.valuesNeedSchemaID = valuesNeedSchemaID
     }
 
     /// The record timestamps that the topic accepts at `now`, in milliseconds since 1970.

@@ -8,6 +8,9 @@ public struct RecordSummary: Sendable, Equatable {
 
     /// Whether the offset deltas count up from 0 without gaps.
     public fileprivate(set) var hasSequentialOffsets = true
+
+    /// The schema IDs of the keys and values that the rules require to have one.
+    public fileprivate(set) var schemaIDs = SchemaIDUses()
 }
 
 // The checks of Kafka's `UnifiedLog.analyzeAndValidateRecords` and `LogValidator`.
@@ -48,7 +51,24 @@ extension RecordBatch {
             try payload.withSpan { (bytes) throws(RecordFault) in
                 while index < header.recordCount {
                     let record = try scanner.next(in: bytes)
-                    if let fault = fault(of: record, under: rules, allowed) {
+                    var found = fault(of: record, under: rules, allowed)
+                    if rules.keysNeedSchemaID, found == nil {
+                        found = summary.schemaIDs.add(
+                            .key,
+                            at: record.key,
+                            in: bytes,
+                            record: index
+                        )
+                    }
+                    if rules.valuesNeedSchemaID, found == nil {
+                        found = summary.schemaIDs.add(
+                            .value,
+                            at: record.value,
+                            in: bytes,
+                            record: index
+                        )
+                    }
+                    if let fault = found {
                         guard invalid.count + 1 < RecordLimits.invalidRecordsReportedMax else {
                             throw fault
                         }

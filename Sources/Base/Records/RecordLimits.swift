@@ -15,6 +15,9 @@ public enum RecordLimits {
     /// Invalid records reported for one batch, which bounds the response to a highly compressed one.
     static let invalidRecordsReportedMax = 1_000
 
+    /// Distinct schema IDs in one batch of a topic that validates them.
+    static let schemaIDsPerBatchMax = 1_000
+
     /// Headers of one record, which bounds the cost of a wrong count.
     static let headersPerRecordMax = 1 << 20
 }

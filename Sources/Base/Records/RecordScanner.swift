@@ -12,7 +12,12 @@ struct RecordScanner {
     struct Finding {
         let offsetDelta: Int64
         let timestamp: Int64
-        let hasKey: Bool
+
+        /// Where the key and the value are in the payload; nil if they are null.
+        let key: Range<Int>?
+        let value: Range<Int>?
+
+        var hasKey: Bool { key != nil }
     }
 
     init(of header: RecordBatchHeader) { self.header = header }
@@ -28,11 +33,11 @@ struct RecordScanner {
         let offsetDelta = try zigzag(in: bytes, before: end)
         let (own, overflow) = header.baseTimestamp.addingReportingOverflow(timestampDelta)
         guard !overflow, (0...Int64(Int32.max)).contains(offsetDelta) else { throw .malformed }
-        let hasKey = try skipBytes(in: bytes, before: end)
-        _ = try skipBytes(in: bytes, before: end)
+        let key = try skipBytes(in: bytes, before: end)
+        let value = try skipBytes(in: bytes, before: end)
         try skipHeaders(in: bytes, before: end)
         guard position == end else { throw .malformed }
-        return Finding(offsetDelta: offsetDelta, timestamp: own, hasKey: hasKey)
+        return Finding(offsetDelta: offsetDelta, timestamp: own, key: key, value: value)
     }
 
     private mutating func skipHeaders(in bytes: Span<UInt8>, before end: Int) throws(RecordFault) {
@@ -41,24 +46,25 @@ struct RecordScanner {
             count <= RecordLimits.headersPerRecordMax
         else { throw .malformed }
         for _ in 0..<count {
-            guard try skipBytes(in: bytes, before: end) else { throw .malformed }
+            guard try skipBytes(in: bytes, before: end) != nil else { throw .malformed }
             _ = try skipBytes(in: bytes, before: end)
         }
     }
 
-    /// Steps over a length and that many bytes; false for −1, which is nil.
+    /// Steps over a length and that many bytes, and returns their range; nil for the length −1.
     private mutating func skipBytes(
         in bytes: Span<UInt8>,
         before end: Int
-    ) throws(RecordFault) -> Bool {
+    ) throws(RecordFault) -> Range<Int>? {
         let length = try zigzag(in: bytes, before: end)
         guard length >= 0 else {
             guard length == -1 else { throw .malformed }
-            return false
+            return nil
         }
         guard length <= Int64(end - position) else { throw .malformed }
+        let start = position
         position += Int(length)
-        return true
+        return start..<position
     }
 
     private mutating func zigzag(

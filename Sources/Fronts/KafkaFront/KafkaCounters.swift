@@ -11,6 +11,9 @@ struct KafkaCounters {
     var producedBytes: UInt64 = 0
     var fetchedBytes: UInt64 = 0
 
+    /// Batches that schema ID validation rejected.
+    var schemaRejections: UInt64 = 0
+
     /// The size of the shard's partitions at the last retention check, plus what was produced since.
     var storedRecordBytes = 0
 }

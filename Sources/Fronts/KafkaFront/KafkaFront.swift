@@ -45,9 +45,10 @@ public final class KafkaFront: ProtocolFront {
     /// Returns the factory for the fronts of one node.
     public static func factory(
         settings: KafkaFrontSettings,
-        tiering: TieringSettings? = nil
+        tiering: TieringSettings? = nil,
+        schemas: (any SchemaIDVerifier)? = nil
     ) -> FrontFactory {
-        let shared = KafkaNodeState(settings: settings, tiering: tiering)
+        let shared = KafkaNodeState(settings: settings, tiering: tiering, schemas: schemas)
         return { KafkaFront($0, shared: shared) }
     }
 
@@ -110,6 +111,7 @@ public final class KafkaFront: ProtocolFront {
         page.write(.kafkaLogins, counters.logins)
         page.write(.kafkaFailedLogins, counters.failedLogins)
         page.write(.producedBytes, counters.producedBytes)
+        page.write(.schemaRejections, counters.schemaRejections)
         page.write(.fetchedBytes, counters.fetchedBytes)
         page.write(.fetchesWaiting, UInt64(fetches.waitingCount))
         page.write(.fetchSessions, UInt64(fetches.sessionCache.count))

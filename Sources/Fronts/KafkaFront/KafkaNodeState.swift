@@ -1,4 +1,4 @@
-internal import MartletSessions
+public import MartletSessions
 internal import Synchronization
 public import MartletTiering
 
@@ -8,6 +8,9 @@ public final class KafkaNodeState: Sendable {
 
     /// Nil on a node without an object store.
     let tiering: TieringSettings?
+
+    /// Nil on a node without a schema registry, where no schema ID is registered.
+    let schemas: (any SchemaIDVerifier)?
 
     /// Buffered requests and unsent responses together.
     let bufferBudget: ByteBudget
@@ -25,9 +28,14 @@ public final class KafkaNodeState: Sendable {
     private let connectionCount = Atomic(0)
     private let lastConnectionID = Atomic<UInt64>(0)
 
-    public init(settings: KafkaFrontSettings, tiering: TieringSettings? = nil) {
+    public init(
+        settings: KafkaFrontSettings,
+        tiering: TieringSettings? = nil,
+        schemas: (any SchemaIDVerifier)? = nil
+    ) {
         self.settings = settings
         self.tiering = tiering
+        self.schemas = schemas
         bufferBudget = ByteBudget(limitBytes: settings.bufferBytesMax)
         responseBudget = ByteBudget(limitBytes: settings.responseBytesMax)
         validationBudget = ByteBudget(limitBytes: settings.pendingBatchBytesMax)

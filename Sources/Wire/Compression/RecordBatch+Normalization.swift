@@ -26,6 +26,22 @@ extension RecordBatch {
         now: Int64,
         decodedBytes: inout Int
     ) throws(BatchError) -> RecordBatch {
+        var schemaIDs = SchemaIDUses()
+        return try normalized(
+            under: rules,
+            now: now,
+            decodedBytes: &decodedBytes,
+            schemaIDs: &schemaIDs
+        )
+    }
+
+    /// Like `normalized(under:now:decodedBytes:)`, and reports the schema IDs that `rules` require.
+    public func normalized(
+        under rules: ProduceRules,
+        now: Int64,
+        decodedBytes: inout Int,
+        schemaIDs: inout SchemaIDUses
+    ) throws(BatchError) -> RecordBatch {
         var records: ByteSlice
         do throws(CompressionError) {
             records = try decompressedPayload()
@@ -38,6 +54,7 @@ extension RecordBatch {
         }
         decodedBytes += records.count
         let summary = try validateRecords(in: records, under: rules, now: now)
+        schemaIDs = summary.schemaIDs
         let codec = rules.codec ?? sourceCodec
         var batch = self
         if codec != sourceCodec || !summary.hasSequentialOffsets || !isPortable(holding: records) {

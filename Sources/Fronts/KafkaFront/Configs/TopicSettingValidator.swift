@@ -42,6 +42,9 @@ struct TopicSettingValidator: RequestHandler {
         if result.importSource != nil, let level = shard.metadata?.level, level < .dataMovement {
             return .olderNodes
         }
+        if result.schemas.isEnabled, let level = shard.metadata?.level, level < .services {
+            return .olderNodes
+        }
         // A conflict that is already stored must not block unrelated changes.
         if settings.contains(where: { $0.name.hasSuffix(".compaction.lag.ms") }),
             let conflict = result.compactionLagConflict()

@@ -35,6 +35,9 @@ struct TopicSettings: Equatable {
     /// The settings of tiered storage.
     var remote = RemoteStorageSettings()
 
+    /// The settings of schema ID validation.
+    var schemas = SchemaValidationSettings()
+
     /// When producers are answered.
     var durability = Durability.synced
 
@@ -119,7 +122,8 @@ struct TopicSettingDefinition: Sendable {
 
     /// Sorted by name.
     static let all =
-        (effective + [importSource] + ofCompression + ofPlacement + ofRemoteStorage + withoutEffect)
+        (effective + [importSource] + ofCompression + ofPlacement + ofRemoteStorage + withoutEffect
+        + ofSchemaValidation)
         .sorted { $0.name < $1.name }
 
     private static let effective: [TopicSettingDefinition] = [

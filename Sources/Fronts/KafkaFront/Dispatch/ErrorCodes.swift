@@ -84,9 +84,17 @@ extension BatchFault {
 }
 
 extension RecordFault {
+    var concernsSchemaID: Bool {
+        switch self {
+        case .schemaIDMissing, .schemaIDNotRegistered, .tooManySchemaIDs: true
+        case .malformed, .keyMissing, .timestampOutOfRange, .timestampType: false
+        }
+    }
+
     fileprivate var code: KafkaErrorCode {
         switch self {
-        case .malformed, .keyMissing: .invalidRecord
+        case .malformed, .keyMissing, .schemaIDMissing, .schemaIDNotRegistered, .tooManySchemaIDs:
+            .invalidRecord
         case .timestampOutOfRange, .timestampType: .invalidTimestamp
         }
     }
@@ -98,6 +106,12 @@ extension RecordFault {
             "timestamp \(timestamp) is outside the allowed range \(allowed)"
         case .timestampType: "a producer must not set the timestamp type to LogAppendTime"
         case .keyMissing: "a compacted topic requires a key"
+        case .schemaIDMissing(let part):
+            "the topic validates schemas, and the \(part) does not start with a zero byte and a schema ID"
+        case .schemaIDNotRegistered(let use):
+            "schema ID \(use.id) is not registered under the subject for the topic's \(use.part)s"
+        case .tooManySchemaIDs(let limit):
+            "the batch has more than \(limit) different schema IDs: send smaller batches"
         }
     }
 }

@@ -12,12 +12,15 @@ internal import Synchronization
 
 /// Appends produced batches to the partitions of one shard.
 ///
-/// A batch is checked, validated (on a worker if that needs a codec), verified if it is transactional, and
-/// proposed. Each stage keeps the order of a partition's batches. Both acks=1 and acks=all are answered
+/// A batch is checked, validated (on a worker if that needs a codec), held for unknown schema IDs, verified if
+/// it is transactional, and proposed.
+///
+/// Each stage keeps the order of a partition's batches. Both acks=1 and acks=all are answered
 /// once a majority has the batch; acks=all waits for more if `min.insync.replicas` is above a majority.
 final class PartitionAppender: RequestHandler {
     unowned let context: HandlerContext
     private var validations: ValidationQueue
+    private let schemas: SchemaGate
     private let verifier: TransactionVerifier
 
     /// Whether this shard is counted in `KafkaNodeState.congestedShards`.
@@ -26,6 +29,7 @@ final class PartitionAppender: RequestHandler {
     init(context: HandlerContext) {
         self.context = context
         validations = ValidationQueue(budget: context.shared.validationBudget)
+        schemas = SchemaGate(context: context)
         verifier = TransactionVerifier(context: context)
     }
 
@@ -126,18 +130,40 @@ final class PartitionAppender: RequestHandler {
             return validations.append(ValidationQueue.Entry(append: append, produced: produced))
         }
         let outcome = ProducedBatch.Outcome { () throws(BatchError) in
-            try produced.batch.normalized(under: rules, now: produced.receivedAt)
+            var decodedBytes = 0
+            return try produced.validated(decodedBytes: &decodedBytes)
         }
-        try propose(outcome, of: produced, for: append)
+        try checkSchemaIDs(outcome, for: append)
+    }
+
+    private func checkSchemaIDs(
+        _ outcome: ProducedBatch.Outcome,
+        for append: PendingAppend
+    ) throws(ProduceError) {
+        let validated = try outcome.mapError { ProduceError.batch($0) }.get()
+        if schemas.admits(validated, for: append) { return try propose(validated, for: append) }
+        try schemas.hold(validated, for: append) { [unowned self] in release($0, for: $1) }
+    }
+
+    /// Continues a batch that has waited for the schema registry.
+    private func release(_ validated: ValidatedBatch, for append: PendingAppend) {
+        do throws(ProduceError) {
+            guard shard.status(append.group)?.isLeader == true else {
+                throw .notLeader(append.group)
+            }
+            try propose(validated, for: append)
+        } catch {
+            append.fail(error)
+        }
+        verifier.sendVerification(for: append.request)
     }
 
     private func propose(
-        _ outcome: ProducedBatch.Outcome,
-        of produced: ProducedBatch,
+        _ validated: ValidatedBatch,
         for append: PendingAppend
     ) throws(ProduceError) {
-        let batch = try outcome.mapError { ProduceError.batch($0) }.get()
-        context.counters.producedBytes &+= UInt64(produced.batch.bytes.count)
+        let batch = validated.batch
+        context.counters.producedBytes &+= UInt64(validated.producedByteCount)
         context.counters.storedRecordBytes += batch.bytes.count
         // No other control batch passes validation.
         if batch.header.attributes.isControl {
@@ -172,7 +198,7 @@ final class PartitionAppender: RequestHandler {
             let group = entry.append.group
             do throws(ProduceError) {
                 guard shard.status(group)?.isLeader == true else { throw .notLeader(group) }
-                try propose(outcome, of: entry.produced, for: entry.append)
+                try checkSchemaIDs(outcome, for: entry.append)
             } catch {
                 entry.append.fail(error)
             }
@@ -201,7 +227,9 @@ extension TopicSettings {
             isCompacted: isCompacted,
             allowsZstd: version >= 7,
             codec: codec,
-            compressionLevel: codec.flatMap { compressionLevels[$0] }
+            compressionLevel: codec.flatMap { compressionLevels[$0] },
+            keysNeedSchemaID: schemas.key.isValidated,
+            valuesNeedSchemaID: schemas.value.isValidated
         )
     }
 }

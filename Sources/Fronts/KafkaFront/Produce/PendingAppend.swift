@@ -56,6 +56,9 @@ final class AppendRequest {
             result.response.errorCode = error.code
             result.response.errorMessage = error.sentence
             guard case .recordsInvalid(let records) = error else { break }
+            if records.contains(where: \.fault.concernsSchemaID) {
+                context.counters.schemaRejections &+= 1
+            }
             result.response.recordErrors = records.map {
                 ProduceResponse.RecordError(batchIndex: $0.index, errorMessage: $0.fault.sentence)
             }

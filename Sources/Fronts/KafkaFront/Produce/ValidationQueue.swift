@@ -19,9 +19,20 @@ extension Limits {
     static let bytesPerValidationJob = 1 << 20
 }
 
+/// A batch whose records are valid, in the form in which it is stored.
+struct ValidatedBatch: Sendable {
+    let batch: RecordBatch
+
+    /// The size of the batch as its producer sent it.
+    let producedByteCount: Int
+
+    /// The schema IDs that the registry must know; none unless the topic validates them.
+    var schemaIDs = SchemaIDUses()
+}
+
 /// A producer's batch with a valid header, and the rules for its records.
 struct ProducedBatch: Sendable {
-    typealias Outcome = Result<RecordBatch, BatchError>
+    typealias Outcome = Result<ValidatedBatch, BatchError>
 
     let batch: RecordBatch
     let rules: ProduceRules
@@ -35,7 +46,7 @@ struct ProducedBatch: Sendable {
         var decodedBytes = 0
         for produced in batches where decodedBytes < Limits.bytesPerValidationJob {
             do throws(BatchError) {
-                outcomes.append(.success(try produced.normalized(decodedBytes: &decodedBytes)))
+                outcomes.append(.success(try produced.validated(decodedBytes: &decodedBytes)))
             } catch {
                 outcomes.append(.failure(error))
             }
@@ -43,11 +54,21 @@ struct ProducedBatch: Sendable {
         return outcomes
     }
 
-    private func normalized(decodedBytes: inout Int) throws(BatchError) -> RecordBatch {
+    /// Imported records keep their schema IDs unchecked: their schemas may be copied after them.
+    func validated(decodedBytes: inout Int) throws(BatchError) -> ValidatedBatch {
+        let byteCount = batch.bytes.count
         if ImportEnvelope.isEnvelope(batch.bytes) {
-            return try ImportEnvelope.normalized(batch, decodedBytes: &decodedBytes)
+            let imported = try ImportEnvelope.normalized(batch, decodedBytes: &decodedBytes)
+            return ValidatedBatch(batch: imported, producedByteCount: byteCount)
         }
-        return try batch.normalized(under: rules, now: receivedAt, decodedBytes: &decodedBytes)
+        var schemaIDs = SchemaIDUses()
+        let stored = try batch.normalized(
+            under: rules,
+            now: receivedAt,
+            decodedBytes: &decodedBytes,
+            schemaIDs: &schemaIDs
+        )
+        return ValidatedBatch(batch: stored, producedByteCount: byteCount, schemaIDs: schemaIDs)
     }
 }
 

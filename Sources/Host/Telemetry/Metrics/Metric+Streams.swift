@@ -6,7 +6,7 @@ extension Metric {
             kafkaConnections, kafkaRequests, kafkaBadRequests, kafkaReceivedBytes, kafkaSentBytes,
             kafkaLogins, kafkaFailedLogins, producedBytes, fetchedBytes, fetchesWaiting,
             fetchSessions, recordBytes, recordMemory, recordAppendsDeclined, recordReads,
-            recordReadBytes,
+            recordReadBytes, schemaRejections,
         ]
     }
 
@@ -49,6 +49,11 @@ extension Metric {
         "martlet_records_produced_bytes_total",
         .counter,
         "Bytes of record batches accepted from producers, as sent."
+    )
+    public static let schemaRejections = Metric(
+        "martlet_schema_rejected_batches_total",
+        .counter,
+        "Record batches rejected for a missing or unregistered schema ID."
     )
     public static let fetchedBytes = Metric(
         "martlet_records_fetched_bytes_total",
