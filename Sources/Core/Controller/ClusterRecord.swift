@@ -91,6 +91,8 @@ public enum ClusterRecord: Sendable, Equatable {
     case controlVotersChosen([NodeID])
 
     case tenancyChanged(TenancyChange)
+
+    case cacheChanged(CacheChange)
 }
 
 extension ClusterRecord {

@@ -90,6 +90,7 @@ public struct Controller: Sendable, Equatable {
         case .movesStarted(let moves): return startMoves(moves)
         case .controlVotersChosen(let voters): return chooseControlVoters(voters)
         case .tenancyChanged(let change): return changeTenancy(change, hints: hints)
+        case .cacheChanged(let change): return changeCache(change)
         }
     }
 }
@@ -127,6 +128,7 @@ public enum MetadataDelta: Sendable, Equatable {
 
     /// A new tenant gives `keyspace` instead.
     case tenancyChanged
+    case cacheChanged
 
     /// The groups are those of the tenant's partitions and keyspaces.
     case tenantDeleted(groups: [GroupID])

@@ -45,6 +45,8 @@ public struct MetadataImage: Sendable, Equatable {
 
     public internal(set) var tenancy = Tenancy()
 
+    public internal(set) var cache = CacheOwnership()
+
     /// Sorted by node.
     public internal(set) var throttles: [CopyThrottle] = []
 

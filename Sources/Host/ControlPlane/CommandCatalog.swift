@@ -34,6 +34,7 @@ public struct CommandCatalog: Sendable {
             since: .balancing
         )
         add([.changeTenancy], since: .tenancy)
+        add([.changeCache], since: .services)
     }
 
     public mutating func add(_ kinds: [CommandKind], since level: FeatureLevel) {
@@ -87,4 +88,5 @@ extension CommandKind {
     public static let configureGroup = CommandKind(61)
     public static let configureCluster = CommandKind(62)
     public static let changeTenancy = CommandKind(63)
+    public static let changeCache = CommandKind(30)
 }

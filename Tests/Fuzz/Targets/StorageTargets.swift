@@ -117,7 +117,7 @@ extension FuzzTarget {
             .movesStarted([
                 ReplicaMove(group: GroupID(1024), changes: 1, from: [NodeID(1)], to: [NodeID(2)])
             ]),
-            .controlVotersChosen([NodeID(1)]),
+            .controlVotersChosen([NodeID(1)]), .cacheChanged(.joined(NodeID(1))),
         ]
     }()
 

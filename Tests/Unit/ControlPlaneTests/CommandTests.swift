@@ -125,6 +125,8 @@ import Testing
             )
         ]),
         .controlVotersChosen([NodeID(1), NodeID(2)]),
+        .cacheChanged(.joined(NodeID(2))), .cacheChanged(.left(NodeID(2))),
+        .cacheChanged(.settled(epoch: 7)),
         .topicDropped("orders"),
         .partitionsAdded(topic: "orders", count: 24),
         .partitionsAdded(topic: "orders", count: 25, placement: [[NodeID(1), NodeID(2)]]),

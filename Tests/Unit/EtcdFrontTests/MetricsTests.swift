@@ -125,7 +125,7 @@ import Testing
         let shown = try page(node).split(separator: "\n").filter { $0.hasPrefix("# TYPE ") }
         let ofOthers = [
             Metric.streams, Metric.kafkaAPIs, Metric.metering, Metric.tiering, ofProgram.families,
-            Metric.backups, Metric.flags, Metric.discovery, Metric.xds, ofServer,
+            Metric.backups, Metric.cache, Metric.flags, Metric.discovery, Metric.xds, ofServer,
         ]
         let optional = [
             Metric.topics, Metric.consumerGroups, Metric.keyspaces, Metric.tenants, Metric.cluster,

@@ -40,6 +40,7 @@ enum ControlRecordCodec {
         case .movesStarted: .startMoves
         case .controlVotersChosen: .chooseControlVoters
         case .tenancyChanged: .changeTenancy
+        case .cacheChanged: .changeCache
         }
     }
 
@@ -103,6 +104,7 @@ enum ControlRecordCodec {
         case .movesStarted(let moves): PlacementCodec.encode(moves, into: &writer)
         case .controlVotersChosen(let voters): encode(founders: voters, into: &writer)
         case .tenancyChanged(let change): TenancyCodec.encode(change, into: &writer)
+        case .cacheChanged(let change): CacheCodec.encode(change, into: &writer)
         }
         return writer.slice
     }
@@ -161,6 +163,7 @@ enum ControlRecordCodec {
         case .changeUser: return .userChanged(try userChange(from: &reader))
         case .dropUser: return .userDropped(try reader.lengthPrefixed().text)
         case .changeTenancy: return .tenancyChanged(try TenancyCodec.change(from: &reader))
+        case .changeCache: return .cacheChanged(try CacheCodec.change(from: &reader))
         default: return try PlacementCodec.record(kind, from: &reader)
         }
     }
@@ -192,7 +195,8 @@ enum ControlRecordCodec {
         for node in image.nodes { KafkaEndpointCodec.encode(endpointsOf: node, into: &writer) }
         for node in image.nodes { encode(shardBatches: node.shardBatches, into: &writer) }
         PlacementCodec.encodePlacement(of: image, into: &writer)
-        TenancyCodec.encode(image.tenancy, into: &writer)
+        if image.hasTenancySection { TenancyCodec.encode(image.tenancy, into: &writer) }
+        CacheCodec.encode(image.cache, into: &writer)
         return writer.slice
     }
 
@@ -258,7 +262,8 @@ enum ControlRecordCodec {
         image = image.with(removed: removed, throttles: throttles)
         image = try decodeLevel6Fields(of: image, from: &reader)
         image = try PlacementCodec.decodePlacement(of: image, from: &reader)
-        return image.with(tenancy: try TenancyCodec.tenancy(from: &reader))
+        image = image.with(tenancy: try TenancyCodec.tenancy(from: &reader))
+        return image.with(cache: try CacheCodec.ownership(from: &reader))
     }
 
     /// Adds the fields that snapshots below feature level 6 do not have.

@@ -72,10 +72,10 @@ enum PlacementCodec {
     /// Replaces the count of locations if placement is not enabled but a later section follows.
     private static let absent = Controller.nodesMax + 1
 
-    /// Writes nothing until placement is enabled or the tenancy has changed.
+    /// Writes nothing until placement is enabled or a later section follows.
     static func encodePlacement(of image: MetadataImage, into writer: inout ByteWriter) {
         guard let state = image.placement else {
-            if image.tenancy.version > 0 { writer.varint(UInt64(absent)) }
+            if image.hasTenancySection { writer.varint(UInt64(absent)) }
             return
         }
         writer.varint(UInt64(state.locations.count))

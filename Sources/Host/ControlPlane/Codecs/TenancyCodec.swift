@@ -92,9 +92,7 @@ enum TenancyCodec {
         }
     }
 
-    /// Writes nothing before the first change.
     static func encode(_ tenancy: Tenancy, into writer: inout ByteWriter) {
-        guard tenancy.version > 0 else { return }
         writer.varint(tenancy.version)
         writer.flag(tenancy.requiresAuthentication)
         writer.integer(tenancy.lastID.number)
@@ -253,4 +251,9 @@ extension ByteReader {
         }
         return elements
     }
+}
+
+extension MetadataImage {
+    /// Whether a snapshot has the tenants, which it omits if they and all that follows are unchanged.
+    var hasTenancySection: Bool { tenancy.version > 0 || cache.epoch > 0 }
 }

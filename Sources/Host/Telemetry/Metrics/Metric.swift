@@ -33,7 +33,7 @@ public struct Metric: Sendable, Hashable {
         let sections = [
             server, probes, disk, keyspace, leases, network, calls, streams, kafkaAPIs, topics,
             consumerGroups, keyspaces, tenants, cluster, metering, tiering, ours, tracing, backups,
-            flags, discovery, xds, system,
+            cache, flags, discovery, xds, system,
         ]
         return sections.flatMap { $0 }
     }
