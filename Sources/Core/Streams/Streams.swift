@@ -15,6 +15,7 @@
 //
 //   Partition/   the state machine: offsets, producers, transactions, epochs; read, trimmed, saved
 //   Retention/   which records have expired
+//   Shares/      the progress of share groups: locks, delivery counts and dead letters
 //
 // What is not here: compaction; compressed batches are looked into by whoever can decompress them.
 //

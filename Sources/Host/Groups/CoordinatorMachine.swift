@@ -6,6 +6,9 @@ public import MartletReplication
 extension CommandKind {
     /// A `CoordinatorCommand`.
     public static let coordinate = CommandKind(72)
+
+    /// A `ShareGroupCommand`.
+    public static let coordinateShareGroup = CommandKind(73)
 }
 
 /// The replicated state of a group and transaction coordinator.
@@ -25,11 +28,17 @@ final class CoordinatorMachine: ReplicatedStateMachine {
 
     func apply(_ command: CommittedCommand, in replica: Replica) {
         // A command that does not decode is skipped, on every replica alike.
-        guard let decoded = try? CoordinatorCommand(decoding: command.body) else {
+        do throws(DecodeError) {
+            let (body, time) = (command.body, command.header.time)
+            if command.header.kind == .coordinateShareGroup {
+                state.apply(sharing: try ShareGroupCommand(decoding: body), at: time)
+            } else {
+                state.apply(try CoordinatorCommand(decoding: body), at: time)
+            }
+        } catch {
             if let waiter = command.waiter { output.complete(waiter, .refused(.malformedCommand)) }
             return
         }
-        state.apply(decoded, at: command.header.time)
         if let waiter = command.waiter { output.complete(waiter, .streams(.coordinated)) }
     }
 

@@ -30,6 +30,7 @@ struct MachineFactory {
         catalog.add([.importKeyspace], since: .dataMovement)
         catalog.add([.append, .changePartition, .coordinate], since: .streams)
         catalog.add([.changeRemoteLog], since: .dataMovement)
+        catalog.add([.changeShare, .coordinateShareGroup], since: .services)
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog
     }

@@ -14,6 +14,9 @@ extension CommandKind {
 
     /// A `RemoteLogCommand`.
     public static let changeRemoteLog = CommandKind(66)
+
+    /// A `ShareCommand`.
+    public static let changeShare = CommandKind(67)
 }
 
 extension CommandHeader {

@@ -65,6 +65,10 @@ extension Partition {
             guard let command = try? ImportCommand(decoding: body) else { return nil }
             return apply(importing: command, epoch: epoch, at: time).map { .appended($0) }
         }
+        if kind == .changeShare {
+            guard let command = try? ShareCommand(decoding: body) else { return nil }
+            return .success(.shared(apply(sharing: command, epoch: epoch, at: time)))
+        }
         guard kind != .changeRemoteLog else {
             return (try? RemoteLogCommand(decoding: body)).map { apply($0, at: time) }
         }

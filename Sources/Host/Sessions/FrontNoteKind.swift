@@ -26,6 +26,9 @@ public enum FrontNoteKind: UInt8, Sendable {
     /// Cache commands on their way to the node that owns their keys, and the replies.
     case cache = 0xf1
 
+    /// Requests between share coordinators and partition leaders, and their responses.
+    case shareGroups = 0xf4
+
     public init?(of note: ByteSlice) {
         guard !note.isEmpty else { return nil }
         self.init(rawValue: note[0])

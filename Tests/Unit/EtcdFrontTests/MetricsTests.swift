@@ -128,7 +128,8 @@ import Testing
             Metric.backups, Metric.cache, Metric.flags, Metric.discovery, Metric.xds, ofServer,
         ]
         let optional = [
-            Metric.topics, Metric.consumerGroups, Metric.keyspaces, Metric.tenants, Metric.cluster,
+            Metric.topics, Metric.consumerGroups, Metric.queues, Metric.keyspaces, Metric.tenants,
+            Metric.cluster,
         ].flatMap { $0 }
         let heading = { (metric: Metric) in "# TYPE \(metric.name) \(metric.kind)" }
         let table = Metric.all.filter {

@@ -67,6 +67,9 @@ public struct GroupCoordinator: Sendable {
         state: CoordinatorState,
         now: GroupTime
     ) -> [CoordinatorEffect] {
+        if let rejection = request.rejection(ifShareGroupIn: state) {
+            return [.answer(waiter, rejection)]
+        }
         var turn = GroupTurn(now: now, settings: settings)
         switch request {
         case .join(let join): self.join(join, from: waiter, state, &turn)

@@ -36,6 +36,9 @@ public struct CoordinatorAssembler: Sendable {
             try readConsumers(of: last, from: &reader)
         case .transactions: try readTransactions(from: &reader)
         case .endedProducers: try readProducers(from: &reader)
+        case .shareGroup:
+            let (id, record) = try reader.shareGroup()
+            assembled.shareGroups[id] = record
         }
     }
 

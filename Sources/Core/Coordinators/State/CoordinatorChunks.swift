@@ -18,6 +18,7 @@ enum CoordinatorChunkKind: UInt8 {
 
     /// Members of the group before it, of the consumer protocol; as a change that brings them.
     case consumers = 7
+    case shareGroup = 8
 }
 
 /// A coordinator's state as the chunks of its snapshot, made from a copy.
@@ -29,6 +30,7 @@ public struct CoordinatorChunks: Sendable {
     private var groupsLeft: ArraySlice<ByteSlice>
     private var transactionsLeft: ArraySlice<ByteSlice>
     private var producersLeft: ArraySlice<ProducerID>
+    private var shareGroupsLeft: ArraySlice<ByteSlice>
     private var offsetsLeft: ArraySlice<PlacedOffset> = []
     private var consumersLeft: ArraySlice<ByteSlice> = []
     private var pendingLeft: ArraySlice<ProducerID> = []
@@ -43,6 +45,7 @@ public struct CoordinatorChunks: Sendable {
         groupsLeft = state.groupIDs[...]
         transactionsLeft = state.transactionalIDs[...]
         producersLeft = state.endedProducerIDs[...]
+        shareGroupsLeft = state.shareGroupIDs[...]
     }
 
     /// Nil at the end.
@@ -69,6 +72,9 @@ public struct CoordinatorChunks: Sendable {
             takeTransactions(into: &chunk)
         } else if !producersLeft.isEmpty {
             takeProducers(into: &chunk)
+        } else if let id = shareGroupsLeft.popFirst(), let record = state.shareGroup(id) {
+            chunk.byte(CoordinatorChunkKind.shareGroup.rawValue)
+            chunk.shareGroup(id, record)
         } else {
             return nil
         }

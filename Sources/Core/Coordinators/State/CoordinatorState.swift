@@ -7,6 +7,7 @@ public import MartletModel
 /// coordinator, which alone knows who is alive. Copying the value costs nothing.
 public struct CoordinatorState: Sendable, Equatable {
     var groups: [ByteSlice: GroupState] = [:]
+    var shareGroups: [ByteSlice: ShareGroupRecord] = [:]
     var transactions: [ByteSlice: TransactionRecord] = [:]
     var endedProducers: [ProducerID: EndedProducer] = [:]
 

@@ -1,3 +1,4 @@
+internal import MartletBytes
 public import MartletModel
 
 /// The log of one partition of a topic, as a value; copying it takes constant time.
@@ -29,6 +30,9 @@ public struct Partition: Sendable {
     var aborted = AbortedTransactions()
     var epochs = LeaderEpochs()
     var compactions = CompactionHistory()
+
+    /// The progress of share groups, by their stored IDs.
+    var shares: [ByteSlice: SharePartition] = [:]
 
     /// When producers that have expired are looked for next.
     var nextProducerSweep = GroupTime.zero

@@ -31,6 +31,7 @@ public struct PartitionAssembler: Sendable {
             case .abortedTransactions: try add(PartitionCodec.abortedTransaction(from: &reader))
             case .batches: try add(PartitionCodec.batch(from: &reader), header)
             case .compaction: try add(PartitionCodec.compactions(from: &reader), header)
+            case .shareGroup: try partition.decodeShare(from: &reader)
             case .remoteLog:
                 try partition.remote.decodeState(from: &reader, logEnd: header.highWatermark)
             case .remoteSegments:

@@ -16,6 +16,9 @@ public enum PartitionChunkKind: UInt8, Sendable, CaseIterable {
     /// Only for a partition that has used the object store.
     case remoteLog = 22
     case remoteSegments = 23
+
+    /// One for each share group with progress in the partition.
+    case shareGroup = 24
 }
 
 /// A partition as the chunks of its snapshot, one after the other, made from a copy.
@@ -27,6 +30,7 @@ public struct PartitionChunks: Sendable {
     private var epochs: ArraySlice<LeaderEpochs.Start>
     private var aborted: ArraySlice<AbortedTransaction>
     private var remoteSegments: ArraySlice<RemoteSegment>
+    private var shareGroups: ArraySlice<ByteSlice>
     private var place: BatchPlace
     private var stage = PartitionChunkKind.header
 
@@ -42,6 +46,7 @@ public struct PartitionChunks: Sendable {
         batchesFrom start: Offset = .zero,
         behindThoseFrom elsewhere: Offset? = nil
     ) {
+        shareGroups = partition.shareGroupIDs[...]
         self.partition = partition
         elsewhereFrom = elsewhere
         epochs = partition.epochs.starts[...]
@@ -63,6 +68,7 @@ public struct PartitionChunks: Sendable {
     public var hasOnlyBatchesLeft: Bool {
         stage != .header && stage != .compaction && producers.isEmpty && epochs.isEmpty
             && aborted.isEmpty && stage != .remoteLog && stage != .remoteSegments
+            && shareGroups.isEmpty
     }
 
     /// Nil at the end.
@@ -92,8 +98,11 @@ public struct PartitionChunks: Sendable {
             guard !epochs.isEmpty else { return next(.abortedTransactions) }
             for start in Self.take(from: &epochs) { PartitionCodec.encode(start, into: &chunk) }
         case .abortedTransactions:
-            guard !aborted.isEmpty else { return next(.batches) }
+            guard !aborted.isEmpty else { return next(.shareGroup) }
             for one in Self.take(from: &aborted) { PartitionCodec.encode(one, into: &chunk) }
+        case .shareGroup:
+            guard let group = shareGroups.popFirst() else { return next(.batches) }
+            partition.share(of: group)?.encode(as: group, into: &chunk)
         case .batches:
             while chunk.count < Limits.snapshotChunkBytesWanted,
                 let batch = partition.log.batch(at: &place)

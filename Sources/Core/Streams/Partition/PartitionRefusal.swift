@@ -58,6 +58,7 @@ public enum PartitionResponse: Sendable, Equatable {
     case recordsDeleted(logStart: Offset)
     case configured
     case compacted(Compaction)
+    case shared(Result<ShareOutcome, ShareRefusal>)
 }
 
 /// Where a batch lies.

@@ -202,7 +202,7 @@ private enum ReplayStep {
             guard let header = try? CommandHeader(decoding: entry.payload),
                 header.kind == .append || header.kind == .changePartition
                     || header.kind == .importRecords
-                    || header.kind == .changeRemoteLog
+                    || header.kind == .changeRemoteLog || header.kind == .changeShare
             else { return nil }
             self = .command(header)
         case .configuration:

@@ -32,7 +32,8 @@ public struct Metric: Sendable, Hashable {
     public static var all: [Metric] {
         let sections = [
             server, probes, disk, keyspace, leases, network, calls, streams, kafkaAPIs, topics,
-            consumerGroups, keyspaces, tenants, cluster, metering, tiering, ours, tracing, backups,
+            consumerGroups, queues, keyspaces, tenants, cluster, metering, tiering, ours, tracing,
+            backups,
             cache, flags, discovery, xds, system,
         ]
         return sections.flatMap { $0 }
