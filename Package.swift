@@ -399,12 +399,30 @@ let modules: [Module] = [
         ],
         hasTests: false
     ),
+    Module(
+        name: "APIKit",
+        layer: .fronts,
+        uses: [
+            "Bytes", "ClientCore", "Controller", "Credentials", "Digests", "EtcdWire", "HTTPFront",
+            "JSON", "KafkaWire", "KeyspaceModel", "Model", "NodeClient", "Resources", "Sessions",
+        ],
+        packages: [httpTypes, hummingbird, nioCore]
+    ),
+    Module(
+        name: "SystemKeyspaces",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KeyspaceModel", "Model",
+            "NodeClient", "Sessions",
+        ],
+        hasTests: false
+    ),
     Module(name: "WebAssets", layer: .fronts, isC: true, hasTests: false, excluded: ["console"]),
     Module(
         name: "AdminAPI",
         layer: .fronts,
         uses: [
-            "Backup", "BackupService",
+            "APIKit", "Backup", "BackupService",
             "Bytes", "Client", "ClientCore", "Controller", "Credentials", "Digests", "EtcdWire",
             "DiagnosticReports", "Doctor", "HTTPFront", "JSON",
             "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient", "Resources",
@@ -507,6 +525,7 @@ let modules: [Module] = [
             "NodeSettings", "OIDC", "OTLP", "ObjectStorage", "PeerWire", "RaftCore", "S3Storage",
             "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering",
             "Transport",
+            "APIKit", "SystemKeyspaces",
         ],
         packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
     ),

@@ -7,6 +7,9 @@ public struct ACLRule: Codable, Sendable, Hashable, CustomStringConvertible {
         case topic, group, keyspace, cluster, user
         case transactionalID = "transactional-id"
         case delegationToken = "delegation-token"
+        case subject, service
+        case flagSet = "flag-set"
+        case cacheKey = "cache-key"
     }
 
     public enum Operation: String, Codable, Sendable, CaseIterable {

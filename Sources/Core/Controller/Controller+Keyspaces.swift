@@ -8,7 +8,10 @@ extension Controller {
         _ policy: PlacementPolicy = PlacementPolicy(),
         hints: PlacementHints
     ) -> MetadataDelta {
-        guard image.isValid(storedName: name, KeyspaceName.isSound) else {
+        // An older node rejects the name of a system keyspace, so all nodes do while there is one.
+        let isValid =
+            image.level ?? .first >= .services ? KeyspaceName.isUsable : KeyspaceName.isSound
+        guard image.isValid(storedName: name, isValid) else {
             return .refused(.nameMalformed(name))
         }
         var policy = policy

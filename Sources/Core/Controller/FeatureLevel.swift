@@ -37,7 +37,10 @@ public struct FeatureLevel: Identifier {
     /// Tiered storage, and topics and keyspaces that are filled by a restore, an import or a mirror.
     public static let dataMovement = FeatureLevel(9)
 
-    public static let newest = dataMovement
+    /// Share groups, system keyspaces, and ACLs for schemas, flags, services and the cache.
+    public static let services = FeatureLevel(10)
+
+    public static let newest = services
 }
 
 extension MetadataImage {

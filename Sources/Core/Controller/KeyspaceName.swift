@@ -6,6 +6,13 @@ public enum KeyspaceName {
     /// Of the keyspace that a cluster begins with, and that whoever names none is given.
     public static let ofDefault = "default"
 
+    /// Whether a keyspace can have this name, as one that users create or as a system keyspace.
+    public static func isUsable(_ name: String) -> Bool { isSound(name) || isSystem(name) }
+
+    public static func isSystem(_ name: String) -> Bool {
+        SystemKeyspaceName(rawValue: name) != nil
+    }
+
     public static func isSound(_ name: String) -> Bool {
         let bytes = name.utf8
         guard (1...Limits.keyspaceNameBytesMax).contains(bytes.count),
@@ -17,4 +24,14 @@ public enum KeyspaceName {
                 || (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) || $0 == UInt8(ascii: "-")
         }
     }
+}
+
+/// The keyspaces in which a tenant's services keep their state (ADR 47).
+///
+/// The names are not DNS labels, so no keyspace from before `FeatureLevel.services` has one.
+public enum SystemKeyspaceName: String, Sendable, CaseIterable {
+    case schemas = "__martlet_schemas"
+    case flags = "__martlet_flags"
+    case services = "__martlet_services"
+    case cache = "__martlet_cache"
 }

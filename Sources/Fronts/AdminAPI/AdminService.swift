@@ -1,8 +1,7 @@
 public import Hummingbird
+public import MartletAPIKit
 public import MartletBackupService
 public import MartletHTTPFront
-public import MartletNodeClient
-public import MartletSessions
 
 /// The admin API under `/api/v1`, as `openapi.yaml` describes it.
 ///
@@ -12,7 +11,6 @@ public struct AdminService: HTTPService {
     public struct Options: Sendable {
         let nodeName: String
         let version: String
-        let allowsAnonymous: Bool
         let hosts: [String]
 
         /// Creates the options of one node.
@@ -20,12 +18,10 @@ public struct AdminService: HTTPService {
         /// - Parameters:
         ///   - nodeName: The node's name.
         ///   - version: The program's version.
-        ///   - allowsAnonymous: Whether the API is open while the cluster requires no authentication.
         ///   - hosts: The names, in lower case, by which the node may be reached without TLS.
-        public init(nodeName: String, version: String, allowsAnonymous: Bool, hosts: [String]) {
+        public init(nodeName: String, version: String, hosts: [String]) {
             self.nodeName = nodeName
             self.version = version
-            self.allowsAnonymous = allowsAnonymous
             self.hosts = hosts
         }
     }
@@ -33,29 +29,25 @@ public struct AdminService: HTTPService {
     private let options: Options
     private let authenticator: Authenticator
     private let backups: BackupJobs?
+    private let services: [any APIRoutes]
 
     public init(
-        _ node: LocalNode,
+        _ authenticator: Authenticator,
         _ options: Options,
-        audit: AuditQueue,
-        tokens: (any TokenVerifier)?,
-        backups: BackupJobs? = nil
+        backups: BackupJobs? = nil,
+        services: [any APIRoutes] = []
     ) {
         self.backups = backups
         self.options = options
-        authenticator = Authenticator(
-            node: node,
-            allowsAnonymous: options.allowsAnonymous,
-            audit: audit,
-            tokens: tokens
-        )
+        self.authenticator = authenticator
+        self.services = services
     }
 
     public func addRoutes(to router: Hummingbird.Router<HTTPContext>) {
         routes.install(in: router)
     }
 
-    var routes: RouteTable {
+    public var routes: RouteTable {
         var table = RouteTable(authenticator, CrossSiteGuard(hosts: options.hosts))
         table.addOpen(.get, "openapi.json") { _ in try OpenAPIDocument.response() }
         SessionRoutes(authenticator: authenticator, options: options).add(to: &table)
@@ -72,6 +64,7 @@ public struct AdminService: HTTPService {
         ApplyRoutes.add(to: &table)
         BackupRoutes.add(to: &table, jobs: backups)
         DiagnosticsRoutes.add(to: &table)
+        for service in services { service.add(to: &table) }
         return table
     }
 }

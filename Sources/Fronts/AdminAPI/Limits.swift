@@ -1,17 +1,7 @@
 /// The limits of the admin API; docs/reference/admin-api.md lists them for users.
 enum Limits {
-    /// A request body; one that needs no login is much smaller.
-    static let bodyBytesMax = 8 << 20
+    /// The body of a request that needs no login.
     static let loginBytesMax = 16 << 10
-
-    /// Requests in progress on a node, including long polls, and those of one caller.
-    static let requestsMax = 256
-    static let callerRequestsMax = 32
-
-    static let pageSize = 50
-    static let pageSizeMax = 500
-    static let searchLengthMax = 256
-    static let waitMillisecondsMax = 30_000
 
     /// A value in a list, and the headers of a record in a list.
     static let previewBytes = 4 << 10
@@ -35,11 +25,6 @@ enum Limits {
     /// How often a put is tried while other clients create and delete its key.
     static let putAttempts = 5
 
-    static let sessionMilliseconds: Int64 = 12 * 3_600_000
-
     /// Browsers drop a cookie of more than 4,096 bytes.
     static let cookieBytesMax = 3_900
-
-    /// The largest integer that JavaScript represents exactly.
-    static let integerMax: Int64 = 1 << 53 - 1
 }

@@ -1207,7 +1207,7 @@ components:
       properties:
         user: {type: string, description: "A user of the tenant, or `*`."}
         operation: {type: string, enum: [all, read, write, create, delete, alter, describe, cluster-action, describe-configs, alter-configs, idempotent-write, create-tokens, describe-tokens, two-phase-commit]}
-        resource_type: {type: string, enum: [topic, group, transactional-id, keyspace, cluster, user, delegation-token]}
+        resource_type: {type: string, enum: [topic, group, transactional-id, keyspace, subject, flag-set, service, cache-key, cluster, user, delegation-token]}
         resource_name: {type: string, description: "`*` matches every name. The cluster has none."}
         prefix: {type: boolean, default: false}
         deny: {type: boolean, default: false}

@@ -31,6 +31,7 @@ final class ShardHost: Sendable {
     let http: HTTPFront
     let gates: ConnectionGates
     let backups: BackupJobs
+    let services: NodeServices
     private let configuration: NodeConfiguration
     private let certificates: CertificateStore
     private let storage: [StorageThreads]
@@ -88,9 +89,10 @@ final class ShardHost: Sendable {
         gates = ConnectionGates(shardCount: shards.count, log: log)
         let node = configuration.localNode(home: home, gates: gates)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
+        services = NodeServices(configuration, node: node, runtime: runtime, log: log)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),
-            services: configuration.httpServices(of: runtime, node: node, backups: backups),
+            services: configuration.httpServices(services, backups: backups),
             logger: log.logger
         )
         // Every received frame goes to the home shard, so a connection on another loop costs wake-ups.
@@ -172,6 +174,7 @@ final class ShardHost: Sendable {
     /// A process that is about to exit saves time if it does not free the shards.
     func stop(freesShards: Bool) async {
         await backups.stop()
+        await services.stop()
         await http.shutdown()
         for shard in shards { await shard.stopTicking() }
         if let transport { _ = try? await transport.stop().get() }

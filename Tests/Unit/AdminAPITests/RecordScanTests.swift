@@ -1,3 +1,4 @@
+import MartletAPIKit
 import MartletBytes
 import MartletClientCore
 import MartletModel

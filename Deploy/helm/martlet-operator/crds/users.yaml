@@ -86,7 +86,7 @@ spec:
                       - rule: (self.resourceType == 'cluster') != has(self.resourceName)
                         message: every resource type except cluster needs a resourceName
                     properties:
-                      resourceType: {type: string, enum: [topic, group, transactional-id, keyspace, cluster]}
+                      resourceType: {type: string, enum: [topic, group, transactional-id, keyspace, subject, flag-set, service, cache-key, cluster]}
                       resourceName: {type: string, minLength: 1, maxLength: 255, description: "* matches every name."}
                       prefix: {type: boolean, description: Matches the names that start with resourceName.}
                       operations:

@@ -20,7 +20,7 @@ public enum ACLOperation: UInt8, Sendable, CaseIterable {
     }
 }
 
-/// The raw values are Kafka's `ResourceType` codes, except for `keyspace`, which Kafka does not have.
+/// The raw values are Kafka's `ResourceType` codes, except for those from 100, which Kafka does not have.
 public enum ACLResourceType: UInt8, Sendable, CaseIterable {
     case topic = 2
     case group
@@ -32,6 +32,13 @@ public enum ACLResourceType: UInt8, Sendable, CaseIterable {
     /// Stored for tools that copy ACLs from Kafka; no request consults these two.
     case delegationToken, user
     case keyspace = 100
+    case subject, flagSet, service, cacheKey
+
+    /// Whether Kafka clients know the type.
+    public var isKafka: Bool { rawValue < Self.keyspace.rawValue }
+
+    /// The level from which every node can decode an ACL of this type.
+    public var level: FeatureLevel { rawValue > Self.keyspace.rawValue ? .services : .tenancy }
 }
 
 /// Something that a request accesses, under the name that it has in its tenant.
@@ -57,6 +64,22 @@ public struct ACLResource: Sendable, Hashable {
     public static func keyspace(_ name: String) -> ACLResource {
         ACLResource(.keyspace, ByteSlice(name))
     }
+
+    public static func subject(_ name: String) -> ACLResource {
+        ACLResource(.subject, ByteSlice(name))
+    }
+
+    public static func flagSet(_ name: String) -> ACLResource {
+        ACLResource(.flagSet, ByteSlice(name))
+    }
+
+    public static func service(_ name: String) -> ACLResource {
+        ACLResource(.service, ByteSlice(name))
+    }
+
+    public static func cacheKey(_ key: ByteSlice) -> ACLResource { ACLResource(.cacheKey, key) }
+
+    var isSystemKeyspace: Bool { type == .keyspace && KeyspaceName.isSystem(name.text) }
 }
 
 /// One access rule of a tenant, with Kafka's semantics (KIP-11, KIP-290).
@@ -167,7 +190,7 @@ public struct ACLFilter: Sendable, Equatable {
     public var operation: ACLOperation?
     public var isAllowed: Bool?
 
-    /// Whether a nil `type` includes keyspaces, which Kafka clients could not decode.
+    /// Whether a nil `type` includes keyspaces and the other types that Kafka clients cannot decode.
     public var includesKeyspaces: Bool
 
     public init(
@@ -191,7 +214,7 @@ public struct ACLFilter: Sendable, Equatable {
     }
 
     public func matches(_ acl: ACLBinding) -> Bool {
-        guard type.map({ $0 == acl.type }) ?? (includesKeyspaces || acl.type != .keyspace),
+        guard type.map({ $0 == acl.type }) ?? (includesKeyspaces || acl.type.isKafka),
             (principal ?? acl.principal) == acl.principal, (host ?? acl.host) == acl.host,
             (operation ?? acl.operation) == acl.operation,
             (isAllowed ?? acl.isAllowed) == acl.isAllowed

@@ -251,8 +251,12 @@ extension MetadataImage {
     }
 
     func quotaError(addingKeyspace name: String) -> TenancyError? {
+        func counts(_ stored: String) -> Bool {
+            !KeyspaceName.isSystem(TenantName.localName(of: stored))
+        }
         guard let tenant = tenancy.owner(of: name), let limit = tenant.quotas[.keyspaces],
-            name != KeyspaceName.ofDefault, keyspaces(of: tenant).count >= limit
+            name != KeyspaceName.ofDefault, counts(name),
+            keyspaces(of: tenant).count(where: { counts($0.name) }) >= limit
         else { return nil }
         return .quotaExceeded(.keyspaces, limit: limit)
     }

@@ -26,6 +26,11 @@ public struct Identity: Sendable, Hashable {
     /// It may do everything in its tenant, even in a suspended one, and quotas do not count it.
     public var isBackup = false
 
+    /// Whether the caller is a service, such as the schema registry, that has authorized `user` itself.
+    ///
+    /// It may use only the tenant's system keyspaces, and the user's quotas count it.
+    public var isService = false
+
     public static let anonymous = Identity(tenant: .default, user: nil)
 
     public init(tenant: TenantID = .default, user: String?) {
@@ -37,6 +42,22 @@ public struct Identity: Sendable, Hashable {
     public static func backup(in tenant: TenantID) -> Identity {
         var identity = Identity(tenant: tenant, user: "martlet:backup")
         identity.isBackup = true
+        return identity
+    }
+
+    /// The identity under which a node follows and maintains a tenant's system keyspaces.
+    ///
+    /// Like a backup, it is neither limited nor billed.
+    public static func maintenance(in tenant: TenantID) -> Identity {
+        var identity = backup(in: tenant)
+        identity.user = "martlet:services"
+        return identity
+    }
+
+    /// The identity under which a service uses a system keyspace for this caller.
+    public var service: Identity {
+        var identity = self
+        identity.isService = !isAnonymous && !isBackup
         return identity
     }
 

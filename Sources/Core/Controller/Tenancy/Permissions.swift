@@ -13,6 +13,9 @@ public struct Permissions: Sendable {
         /// A cluster admin in another tenant, which may manage topics but not their records.
         case delegate
 
+        /// A service that acts for the caller, which may use the system keyspaces and nothing else.
+        case service
+
         /// Only rules grant access.
         case restricted
 
@@ -47,6 +50,8 @@ public struct Permissions: Sendable {
             || tenancy.requiresAuthentication && identity.isAnonymous
         {
             standing = .barred
+        } else if identity.isService {
+            standing = .service
         } else if identity.isDelegate {
             let own = Permissions(of: identity.delegator, from: host, in: tenancy)
             standing = own.isClusterAdmin ? .delegate : .barred
@@ -63,7 +68,7 @@ public struct Permissions: Sendable {
         switch standing {
         case .admin: true
         case .open(let rules): rules.isEmpty
-        case .barred, .delegate, .restricted: false
+        case .barred, .delegate, .service, .restricted: false
         }
     }
 
@@ -78,8 +83,11 @@ public struct Permissions: Sendable {
         case .barred: return false
         case .admin: return true
         case .delegate: return resource.type == .topic && Self.delegated.contains(operation)
+        case .service:
+            return resource.isSystemKeyspace && [.describe, .read, .write].contains(operation)
         case .open(let rules): if !rules.contains(where: { $0.covers(resource) }) { return true }
-        case .restricted: break
+        // A rule for every keyspace must not bypass the services' own ACLs and validation.
+        case .restricted: if resource.isSystemKeyspace, !isTenantAdmin { return false }
         }
         return !isDenied(operation, resource)
             && allowRules.contains { $0.operation.implies(operation) && $0.covers(resource) }
@@ -88,7 +96,7 @@ public struct Permissions: Sendable {
     /// Whether the operation is allowed on at least one resource of the type (KIP-679).
     public func allows(_ operation: ACLOperation, onAny type: ACLResourceType) -> Bool {
         switch standing {
-        case .barred: return false
+        case .barred, .service: return false
         case .admin: return true
         case .delegate: return type == .topic && Self.delegated.contains(operation)
         case .open: return !isDenied(operation, ACLResource(type, ACLBinding.wildcard))

@@ -1,3 +1,4 @@
+internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
@@ -146,13 +147,15 @@ struct ManagedTenant {
 
     private func keyspaces(_ client: EtcdClient) async throws -> [KeyspaceResource] {
         try await client.keyspaces().compactMap { keyspace in
-            localName(keyspace.name).map { name in
-                KeyspaceResource(
-                    name: name,
-                    replicas: keyspace.policy.flatMap { $0.replicas == 0 ? nil : $0.replicas },
-                    regions: keyspace.policy?.regions,
-                    leaderRegion: keyspace.policy?.leaderRegion
-                )
+            localName(keyspace.name).flatMap { name in
+                KeyspaceName.isSystem(name)
+                    ? nil
+                    : KeyspaceResource(
+                        name: name,
+                        replicas: keyspace.policy.flatMap { $0.replicas == 0 ? nil : $0.replicas },
+                        regions: keyspace.policy?.regions,
+                        leaderRegion: keyspace.policy?.leaderRegion
+                    )
             }
         }
     }

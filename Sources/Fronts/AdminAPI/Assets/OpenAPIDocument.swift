@@ -1,4 +1,5 @@
 internal import Hummingbird
+internal import MartletAPIKit
 internal import MartletJSON
 internal import MartletYAML
 

@@ -1,3 +1,4 @@
+internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletDigests
 public import MartletHTTPFront

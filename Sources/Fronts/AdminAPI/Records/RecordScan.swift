@@ -1,3 +1,4 @@
+internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletModel
@@ -151,7 +152,7 @@ struct RecordScan<Item> {
             guard end == range.upperBound else { return }
             partition.afterReady = range.lowerBound..<partition.windowStart
             if partition.window.count < Self.windowRecordsMax / 2 {
-                partition.windowSize = min(partition.windowSize * 2, Limits.integerMax)
+                partition.windowSize = min(partition.windowSize * 2, APILimits.integerMax)
             }
         } else {
             guard end > range.lowerBound else { return }

@@ -1,5 +1,6 @@
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletAPIKit
 internal import MartletBackup
 internal import MartletBackupService
 internal import MartletClientCore

@@ -1,5 +1,6 @@
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
@@ -92,9 +93,9 @@ enum GroupRoutes {
         _ client: KafkaClient
     ) async -> [String: (DescribedGroup, [GroupProgress])] {
         var found: [String: (DescribedGroup, [GroupProgress])] = [:]
-        for first in stride(from: 0, to: names.count, by: Limits.pageSizeMax) {
+        for first in stride(from: 0, to: names.count, by: APILimits.pageSizeMax) {
             await withTaskGroup(of: (String, (DescribedGroup, [GroupProgress])?).self) { tasks in
-                for name in names[first...].prefix(Limits.pageSizeMax) {
+                for name in names[first...].prefix(APILimits.pageSizeMax) {
                     tasks.addTask { (name, try? await describe(name, client)) }
                 }
                 for await (name, group) in tasks { found[name] = group }

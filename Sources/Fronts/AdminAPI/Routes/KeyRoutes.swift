@@ -1,5 +1,6 @@
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
@@ -26,7 +27,7 @@ enum KeyRoutes {
             )
         }
         add(&table, .get, "key", key + ["revision"]) { request, keys in
-            let revision = try request.integer("revision", in: 1...Limits.integerMax) ?? 0
+            let revision = try request.integer("revision", in: 1...APILimits.integerMax) ?? 0
             guard let found = try await keys.read(request.key, at: revision) else { throw missing }
             return try .json(KeyView(found, isPreview: false))
         }
@@ -52,7 +53,7 @@ enum KeyRoutes {
             )
         }
         add(&table, .get, "changes", ["after", "prefix", "encoding", "wait_ms"]) { request, keys in
-            guard let after = try request.integer("after", in: 0...Limits.integerMax) else {
+            guard let after = try request.integer("after", in: 0...APILimits.integerMax) else {
                 throw APIError(.invalidRequest, "the query parameter after is missing")
             }
             return try .json(
@@ -78,7 +79,7 @@ enum KeyRoutes {
         table.add(method, "keyspaces/{name}/" + path, query: query) { request, caller in
             let name = try request.path()
             // The name goes into a header, and another tenant's keys are never readable.
-            guard KeyspaceName.isSound(name) else {
+            guard KeyspaceName.isUsable(name) else {
                 throw APIError(.notFound, "your tenant has no keyspace '\(name)'")
             }
             return try await caller.client.withEtcd(keyspace: name) {
@@ -155,7 +156,7 @@ extension APIRequest {
 
     fileprivate var expectation: Compare? {
         get throws(APIError) {
-            guard let revision = try integer("if_revision", in: 0...Limits.integerMax) else {
+            guard let revision = try integer("if_revision", in: 0...APILimits.integerMax) else {
                 return nil
             }
             return .modRevision(revision, of: try key)

@@ -1,5 +1,6 @@
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletAPIKit
 internal import MartletClientCore
 internal import MartletKeyspaceModel
 internal import MartletNodeClient

@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClient
 internal import MartletClientCore
@@ -91,8 +92,8 @@ enum MessageRoutes {
     }
 
     private static func start(of request: APIRequest) throws(APIError) -> TopicBrowser.Start {
-        let offset = try request.integer("offset", in: 0...Limits.integerMax)
-        let time = try request.integer("time_ms", in: 0...Limits.integerMax)
+        let offset = try request.integer("offset", in: 0...APILimits.integerMax)
+        let time = try request.integer("time_ms", in: 0...APILimits.integerMax)
         if let cursor = try request.cursor { return .cursor(try OffsetCursor(decoding: cursor)) }
         guard offset == nil || time == nil else {
             throw APIError(.invalidRequest, "give either offset or time_ms")
@@ -105,7 +106,7 @@ enum MessageRoutes {
         _ client: KafkaClient
     ) async throws -> MessageView {
         let partition = try request.integer("partition", in: 0...Int32.max) ?? 0
-        let offset = try request.integer("offset", in: 0...Limits.integerMax) ?? 0
+        let offset = try request.integer("offset", in: 0...APILimits.integerMax) ?? 0
         let browser = try await TopicBrowser(
             client,
             topic: request.topic,

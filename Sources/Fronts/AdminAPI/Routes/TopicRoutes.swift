@@ -1,5 +1,6 @@
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire

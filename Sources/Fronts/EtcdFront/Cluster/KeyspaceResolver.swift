@@ -67,7 +67,7 @@ final class KeyspaceResolver {
     /// A valid name has no slash, so it cannot select the keyspace of another tenant.
     private func find(_ name: Name) throws(GRPCStatus) -> GroupID? {
         if name.tenant == .default, name.local == KeyspaceName.ofDefault { return .defaultKeyspace }
-        guard KeyspaceName.isSound(name.local) else { throw ErrorMapping.malformed(name.local) }
+        guard KeyspaceName.isUsable(name.local) else { throw ErrorMapping.malformed(name.local) }
         let group = Self.group(named: name, context)
         if let group, !context.owns(group) { return confirmed.contains(group) ? group : nil }
         if let group, Self.isServed(group, context) { return group }

@@ -180,7 +180,7 @@ extension ForwardedResponse {
 
 private enum CredentialKind: UInt8 {
     case login = 1
-    case keyspaceToken, certificate, password, bearer, backup
+    case keyspaceToken, certificate, password, bearer, backup, service
 }
 
 extension ByteReader {
@@ -201,11 +201,12 @@ extension ByteReader {
             case .keyspaceToken: .keyspaceToken
             case .certificate: .certificate
             case .password: .password(fingerprint: value)
-            case .bearer, .backup: .bearer(expiresAt: Int64(bitPattern: value))
+            case .bearer, .backup, .service: .bearer(expiresAt: Int64(bitPattern: value))
             }
         let tenant = TenantID(try integer())
         var identity = Identity(tenant: tenant, user: try optionalBytes()?.text)
         identity.isBackup = kind == .backup
+        identity.isService = kind == .service
         return Caller(identity: identity, credential: credential, host: try lengthPrefixed().text)
     }
 }
@@ -222,9 +223,9 @@ extension ByteWriter {
         case .certificate: kind = .certificate
         case .password(let fingerprint): (kind, value) = (.password, fingerprint)
         case .bearer(let expiry):
-            (kind, value) = (
-                caller.identity.isBackup ? .backup : .bearer, UInt64(bitPattern: expiry)
-            )
+            kind =
+                caller.identity.isBackup ? .backup : caller.identity.isService ? .service : .bearer
+            value = UInt64(bitPattern: expiry)
         }
         byte(kind.rawValue)
         varint(value)

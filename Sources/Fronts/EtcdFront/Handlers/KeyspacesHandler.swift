@@ -93,7 +93,7 @@ final class KeyspacesHandler: CallHandler {
     private func authorize(_ operation: ACLOperation, _ name: String, _ call: Call) -> String? {
         let (authority, tenancy) = (calls.authority(of: call), context.access.tenancy)
         let local = tenancy.hasHadTenants ? TenantName.localName(of: name) : name
-        guard KeyspaceName.isSound(local) else {
+        guard KeyspaceName.isUsable(local) else {
             calls.fail(call, ErrorMapping.malformed(name))
             return nil
         }

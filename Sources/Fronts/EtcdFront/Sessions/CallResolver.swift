@@ -217,7 +217,7 @@ final class CallResolver {
         _ completion: Completion
     ) {
         if status.isDenial {
-            let name = query.keyspace.flatMap { KeyspaceName.isSound($0) ? $0 : "(invalid)" }
+            let name = query.keyspace.flatMap { KeyspaceName.isUsable($0) ? $0 : "(invalid)" }
             let resource =
                 query.method.policy.selectsKeyspace
                 ? "keyspace \(name ?? KeyspaceName.ofDefault)" : "cluster"

@@ -4,11 +4,15 @@ internal import MartletModel
 
 // Errors of the Tenants service. The text after the semicolon is the fix.
 extension ErrorMapping {
-    static let needsTenancy = GRPCStatus(
-        .failedPrecondition,
-        "martlet: this needs feature level \(FeatureLevel.tenancy); upgrade all nodes, and check "
-            + "martlet cluster upgrade status"
-    )
+    static let needsTenancy = needs(.tenancy)
+
+    static func needs(_ level: FeatureLevel) -> GRPCStatus {
+        GRPCStatus(
+            .failedPrecondition,
+            "martlet: this needs feature level \(level); upgrade all nodes, and check "
+                + "martlet cluster upgrade status"
+        )
+    }
 
     static let lockout = GRPCStatus(
         .failedPrecondition,

@@ -163,6 +163,10 @@ extension ACLResourceType {
         case .delegationToken: "delegation-token"
         case .user: "user"
         case .keyspace: "keyspace"
+        case .subject: "subject"
+        case .flagSet: "flag-set"
+        case .service: "service"
+        case .cacheKey: "cache-key"
         }
     }
 }

@@ -180,6 +180,9 @@ struct TenantsPlanner {
         var new: [ACLBinding] = []
         for acl in request.acls {
             let binding = try ACLBinding(validating: localized(acl, in: tenant))
+            guard binding.type.level <= max(image.level ?? .first, .tenancy) else {
+                throw ErrorMapping.needs(binding.type.level)
+            }
             if known.insert(binding).inserted { new.append(binding) }
         }
         let response = ACLsResponse(tenant: tenant.name, acls: new.map { TenantACL($0) })

@@ -13,7 +13,7 @@ extension RequestSummary {
         keyspace: String?,
         _ code: GRPCStatusCode
     ) {
-        let name = keyspace.map { KeyspaceName.isSound($0) ? $0 : "(invalid)" }
+        let name = keyspace.map { KeyspaceName.isUsable($0) ? $0 : "(invalid)" }
         self.init(
             api: .etcd,
             method: String(method.path.dropFirst()),

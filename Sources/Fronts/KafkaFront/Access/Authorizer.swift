@@ -151,7 +151,8 @@ extension ACLResourceType {
         case .topic: .topicAuthorizationFailed
         case .group: .groupAuthorizationFailed
         case .transactionalID: .transactionalIDAuthorizationFailed
-        case .cluster, .delegationToken, .user, .keyspace: .clusterAuthorizationFailed
+        case .cluster, .delegationToken, .user, .keyspace, .subject, .flagSet, .service, .cacheKey:
+            .clusterAuthorizationFailed
         }
     }
 }

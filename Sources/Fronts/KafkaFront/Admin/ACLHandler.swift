@@ -110,7 +110,7 @@ private enum ACLCode {
 
     static func resourceType(_ code: Int8) throws(AdminError) -> ACLResourceType {
         let type: ACLResourceType = try parse(code, "resource type")
-        guard type != .keyspace else {
+        guard type.isKafka else {
             throw AdminError(.invalidRequest, "invalid resource type \(code)")
         }
         return type

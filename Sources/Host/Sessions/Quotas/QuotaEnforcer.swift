@@ -314,7 +314,9 @@ public final class QuotaEnforcer {
         let tenant = currentTenancy[identity.tenant]
         var limits = [(Identity(tenant: identity.tenant, user: nil), tenant?.quotas ?? Quotas())]
         if let user = identity.user {
-            limits.append((identity, tenant?.quotas(ofUser: user) ?? Quotas()))
+            var owner = identity
+            owner.isService = false
+            limits.append((owner, tenant?.quotas(ofUser: user) ?? Quotas()))
         }
         let accounts = limits.map { (account: ledger.account(of: $0.0), quotas: $0.1) }
         for (account, quotas) in accounts { account.apply(quotas) }

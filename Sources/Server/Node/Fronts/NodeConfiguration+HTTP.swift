@@ -3,7 +3,6 @@ internal import MartletBackupService
 internal import MartletHTTPFront
 internal import MartletKafkaFront
 internal import MartletNodeClient
-internal import MartletNodeRuntime
 internal import MartletNodeSettings
 
 extension NodeConfiguration {
@@ -25,22 +24,21 @@ extension NodeConfiguration {
     }
 
     /// What the HTTP ports serve besides health checks and metrics.
-    func httpServices(
-        of runtime: NodeRuntime,
-        node: LocalNode,
-        backups: BackupJobs
-    ) -> [any HTTPService] {
+    func httpServices(_ services: NodeServices, backups: BackupJobs) -> [any HTTPService] {
         guard adminAPI.mode != .off, !listeners(of: .http).isEmpty else { return [] }
         let ownHosts = listeners.flatMap { [$0.address.host, $0.advertisedAddress.host] }
         let options = AdminService.Options(
             nodeName: name,
             version: Version.number,
-            allowsAnonymous: adminAPI.mode == .anonymous,
             hosts: adminAPI.hosts + ownHosts.map { $0.lowercased() }
         )
-        let tokens = runtime.settings.tokens
         return [
-            AdminService(node, options, audit: runtime.audit, tokens: tokens, backups: backups),
+            AdminService(
+                services.authenticator,
+                options,
+                backups: backups,
+                services: services.routes
+            ),
             WebConsole(),
         ]
     }

@@ -11,7 +11,7 @@ struct ManifestFile {
 
     /// The fields that name an ACL's resource; each also has a form that ends in `-prefix`.
     private static let resourceTypes: [ACLRule.ResourceType] = [
-        .topic, .group, .keyspace, .transactionalID,
+        .topic, .group, .keyspace, .transactionalID, .subject, .flagSet, .service, .cacheKey,
     ]
 
     /// What a relative `password-file` is relative to; empty for the working directory.

@@ -26,6 +26,18 @@ struct ACLOptions: ParsableArguments {
     @Option(help: ArgumentHelp("A keyspace, or '*' for all. Repeatable.", valueName: "name"))
     var keyspace: [String] = []
 
+    @Option(help: ArgumentHelp("A schema subject, or '*' for all. Repeatable.", valueName: "name"))
+    var subject: [String] = []
+
+    @Option(help: ArgumentHelp("A flag set, or '*' for all. Repeatable.", valueName: "name"))
+    var flagSet: [String] = []
+
+    @Option(help: ArgumentHelp("A service, or '*' for all. Repeatable.", valueName: "name"))
+    var service: [String] = []
+
+    @Option(help: ArgumentHelp("A cache key, or '*' for all. Repeatable.", valueName: "key"))
+    var cacheKey: [String] = []
+
     @Flag(help: "Kafka's cluster resource, which stands for the tenant.")
     var cluster = false
 
@@ -54,7 +66,8 @@ struct ACLOptions: ParsableArguments {
         guard !subjects.isEmpty else { throw ValidationError("Give --allow USER or --deny USER.") }
         guard !resources.isEmpty else {
             throw ValidationError(
-                "Give --topic, --group, --transactional-id, --keyspace or --cluster."
+                "Give --topic, --group, --transactional-id, --keyspace, --subject, --flag-set, "
+                    + "--service, --cache-key or --cluster."
             )
         }
         guard producer || consumer || !operation.isEmpty else {
@@ -113,7 +126,11 @@ struct ACLOptions: ParsableArguments {
     }
 
     var namesUserOrResource: Bool {
-        cluster || !(allow + deny + topic + group + transactionalID + keyspace).isEmpty
+        let lists = [
+            allow, deny, topic, group, transactionalID, keyspace, subject, flagSet, service,
+            cacheKey,
+        ]
+        return cluster || lists.contains { !$0.isEmpty }
     }
 
     private var selectsOperations: Bool { producer || consumer || !operation.isEmpty }
@@ -128,7 +145,8 @@ struct ACLOptions: ParsableArguments {
         let names: [(ACLResourceKind, [String])] = [
             (.topic, try NameList.parse(topic, option: "--topic")), (.group, group),
             (.transactionalID, transactionalID),
-            (.keyspace, try NameList.parse(keyspace, option: "--keyspace")),
+            (.keyspace, try NameList.parse(keyspace, option: "--keyspace")), (.subject, subject),
+            (.flagSet, flagSet), (.service, service), (.cacheKey, cacheKey),
         ]
         var resources: [(kind: ACLResourceKind, name: String)] = cluster ? [(.cluster, "")] : []
         for (kind, names) in names {
@@ -209,7 +227,9 @@ struct ACLOptions: ParsableArguments {
 enum ACLResourceKind: String, CaseIterable {
     case topic, group
     case transactionalID = "transactional-id"
-    case keyspace, cluster
+    case keyspace, cluster, subject, service
+    case flagSet = "flag-set"
+    case cacheKey = "cache-key"
 
     static let allOperations = [
         "read", "write", "create", "delete", "alter", "describe", "describe-configs",
@@ -225,6 +245,9 @@ enum ACLResourceKind: String, CaseIterable {
             case .group: ["read", "delete", "describe"] + configs
             case .transactionalID: ["write", "describe"]
             case .keyspace: ["read", "write", "create", "delete", "alter", "describe"]
+            case .subject: ["read", "write", "delete", "describe"] + configs
+            case .flagSet: ["read", "write", "delete", "describe"]
+            case .service, .cacheKey: ["read", "write", "alter", "describe"]
             case .cluster:
                 ["create", "alter", "describe"] + configs + ["idempotent-write", "cluster-action"]
             }
@@ -236,7 +259,7 @@ enum ACLResourceKind: String, CaseIterable {
         switch self {
         case .topic: ["write", "describe", "create"]
         case .transactionalID: ["write", "describe"]
-        case .group, .keyspace, .cluster: []
+        case .group, .keyspace, .cluster, .subject, .flagSet, .service, .cacheKey: []
         }
     }
 
@@ -245,7 +268,7 @@ enum ACLResourceKind: String, CaseIterable {
         switch self {
         case .topic: ["read", "describe"]
         case .group: ["read"]
-        case .transactionalID, .keyspace, .cluster: []
+        case .transactionalID, .keyspace, .cluster, .subject, .flagSet, .service, .cacheKey: []
         }
     }
 }

@@ -19,6 +19,10 @@ const OPERATIONS = {
   group: ["read", "delete", "describe", ...CONFIGS],
   keyspace: ["read", "write", "create", "delete", "alter", "describe"],
   "transactional-id": ["write", "describe"],
+  subject: ["read", "write", "delete", "describe", ...CONFIGS],
+  "flag-set": ["read", "write", "delete", "describe"],
+  service: ["read", "write", "alter", "describe"],
+  "cache-key": ["read", "write", "alter", "describe"],
   cluster: ["create", "alter", "describe", ...CONFIGS],
 };
 

@@ -1,11 +1,11 @@
-internal import HTTPTypes
+public import HTTPTypes
 internal import MartletClientCore
 internal import MartletKafkaWire
 internal import MartletResources
 
 /// A failed request, as the response's body describes it.
-struct APIError: Error, Encodable, Equatable {
-    enum Code: String, Encodable, CaseIterable {
+public struct APIError: Error, Sendable, Encodable, Equatable {
+    public enum Code: String, Sendable, Encodable, CaseIterable {
         case invalidRequest = "invalid_request"
         case notFound = "not_found"
         case methodNotAllowed = "method_not_allowed"
@@ -16,15 +16,15 @@ struct APIError: Error, Encodable, Equatable {
         case timeout
     }
 
-    var code: Code
-    var message: String
+    public var code: Code
+    public var message: String
 
-    init(_ code: Code, _ message: String) {
+    public init(_ code: Code, _ message: String) {
         self.code = code
         self.message = message
     }
 
-    var status: HTTPResponse.Status {
+    public var status: HTTPResponse.Status {
         switch code {
         case .invalidRequest: .badRequest
         case .unauthenticated: .unauthorized
@@ -49,7 +49,7 @@ extension APIError {
         "the etcd or Kafka port requires a login, so anonymous access is not enough: "
         + "run 'martlet cluster secure' and log in"
 
-    init(_ error: any Error) {
+    public init(_ error: any Error) {
         switch error {
         case let error as APIError: self = error
         case let error as ClientError: self.init(etcd: error)

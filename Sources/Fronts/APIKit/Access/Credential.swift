@@ -1,11 +1,11 @@
 internal import HTTPTypes
-internal import MartletBytes
-internal import MartletHTTPFront
+public import MartletBytes
+public import MartletHTTPFront
 internal import MartletSessions
 
 /// What a request presents to prove who sent it.
-enum Credential: Equatable {
-    static let cookieName = "martlet_session"
+public enum Credential: Sendable, Equatable {
+    public static let cookieName = "martlet_session"
 
     case password(user: String, ByteSlice)
 
@@ -19,7 +19,7 @@ enum Credential: Equatable {
     case certificate(String)
 
     /// The `Authorization` header takes precedence over the cookie, and that over a certificate.
-    static func of(_ request: APIRequest) async throws(APIError) -> Credential? {
+    public static func of(_ request: APIRequest) async throws(APIError) -> Credential? {
         if let header = request.headers[.authorization] { return try Credential(header: header) }
         if let cookie = request.cookie(cookieName), !cookie.isEmpty {
             let isSession = cookie.hasPrefix(ClusterToken.Kind.webSession.rawValue + ".")
@@ -28,7 +28,7 @@ enum Credential: Equatable {
         return await request.connection.certificateName().map(Credential.certificate)
     }
 
-    init(header: String) throws(APIError) {
+    public init(header: String) throws(APIError) {
         let parts = header.split(separator: " ")
         let scheme = parts.count == 2 ? parts[0].lowercased() : ""
         if scheme == "bearer" {
@@ -46,5 +46,5 @@ enum Credential: Equatable {
 
 extension HTTPConnection {
     /// Whether secrets may be sent, by the same rule as SASL/PLAIN on the Kafka port.
-    var isPrivate: Bool { isEncrypted || isLoopback }
+    public var isPrivate: Bool { isEncrypted || isLoopback }
 }

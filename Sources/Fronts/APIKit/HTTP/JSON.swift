@@ -1,12 +1,12 @@
-internal import FoundationEssentials
-internal import HTTPTypes
-internal import Hummingbird
+public import FoundationEssentials
+public import HTTPTypes
+public import Hummingbird
 internal import MartletJSON
 internal import NIOCore
 
 /// The API's JSON: field names in snake case, and no unknown fields in requests.
-enum JSON {
-    static func encode(_ value: some Encodable) throws -> Data {
+public enum JSON {
+    public static func encode(_ value: some Encodable) throws -> Data {
         let encoder = JSONEncoder()
         encoder.keyEncodingStrategy = .convertToSnakeCase
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
@@ -14,7 +14,7 @@ enum JSON {
     }
 
     /// `Decodable` skips unknown fields, so they are found by encoding the value again.
-    static func decode<Value: Codable>(
+    public static func decode<Value: Codable>(
         _ type: Value.Type,
         from data: Data
     ) throws(APIError) -> Value {
@@ -70,14 +70,16 @@ enum JSON {
 }
 
 extension Response {
-    static var done: Response { Response(status: .noContent, headers: privateHeaders) }
+    public static var done: Response { Response(status: .noContent, headers: privateHeaders) }
 
     private static var privateHeaders: HTTPFields {
         [.cacheControl: "no-store", .xContentTypeOptions: "nosniff"]
     }
 
-    static func json(_ value: some Encodable, status: HTTPResponse.Status = .ok) throws -> Response
-    {
+    public static func json(
+        _ value: some Encodable,
+        status: HTTPResponse.Status = .ok
+    ) throws -> Response {
         bytes(
             try JSON.encode(value) + [UInt8(ascii: "\n")],
             type: "application/json",
@@ -85,11 +87,11 @@ extension Response {
         )
     }
 
-    static func created(_ name: String) throws -> Response {
+    public static func created(_ name: String) throws -> Response {
         try json(["name": name], status: .created)
     }
 
-    static func bytes(
+    public static func bytes(
         _ bytes: some Sequence<UInt8>,
         type: String,
         status: HTTPResponse.Status = .ok
@@ -103,7 +105,7 @@ extension Response {
         )
     }
 
-    static func error(_ error: APIError) -> Response {
+    public static func error(_ error: APIError) -> Response {
         var response = (try? json(error, status: error.status)) ?? Response(status: error.status)
         // A `Basic` challenge would make browsers show their own login dialog.
         if error.code == .unauthenticated { response.headers[.wwwAuthenticate] = "Bearer" }

@@ -1,13 +1,15 @@
-internal import HTTPTypes
-internal import MartletHTTPFront
+public import HTTPTypes
+public import MartletHTTPFront
 internal import NIOCore
 
 /// Keeps other web sites from using the API through a visitor's browser.
-struct CrossSiteGuard: Sendable {
+public struct CrossSiteGuard: Sendable {
     /// In lower case.
-    let hosts: [String]
+    private let hosts: [String]
 
-    func check(_ request: HTTPRequest, on connection: HTTPConnection) throws(APIError) {
+    public init(hosts: [String]) { self.hosts = hosts }
+
+    public func check(_ request: HTTPRequest, on connection: HTTPConnection) throws(APIError) {
         let authority = request.authority?.lowercased() ?? ""
         // With TLS, the certificate keeps a rebound DNS name from reaching this node.
         guard connection.isEncrypted || isKnown(Self.host(in: authority)) else {

@@ -1,7 +1,7 @@
 import MartletBytes
 import Testing
 
-@testable import MartletAdminAPI
+@testable import MartletAPIKit
 
 @Suite struct TextSearchTests {
     @Test func itAgreesWithASubstringSearchForAllShortTexts() {

@@ -1,9 +1,9 @@
-internal import MartletBytes
+public import MartletBytes
 
-enum BytesEncoding: String, Codable, CaseIterable {
+public enum BytesEncoding: String, Sendable, Codable, CaseIterable {
     case utf8, base64
 
-    func decode(_ text: String, of name: String) throws(APIError) -> ByteSlice {
+    public func decode(_ text: String, of name: String) throws(APIError) -> ByteSlice {
         guard self == .base64 else { return ByteSlice(text) }
         guard let bytes = Base64.decode(Array(text.utf8)) else {
             throw APIError(.invalidRequest, "\(name) is not valid base64")
@@ -13,13 +13,13 @@ enum BytesEncoding: String, Codable, CaseIterable {
 }
 
 /// A key or value in a response: text if it is valid UTF-8, and otherwise base64.
-struct BytesField: Encodable, Equatable {
-    let data: String
-    let encoding: BytesEncoding
-    let size: Int
-    let truncated: Bool
+public struct BytesField: Sendable, Encodable, Equatable {
+    public let data: String
+    public let encoding: BytesEncoding
+    public let size: Int
+    public let truncated: Bool
 
-    init(_ bytes: ByteSlice, limit: Int = .max) {
+    public init(_ bytes: ByteSlice, limit: Int = .max) {
         size = bytes.count
         truncated = size > limit
         var count = min(size, limit)
@@ -32,11 +32,11 @@ struct BytesField: Encodable, Equatable {
 }
 
 /// A key or value in a request.
-struct BytesInput: Codable {
-    let data: String
-    let encoding: BytesEncoding?
+public struct BytesInput: Sendable, Codable {
+    public let data: String
+    public let encoding: BytesEncoding?
 
-    func bytes(of name: String) throws(APIError) -> ByteSlice {
+    public func bytes(of name: String) throws(APIError) -> ByteSlice {
         try (encoding ?? .utf8).decode(data, of: name)
     }
 }

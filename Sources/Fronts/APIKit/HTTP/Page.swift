@@ -1,12 +1,18 @@
-internal import MartletBytes
+public import MartletBytes
 
 /// One page of a list.
-struct Page<Item: Encodable>: Encodable {
-    var items: [Item]
-    var total: Int?
-    var nextCursor: String?
+public struct Page<Item: Encodable>: Encodable {
+    public var items: [Item]
+    public var total: Int?
+    public var nextCursor: String?
 
-    func with<Other>(_ items: [Other]) -> Page<Other> {
+    public init(items: [Item], total: Int? = nil, nextCursor: String? = nil) {
+        self.items = items
+        self.total = total
+        self.nextCursor = nextCursor
+    }
+
+    public func with<Other>(_ items: [Other]) -> Page<Other> {
         Page<Other>(items: items, total: total, nextCursor: nextCursor)
     }
 }
@@ -14,21 +20,21 @@ struct Page<Item: Encodable>: Encodable {
 /// The `search`, `limit` and `cursor` of a request for a list that is sorted by name.
 ///
 /// The cursor is the last name, so paging neither repeats nor skips items while others come and go.
-struct PageRequest {
-    static let parameters = ["search", "limit", "cursor"]
+public struct PageRequest: Sendable {
+    public static let parameters = ["search", "limit", "cursor"]
 
     private let search: TextSearch
     private let limit: Int
     private let last: ByteSlice?
 
-    init(_ request: APIRequest) throws(APIError) {
+    public init(_ request: APIRequest) throws(APIError) {
         search = try request.search()
         limit = try request.limit
         last = try request.cursor
     }
 
     /// Returns the items of the page, and an empty page that says what follows them.
-    func select<Item>(
+    public func select<Item>(
         _ all: [Item],
         by name: (Item) -> String
     ) -> (items: [Item], page: Page<Never>) {
@@ -42,16 +48,19 @@ struct PageRequest {
 }
 
 /// The text form of a cursor: base64url without padding.
-enum Cursor {
-    static let invalid = APIError(.invalidRequest, "cursor is not the next_cursor of this list")
+public enum Cursor {
+    public static let invalid = APIError(
+        .invalidRequest,
+        "cursor is not the next_cursor of this list"
+    )
 
-    static func text(of bytes: ByteSlice) -> String {
+    public static func text(of bytes: ByteSlice) -> String {
         Base64.encode(bytes).text.replacing("+", with: "-").replacing("/", with: "_").filter {
             $0 != "="
         }
     }
 
-    static func bytes(of text: String) throws(APIError) -> ByteSlice {
+    public static func bytes(of text: String) throws(APIError) -> ByteSlice {
         let padding = String(repeating: "=", count: (4 - text.utf8.count % 4) % 4)
         let standard = text.replacing("-", with: "+").replacing("_", with: "/") + padding
         guard let bytes = Base64.decode(Array(standard.utf8)) else { throw invalid }
@@ -60,10 +69,12 @@ enum Cursor {
 }
 
 extension APIRequest {
-    var cursor: ByteSlice? {
+    public var cursor: ByteSlice? {
         get throws(APIError) {
             guard let text = self["cursor"], !text.isEmpty else { return nil }
             return try Cursor.bytes(of: text)
         }
     }
 }
+
+extension Page: Sendable where Item: Sendable {}

@@ -1,7 +1,7 @@
-internal import MartletBytes
+public import MartletBytes
 
 /// A search for a substring that ignores ASCII case; the empty search matches everything.
-struct TextSearch: Sendable {
+public struct TextSearch: Sendable {
     private let needle: [UInt8]
 
     /// For each prefix of the needle, the length of its longest proper prefix that is also its suffix.
@@ -9,7 +9,7 @@ struct TextSearch: Sendable {
     /// This keeps the search linear (Knuth, Morris and Pratt), whatever the caller and the data are.
     private var fallback: [Int]
 
-    init(_ text: String) {
+    public init(_ text: String) {
         needle = text.utf8.map(Self.folded)
         fallback = Array(repeating: 0, count: needle.count)
         for index in needle.indices.dropFirst() {
@@ -17,9 +17,9 @@ struct TextSearch: Sendable {
         }
     }
 
-    var isEmpty: Bool { needle.isEmpty }
+    public var isEmpty: Bool { needle.isEmpty }
 
-    func matches(_ bytes: ByteSlice) -> Bool {
+    public func matches(_ bytes: ByteSlice) -> Bool {
         var length = 0
         for index in 0..<bytes.count {
             guard length < needle.count else { break }

@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
+internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
@@ -54,7 +55,7 @@ struct SessionRoutes: Sendable {
         let connection = request.connection
         let anonymous = try await authenticator.anonymousCaller(on: connection)
         guard anonymous.metadata.tenancy.requiresAuthentication else {
-            return options.allowsAnonymous
+            return authenticator.allowsAnonymous
                 ? session(of: anonymous, on: connection)
                 : Session(state: "disabled", message: Authenticator.disabledMessage)
         }
@@ -123,7 +124,7 @@ struct SessionRoutes: Sendable {
         on connection: HTTPConnection
     ) -> Response {
         var response = response
-        let seconds = value.isEmpty ? 0 : Limits.sessionMilliseconds / 1_000
+        let seconds = value.isEmpty ? 0 : APILimits.sessionMilliseconds / 1_000
         response.headers[.setCookie] =
             "\(Credential.cookieName)=\(value); Path=/api/v1; Max-Age=\(seconds); HttpOnly; "
             + "SameSite=Strict" + (connection.isEncrypted ? "; Secure" : "")

@@ -2,29 +2,34 @@ internal import FoundationEssentials
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-internal import MartletCredentials
 internal import MartletEtcdWire
-internal import MartletHTTPFront
+public import MartletHTTPFront
 internal import MartletKeyspaceModel
 internal import MartletModel
-internal import MartletNodeClient
-internal import MartletSessions
+public import MartletNodeClient
+public import MartletSessions
 internal import NIOCore
 
 /// Decides whether the API is available, and identifies its callers.
-struct Authenticator: Sendable {
+public struct Authenticator: Sendable {
     /// The port served only health and metrics before, so nothing makes its data public by default.
-    static let disabledMessage =
+    public static let disabledMessage =
         "the admin API needs a login, but the cluster does not require authentication: run "
         + "'martlet cluster secure', or start the node with --admin-api anonymous"
 
-    let node: LocalNode
-    let allowsAnonymous: Bool
-    let audit: AuditQueue
-    let tokens: (any TokenVerifier)?
+    public let node: LocalNode
+    public let allowsAnonymous: Bool
+    public let audit: AuditQueue
+    public let tokens: (any TokenVerifier)?
     private let throttle = LoginThrottle()
+    private let passwords = PasswordCache()
 
-    init(node: LocalNode, allowsAnonymous: Bool, audit: AuditQueue, tokens: (any TokenVerifier)?) {
+    public init(
+        node: LocalNode,
+        allowsAnonymous: Bool,
+        audit: AuditQueue,
+        tokens: (any TokenVerifier)?
+    ) {
         self.node = node
         self.allowsAnonymous = allowsAnonymous
         self.audit = audit
@@ -32,24 +37,35 @@ struct Authenticator: Sendable {
     }
 
     /// Returns the request's caller; a denial is audited under the name `action`.
-    func admit(_ request: APIRequest, to action: String) async throws(APIError) -> Caller {
-        let anonymous = try await anonymousCaller(on: request.connection)
+    public func admit(_ request: APIRequest, to action: String) async throws(APIError) -> Caller {
+        try await admit(on: request.connection, to: action) { () async throws(APIError) in
+            try await Credential.of(request)
+        }
+    }
+
+    /// The same for any protocol; `credential` is called only if the cluster requires authentication.
+    public func admit(
+        on connection: HTTPConnection,
+        to action: String,
+        credential: () async throws(APIError) -> Credential?
+    ) async throws(APIError) -> Caller {
+        let anonymous = try await anonymousCaller(on: connection)
         guard anonymous.metadata.tenancy.requiresAuthentication else {
             guard allowsAnonymous else { throw APIError(.forbidden, Self.disabledMessage) }
             return anonymous
         }
-        guard let credential = try await Credential.of(request) else {
+        guard let credential = try await credential() else {
             anonymous.audit(action, "admin API", .denied)
             throw APIError(
                 .unauthenticated,
                 "log in with a password or a token; a certificate counts only on a listener with client-ca-file"
             )
         }
-        return try await identify(anonymous, by: credential, on: request.connection)
+        return try await identify(anonymous, by: credential, on: connection)
     }
 
     /// A caller without an identity, whose metadata tells whether it needs one.
-    func anonymousCaller(on connection: HTTPConnection) async throws(APIError) -> Caller {
+    public func anonymousCaller(on connection: HTTPConnection) async throws(APIError) -> Caller {
         var image = await node.metadata()
         // A node that has just started may not know yet that the cluster was secured.
         if image?.tenancy.requiresAuthentication != true, !allowsAnonymous {
@@ -61,7 +77,7 @@ struct Authenticator: Sendable {
         return caller(.anonymous, host: connection.host, image)
     }
 
-    func identify(
+    public func identify(
         _ anonymous: Caller,
         by credential: Credential,
         on connection: HTTPConnection
@@ -104,12 +120,11 @@ struct Authenticator: Sendable {
     ) async throws(APIError) -> Identity? {
         switch credential {
         case .password(let user, let password):
-            // An unknown user's password is checked against a decoy, so timing does not reveal who exists.
-            let isAccepted = image.users.credential(of: user).accepts(password: password)
+            let isAccepted = passwords.accepts(password, of: user, in: image.users)
             return isAccepted ? image.identity(ofLogin: user) : nil
         case .session(let text):
             guard let token = ClusterToken(.webSession, text: ByteSlice(text), of: image.users),
-                token.issuedAt >= Date().milliseconds - Limits.sessionMilliseconds
+                token.issuedAt >= Date().milliseconds - APILimits.sessionMilliseconds
             else { return nil }
             return image.identity(ofLogin: token.name)
         case .certificate(let name):

@@ -1,18 +1,19 @@
-internal import FoundationEssentials
-internal import HTTPTypes
+public import FoundationEssentials
+public import HTTPTypes
 internal import Hummingbird
 internal import MartletBytes
-internal import MartletHTTPFront
+public import MartletHTTPFront
 internal import NIOCore
 
 /// A request's path parameters, query and body; each accessor throws an error that names what is wrong.
-struct APIRequest: Sendable {
-    let connection: HTTPConnection
+public struct APIRequest: Sendable {
+    public let connection: HTTPConnection
     private let request: Request
     private let parameters: Parameters
     private var query: [String: String] = [:]
 
-    init(_ request: Request, _ context: HTTPContext, accepting names: [String]) throws(APIError) {
+    /// Rejects query parameters other than `names`, unless that is nil.
+    init(_ request: Request, _ context: HTTPContext, accepting names: [String]?) throws(APIError) {
         self.request = request
         connection = context.connection
         parameters = context.parameters
@@ -20,7 +21,7 @@ struct APIRequest: Sendable {
             let parts = pair.replacing("+", with: "%20")
                 .split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             let name = try Self.decode(parts[0], of: "the query")
-            guard names.contains(name) else {
+            if let names, !names.contains(name) {
                 let known = names.isEmpty ? "none" : names.joined(separator: ", ")
                 throw APIError(
                     .invalidRequest,
@@ -34,20 +35,20 @@ struct APIRequest: Sendable {
         }
     }
 
-    var headers: HTTPFields { request.headers }
+    public var headers: HTTPFields { request.headers }
 
-    func cookie(_ name: String) -> String? { request.cookies[name]?.value }
+    public func cookie(_ name: String) -> String? { request.cookies[name]?.value }
 
     /// A path parameter.
-    func path(_ name: String = "name") throws(APIError) -> String {
+    public func path(_ name: String = "name") throws(APIError) -> String {
         try Self.decode(parameters[name[...]] ?? "", of: name)
     }
 
     /// A query parameter.
-    subscript(name: String) -> String? { query[name] }
+    public subscript(name: String) -> String? { query[name] }
 
     /// A query or path parameter within a range.
-    func integer<Number: FixedWidthInteger>(
+    public func integer<Number: FixedWidthInteger>(
         _ name: String,
         in range: ClosedRange<Number>
     ) throws(APIError) -> Number? {
@@ -61,7 +62,7 @@ struct APIRequest: Sendable {
         return number
     }
 
-    func choice<Word: RawRepresentable<String> & CaseIterable>(
+    public func choice<Word: RawRepresentable<String> & CaseIterable>(
         _ name: String
     ) throws(APIError) -> Word? {
         guard let text = query[name] else { return nil }
@@ -72,37 +73,48 @@ struct APIRequest: Sendable {
         return word
     }
 
-    func search(_ name: String = "search") throws(APIError) -> TextSearch {
-        guard query[name]?.unicodeScalars.count ?? 0 <= Limits.searchLengthMax else {
+    public func search(_ name: String = "search") throws(APIError) -> TextSearch {
+        guard query[name]?.unicodeScalars.count ?? 0 <= APILimits.searchLengthMax else {
             throw APIError(
                 .invalidRequest,
-                "\(name) has more than \(Limits.searchLengthMax) characters"
+                "\(name) has more than \(APILimits.searchLengthMax) characters"
             )
         }
         return TextSearch(query[name] ?? "")
     }
 
     /// The most items to return.
-    var limit: Int {
-        get throws(APIError) { try integer("limit", in: 1...Limits.pageSizeMax) ?? Limits.pageSize }
+    public var limit: Int {
+        get throws(APIError) {
+            try integer("limit", in: 1...APILimits.pageSizeMax) ?? APILimits.pageSize
+        }
     }
 
     /// How long a long poll may wait.
-    var wait: Duration {
+    public var wait: Duration {
         get throws(APIError) {
-            .milliseconds(try integer("wait_ms", in: 0...Limits.waitMillisecondsMax) ?? 0)
+            .milliseconds(try integer("wait_ms", in: 0...APILimits.waitMillisecondsMax) ?? 0)
         }
     }
 
     /// Reads the JSON body, whose media type also makes a browser ask before another site can send it.
-    func body<Body: Codable>(
+    public func body<Body: Codable>(
         _ type: Body.Type,
-        bytesMax: Int = Limits.bodyBytesMax
+        bytesMax: Int = APILimits.bodyBytesMax
     ) async throws(APIError) -> Body {
-        let mediaType = headers[.contentType]?.prefix { $0 != ";" && $0 != " " }.lowercased()
         guard mediaType == "application/json" else {
             throw APIError(.unsupportedMediaType, "send JSON with Content-Type: application/json")
         }
+        return try JSON.decode(type, from: await bodyBytes(bytesMax: bytesMax))
+    }
+
+    /// The type in `Content-Type`, in lower case and without parameters.
+    public var mediaType: String? {
+        headers[.contentType]?.prefix { $0 != ";" && $0 != " " }.lowercased()
+    }
+
+    /// Reads the body as it is; the route must check `mediaType`.
+    public func bodyBytes(bytesMax: Int = APILimits.bodyBytesMax) async throws(APIError) -> Data {
         let tooLarge = APIError(.tooLarge, "the body is larger than \(bytesMax) bytes")
         guard headers[.contentLength].flatMap(Int.init) ?? 0 <= bytesMax else { throw tooLarge }
         let buffer: ByteBuffer
@@ -112,7 +124,7 @@ struct APIRequest: Sendable {
             throw error is NIOTooManyBytesError
                 ? tooLarge : APIError(.invalidRequest, "the body is incomplete")
         }
-        return try JSON.decode(type, from: Data(buffer.readableBytesView))
+        return Data(buffer.readableBytesView)
     }
 
     /// Unlike the lenient decoders of URL libraries, it rejects a name that it would have to change.

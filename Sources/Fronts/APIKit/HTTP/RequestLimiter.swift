@@ -10,22 +10,39 @@ final class RequestLimiter: Sendable {
         let host: String
     }
 
-    private let counts = Mutex<[Source: Int]>([:])
+    private struct Counts {
+        var total = 0
+        var bySource: [Source: Int] = [:]
+    }
+
+    private let counts = Mutex(Counts())
+    private let totalMax: Int
+    private let callerMax: Int
+
+    init(totalMax: Int, callerMax: Int) {
+        self.totalMax = totalMax
+        self.callerMax = callerMax
+    }
 
     func run<Value>(for caller: Caller, _ body: () async throws -> Value) async throws -> Value {
         let identity = caller.identity
         let source = Source(identity: identity, host: identity.isAnonymous ? caller.host : "")
         let isAdmitted = counts.withLock { counts in
-            guard counts[source, default: 0] < Limits.callerRequestsMax,
-                counts.values.reduce(0, +) < Limits.requestsMax
+            guard counts.bySource[source, default: 0] < callerMax, counts.total < totalMax
             else { return false }
-            counts[source, default: 0] += 1
+            counts.bySource[source, default: 0] += 1
+            counts.total += 1
             return true
         }
         guard isAdmitted else {
             throw APIError(.throttled, "too many requests are in progress: wait for some to finish")
         }
-        defer { counts.withLock { $0[source] = $0[source].flatMap { $0 > 1 ? $0 - 1 : nil } } }
+        defer {
+            counts.withLock { counts in
+                counts.bySource[source] = counts.bySource[source].flatMap { $0 > 1 ? $0 - 1 : nil }
+                counts.total -= 1
+            }
+        }
         return try await body()
     }
 }

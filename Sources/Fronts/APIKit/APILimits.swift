@@ -1,0 +1,24 @@
+/// The limits that all HTTP APIs share; docs/reference/admin-api.md lists them for users.
+public enum APILimits {
+    public static let bodyBytesMax = 8 << 20
+
+    /// Requests in progress on a node, including long polls, and those of one caller.
+    static let requestsMax = 256
+    static let callerRequestsMax = 32
+
+    /// The same for applications' requests, of which every instance of an application may have one.
+    static let applicationRequestsMax = 8_192
+    static let callerApplicationRequestsMax = 2_048
+
+    /// Users whose passwords a node remembers having verified.
+    static let verifiedPasswordsMax = 4_096
+
+    public static let pageSize = 50
+    public static let pageSizeMax = 500
+    public static let searchLengthMax = 256
+    public static let waitMillisecondsMax = 30_000
+    public static let sessionMilliseconds: Int64 = 12 * 3_600_000
+
+    /// The largest integer that JavaScript represents exactly.
+    public static let integerMax: Int64 = 1 << 53 - 1
+}

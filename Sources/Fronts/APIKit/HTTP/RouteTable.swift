@@ -1,0 +1,141 @@
+public import HTTPTypes
+public import Hummingbird
+public import MartletHTTPFront
+
+/// A service's routes on the HTTP port.
+public protocol APIRoutes: Sendable {
+    func add(to table: inout RouteTable)
+}
+
+/// The routes of the HTTP APIs, and the steps that every request passes before its route runs.
+public struct RouteTable: Sendable {
+    public typealias Method = HTTPRequest.Method
+    public typealias Handler = @Sendable (APIRequest, Caller) async throws -> Response
+    public typealias ErrorFormat = @Sendable (any Error) -> Response
+
+    /// The kind of client that a route serves; each has its own limit on requests in progress.
+    public enum Audience: Sendable {
+        /// People and their tools.
+        case operators
+
+        /// Many instances of an application; their long polls must not hold a `NodeClient` open.
+        case applications
+    }
+
+    public struct Route: Sendable {
+        /// The query parameters that the route takes; nil if it ignores unknown ones.
+        ///
+        /// Our routes reject them, because a misspelt `tenant` or `if_revision` would change the wrong thing.
+        public let query: [String]?
+        let respond: @Sendable (APIRequest) async throws -> Response
+    }
+
+    private static let prefix = "api/v1/"
+    private static let ownErrors: ErrorFormat = { .error(APIError($0)) }
+
+    /// Every path is registered for these methods, so that an unsupported one gets 405 instead of 404.
+    private static let methods: [Method] =
+        [.get, .head, .post, .put, .patch, .delete, .options, .trace]
+        + [Method("QUERY")].compactMap(\.self)
+
+    /// The routes under `/api/v1`, by path, with parameters written as `{name}`, and method.
+    public private(set) var routes: [String: [Method: Route]] = [:]
+    private var rootRoutes: [String: (errors: ErrorFormat, routes: [Method: Route])] = [:]
+    private let authenticator: Authenticator
+    private let crossSite: CrossSiteGuard
+    private let operators = RequestLimiter(
+        totalMax: APILimits.requestsMax,
+        callerMax: APILimits.callerRequestsMax
+    )
+    private let applications = RequestLimiter(
+        totalMax: APILimits.applicationRequestsMax,
+        callerMax: APILimits.callerApplicationRequestsMax
+    )
+
+    public init(_ authenticator: Authenticator, _ crossSite: CrossSiteGuard) {
+        self.authenticator = authenticator
+        self.crossSite = crossSite
+    }
+
+    /// Adds a route under `/api/v1` for callers that have been admitted.
+    public mutating func add(
+        _ method: Method,
+        _ path: String,
+        query: [String] = [],
+        for audience: Audience = .operators,
+        _ respond: @escaping Handler
+    ) {
+        let route = admitting("\(method) /\(path)", query: query, audience, respond)
+        routes[path, default: [:]][method] = route
+    }
+
+    /// Adds a route of a third party's API at the root of the port, for callers that have been admitted.
+    ///
+    /// `errors` renders whatever the route throws, and the `APIError`s of the steps before it.
+    public mutating func addAtRoot(
+        _ method: Method,
+        _ path: String,
+        errors: @escaping ErrorFormat,
+        _ respond: @escaping Handler
+    ) {
+        let route = admitting("\(method) /\(path)", query: nil, .applications, respond)
+        rootRoutes[path, default: (errors, [:])].routes[method] = route
+    }
+
+    /// Adds a route that needs no login.
+    public mutating func addOpen(
+        _ method: Method,
+        _ path: String,
+        _ respond: @escaping @Sendable (APIRequest) async throws -> Response
+    ) {
+        routes[path, default: [:]][method] = Route(query: [], respond: respond)
+    }
+
+    public func install(in router: Router<HTTPContext>) {
+        let own = routes.map { (Self.prefix + $0.key, Self.ownErrors, $0.value) }
+        let all = own + rootRoutes.map { ($0.key, $0.value.errors, $0.value.routes) }
+        for method in Self.methods {
+            for (path, errors, routes) in all {
+                router.on(RouterPath(path), method: method) { request, context in
+                    await respond(to: request, context, by: routes, errors: errors)
+                }
+            }
+            router.on(RouterPath(Self.prefix + "**"), method: method) { _, _ in
+                Response.error(APIError(.notFound, "no such route: see /api/v1/openapi.json"))
+            }
+        }
+    }
+
+    private func admitting(
+        _ action: String,
+        query: [String]?,
+        _ audience: Audience,
+        _ respond: @escaping Handler
+    ) -> Route {
+        let limiter = audience == .operators ? operators : applications
+        return Route(query: query) { [authenticator] request in
+            let caller = try await authenticator.admit(request, to: action)
+            return try await limiter.run(for: caller) { try await respond(request, caller) }
+        }
+    }
+
+    private func respond(
+        to request: Request,
+        _ context: HTTPContext,
+        by routes: [Method: Route],
+        errors: ErrorFormat
+    ) async -> Response {
+        guard let route = routes[request.method == .head ? .get : request.method] else {
+            let allowed = routes.keys.map(\.rawValue).sorted().joined(separator: ", ")
+            var response = errors(APIError(.methodNotAllowed, "the route takes \(allowed)"))
+            response.headers[.allow] = allowed
+            return response
+        }
+        do {
+            try crossSite.check(request.head, on: context.connection)
+            return try await route.respond(APIRequest(request, context, accepting: route.query))
+        } catch {
+            return errors(error)
+        }
+    }
+}

@@ -1,0 +1,25 @@
+public import MartletBytes
+public import MartletKeyspaceModel
+internal import MartletModel
+
+/// What a service keeps in memory of one tenant's system keyspace.
+///
+/// A tenant's admins can write to the keyspace directly, so a view must skip entries that it cannot decode.
+public protocol KeyspaceView: Sendable {
+    init()
+    mutating func put(_ entry: KeyValue)
+    mutating func remove(_ key: ByteSlice)
+}
+
+/// A view as of one revision.
+public struct ViewSnapshot<View: KeyspaceView>: Sendable {
+    public internal(set) var view = View()
+
+    /// Zero if the keyspace does not exist; it starts again if the keyspace is dropped or restored.
+    public internal(set) var revision: Int64 = 0
+
+    var group: GroupID?
+
+    /// A number that differs once the keyspace has been dropped and created again.
+    public var incarnation: UInt64 { group?.number ?? 0 }
+}

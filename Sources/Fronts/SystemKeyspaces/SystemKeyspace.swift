@@ -1,0 +1,103 @@
+public import MartletAPIKit
+public import MartletClientCore
+public import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletModel
+public import MartletNodeClient
+internal import MartletSessions
+
+/// One service's keyspace in every tenant (ADR 47).
+///
+/// It checks no ACLs: the service does that first. The calls count towards the caller's quotas and usage.
+public struct SystemKeyspace: Sendable {
+    public let name: SystemKeyspaceName
+    public let node: LocalNode
+
+    public init(_ name: SystemKeyspaceName, on node: LocalNode) {
+        self.name = name
+        self.node = node
+    }
+
+    /// Runs `body` with a connection to the caller's keyspace, which is created if it does not exist.
+    public func write<Value>(
+        as identity: Identity,
+        from host: String,
+        _ body: (EtcdClient) async throws -> Value
+    ) async throws -> Value {
+        if await group(of: identity.tenant) == nil { try await create(for: identity.tenant) }
+        return try await client(identity, host).withEtcd(keyspace: name.rawValue, body)
+    }
+
+    /// Runs `body` with a connection to the caller's keyspace, or returns nil if it does not exist.
+    public func read<Value>(
+        as identity: Identity,
+        from host: String,
+        _ body: (EtcdClient) async throws -> Value
+    ) async throws -> Value? {
+        let client = client(identity, host)
+        if await group(of: identity.tenant) == nil {
+            // Another node may have just created it; this call waits for all completed changes.
+            let _: MemberListResponse = try await client.withEtcd {
+                try await $0.call(.memberList, MemberListRequest(linearizable: true))
+            }
+            guard await group(of: identity.tenant) != nil else { return nil }
+        }
+        return try await client.withEtcd(keyspace: name.rawValue, body)
+    }
+
+    public func write<Value>(
+        for caller: Caller,
+        _ body: (EtcdClient) async throws -> Value
+    ) async throws -> Value {
+        try await write(as: caller.identity, from: caller.host, body)
+    }
+
+    public func read<Value>(
+        for caller: Caller,
+        _ body: (EtcdClient) async throws -> Value
+    ) async throws -> Value? {
+        try await read(as: caller.identity, from: caller.host, body)
+    }
+
+    /// The keyspace's Raft group as far as this node knows; one that is created again has another.
+    func group(of tenant: TenantID) async -> GroupID? {
+        guard let image = await node.metadata(), let record = image.tenancy[tenant] else {
+            return nil
+        }
+        return image.keyspace(named: record.qualify(name.rawValue))?.group
+    }
+
+    /// Runs `body` with a connection that is nobody's request.
+    func maintain<Value>(
+        _ tenant: TenantID,
+        _ body: (EtcdClient) async throws -> Value
+    ) async throws -> Value {
+        try await client(.maintenance(in: tenant), "").withEtcd(keyspace: name.rawValue, body)
+    }
+
+    private func client(_ identity: Identity, _ host: String) -> NodeClient {
+        node.client(as: identity.service, from: SessionPeer(host: host, isLoopback: false))
+    }
+
+    private func create(for tenant: TenantID) async throws {
+        guard let image = await node.metadata(), let record = image.tenancy[tenant] else {
+            throw APIError(.unavailable, "the node has not joined its cluster yet")
+        }
+        guard let level = image.level, level >= .services else {
+            throw APIError(
+                .unavailable,
+                "this needs feature level \(FeatureLevel.services): upgrade all nodes, and check "
+                    + "'martlet cluster upgrade status'"
+            )
+        }
+        do {
+            _ = try await client(.maintenance(in: .default), "").withEtcd {
+                try await $0.createKeyspace(record.qualify(name.rawValue))
+            }
+        } catch {
+            // Another request may have created it first.
+            guard await group(of: tenant) != nil else { throw error }
+        }
+    }
+}

@@ -1,0 +1,89 @@
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletModel
+
+/// Loads one tenant's system keyspace into a view, and applies its changes until it is cancelled.
+struct ViewFollower<View: KeyspaceView>: Sendable {
+    private static var pageSize: Int64 { 128 }
+    private static var retryInterval: Duration { .milliseconds(200) }
+
+    /// The revisions that are kept; nothing else compacts the keyspace unless the operator sets it up.
+    private static var historyRevisions: Int64 { 2_000 }
+
+    let keyspace: SystemKeyspace
+    let tenant: TenantID
+    let publish: @Sendable (ViewSnapshot<View>) async -> Void
+
+    /// While the keyspace is unreadable, the last snapshot stays published.
+    func run() async {
+        var isAbsent = false
+        while !Task.isCancelled {
+            if let group = await keyspace.group(of: tenant) {
+                isAbsent = false
+                try? await keyspace.maintain(tenant) { try await follow(group, with: $0) }
+            } else if !isAbsent, await keyspace.node.metadata()?.tenancy[tenant] != nil {
+                isAbsent = true
+                await publish(ViewSnapshot())
+            }
+            try? await Task.sleep(for: Self.retryInterval)
+        }
+    }
+
+    private func follow(_ group: GroupID, with client: EtcdClient) async throws {
+        var snapshot = try await load(with: client)
+        guard await keyspace.group(of: tenant) == group else { return }
+        snapshot.group = group
+        await publish(snapshot)
+        let request = WatchCreateRequest(
+            key: "\0",
+            rangeEnd: "\0",
+            startRevision: snapshot.revision + 1
+        )
+        var watch = EtcdWatch(request, idleInterval: .seconds(5))
+        while true {
+            switch try await watch.next(on: client) {
+            case .created: continue
+            case .compacted: return
+            case .idle: guard await keyspace.group(of: tenant) == group else { return }
+            case .events(let events):
+                for event in events {
+                    guard let entry = event.kv else { continue }
+                    event.type == .delete
+                        ? snapshot.view.remove(entry.key) : snapshot.view.put(entry)
+                }
+                let previous = snapshot.revision
+                snapshot.revision = watch.revision
+                await publish(snapshot)
+                if previous / Self.historyRevisions != snapshot.revision / Self.historyRevisions {
+                    await compact(upTo: snapshot.revision - Self.historyRevisions, with: client)
+                }
+            }
+        }
+    }
+
+    private func load(with client: EtcdClient) async throws -> ViewSnapshot<View> {
+        var snapshot = ViewSnapshot<View>()
+        var request = RangeRequest(key: "\0", rangeEnd: "\0", limit: Self.pageSize)
+        while true {
+            let page: RangeResponse = try await client.call(.range, request)
+            if request.revision == 0 { request.revision = page.header?.revision ?? 0 }
+            for entry in page.kvs { snapshot.view.put(entry) }
+            guard page.more, let last = page.kvs.last else { break }
+            request.key = ByteSlice(last.key.array + [0])
+        }
+        snapshot.revision = request.revision
+        return snapshot
+    }
+
+    /// Every node that follows the keyspace tries this, and all but the first fail.
+    private func compact(upTo revision: Int64, with client: EtcdClient) async {
+        guard revision > 0 else { return }
+        let _: CompactionResponse? = try? await client.call(
+            .compact,
+            CompactionRequest(revision: revision)
+        )
+    }
+}

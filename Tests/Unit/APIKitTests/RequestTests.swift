@@ -1,0 +1,50 @@
+import FoundationEssentials
+import HTTPTypes
+import MartletAPIKit
+import MartletBytes
+import MartletHTTPFront
+import Testing
+
+@Suite struct RequestTests {
+    @Test func aRequestBodyNamesItsWrongFieldWithoutQuotingValues() {
+        struct Body: Codable {
+            var dryRun: Bool?
+            var items: [[String: Int?]]?
+        }
+        for (text, expected) in [
+            (#"{"dry_run": true, "items": [{"a_b": null}]}"#, nil),
+            (#"{"dryrun": true}"#, "the field dryrun is unknown or null"),
+            (#"{"dry_run": null}"#, "the field dry_run is unknown or null"),
+            (#"{"dry_run": "secret"}"#, "the field dry_run must be true or false"),
+            ("[", "the body is not a JSON object, or has a number that is out of range"),
+        ] {
+            var message: String?
+            do throws(APIError) {
+                _ = try JSON.decode(Body.self, from: Data(text.utf8))
+            } catch {
+                message = error.message
+            }
+            #expect(message == expected)
+        }
+    }
+
+    @Test func onlyNamesThatCannotBeReboundAreAcceptedWithoutTLS() {
+        func accepts(_ host: String, isEncrypted: Bool = false) -> Bool {
+            let request = HTTPRequest(method: .get, scheme: nil, authority: host, path: "/")
+            let connection = HTTPConnection(host: "", isLoopback: true, isEncrypted: isEncrypted)
+            return (try? CrossSiteGuard(hosts: ["n1.test"]).check(request, on: connection)) != nil
+        }
+        for host in ["10.0.0.1:80", "[::1]:80", "LOCALHOST", "a.localhost:1", "n1.test:8080"] {
+            #expect(accepts(host))
+        }
+        for host in ["localhost.evil.test", "10.0.0.1.evil.test", "evil.test:80", "xn1.test"] {
+            #expect(!accepts(host) && accepts(host, isEncrypted: true))
+        }
+    }
+
+    @Test func aPreviewIsCutBetweenCharacters() {
+        #expect(BytesField(ByteSlice("a€b"), limit: 3).data == "a")
+        #expect(BytesField(ByteSlice("a€b"), limit: 4).data == "a€")
+        #expect(BytesField(ByteSlice([0xff, 0x80, 0x80]), limit: 3).encoding == .base64)
+    }
+}
