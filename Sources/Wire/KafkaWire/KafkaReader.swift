@@ -167,6 +167,10 @@ extension KafkaReader {
         return try slice(length)
     }
 
+    public mutating func records() throws(DecodeError) -> RecordsPayload {
+        RecordsPayload(try bytes())
+    }
+
     public mutating func optionalRecords() throws(DecodeError) -> RecordsPayload? {
         try optionalBytes().map { RecordsPayload($0) }
     }

@@ -163,6 +163,8 @@ extension KafkaWriter {
         self.bytes(bytes ?? .empty)
     }
 
+    public mutating func records(_ records: RecordsPayload) { optionalRecords(records) }
+
     public mutating func optionalRecords(_ records: RecordsPayload?) {
         guard let records else { return length(-1, isShort: false) }
         length(records.count, isShort: false)
