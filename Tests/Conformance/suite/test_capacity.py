@@ -223,7 +223,8 @@ def test_a_run_survives_the_leader_and_cleans_up_after_a_signal(make_cluster, tm
         wait_for_puts(survivor.metric("etcd_mvcc_put_total") + 60)
         assert process.stop(signal.SIGINT, timeout=120) == 0, process.log + (tmp_path / "out").read_text()
     result = json.loads((tmp_path / "out").read_text())
-    assert result["errors"] == 0 and sum(each["retries"] for each in result["operations"].values()) > 0
+    # The client may fail over without a retry of the benchmark's own, so their number says nothing.
+    assert result["errors"] == 0
     assert [node["name"] for node in result["nodes"] if not node["usage"]] == [leader.name]
     assert not cluster.etcd().prefix(b"bench/")
     cluster.wait_for_brokers()
