@@ -27,6 +27,9 @@ struct PartitionReader: StreamsClient {
     /// `StreamsWorld.diskReads` when the current request was sent.
     private var diskReadsBefore = 0
 
+    /// The partitions of the current request, by their index in `positions`.
+    private var requested: [(index: Int, offset: Offset)] = []
+
     /// Once everything is healed it reads all that is left of a compacted topic.
     private var hasBegunAgain = false
 
@@ -54,7 +57,8 @@ struct PartitionReader: StreamsClient {
         // Half of the requests name other partitions too, which may be on other shards.
         let others =
             world.random.happens(permille: 500) ? positions.indices.filter { $0 != place } : []
-        for index in [place] + others {
+        requested = ([place] + others).map { ($0, positions[$0].offset) }
+        for (index, _) in requested {
             let fetch = FetchCall(
                 place: world.allPartitions[index].place,
                 offset: positions[index].offset,
@@ -113,8 +117,11 @@ struct PartitionReader: StreamsClient {
                 Offset(answer.logStartOffset)
             )
         }
-        // A read from disk may fail or be rejected, and the consumer then fetches again.
-        let isRemote = positions[place].offset < world.allPartitions[place].remote.localStart
+        // A read from the disk or the object store may fail or be rejected. While it lasts, the request's
+        // other partitions may get records that are not in memory. The consumer then fetches again.
+        let isRemote = requested.contains { [partitions = world.allPartitions] in
+            $0.offset < partitions[$0.index].remote.localStart
+        }
         if isResponseEmpty, world.diskReads == diskReadsBefore, !isRemote {
             try log.checkNothing(upTo: ends.end(for: isolation), for: positions[place].offset)
         }
