@@ -98,6 +98,21 @@ struct TenancyTests {
         #expect(!permissions("admin").allows(.describe, topic))
     }
 
+    @Test mutating func onlyServicesAndAdminsUseSystemKeyspaces() {
+        #expect(create("acme") == nil)
+        let everything = ACLBinding(.keyspace, "*", principal: "User:ann", operation: .all)
+        #expect(change(.aclsCreated(.default, [everything])) == nil)
+        func allows(_ identity: Identity, _ operation: ACLOperation, _ name: String) -> Bool {
+            image.tenancy.allows(identity, from: "", operation, .keyspace(name))
+        }
+        let (ann, flags) = (Identity(user: "ann"), SystemKeyspaceName.flags.rawValue)
+        #expect(allows(ann, .write, "default") && !allows(ann, .read, flags))
+        #expect(allows(ann.service, .write, flags) && !allows(ann.service, .delete, flags))
+        #expect(!allows(ann.service, .read, "default"))
+        #expect(allows(Identity(user: "root"), .delete, flags))
+        #expect(!image.tenancy.isClusterAdmin(Identity(user: "root").service, from: ""))
+    }
+
     @Test mutating func deletingATenantRemovesExactlyWhatItOwns() {
         for name in ["acme", "acme-2"] { #expect(create(name) == nil) }
         for prefix in ["", "acme/", "acme-2/"] {

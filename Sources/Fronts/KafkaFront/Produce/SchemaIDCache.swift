@@ -1,3 +1,4 @@
+internal import MartletController
 internal import MartletModel
 internal import MartletSessions
 
