@@ -4,6 +4,7 @@ internal import MartletController
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletNodeClient
 
 /// Loads one tenant's system keyspace into a view, and applies its changes until it is cancelled.
 struct ViewFollower<View: KeyspaceView>: Sendable {
