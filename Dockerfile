@@ -2,7 +2,8 @@ FROM swift:6.3.1-bookworm AS build
 # hadolint ignore=DL3008
 RUN apt-get update \
     && apt-get install -y --no-install-recommends binutils make \
-        libexpat1-dev liblz4-dev libsnappy-dev libyaml-dev zlib1g-dev libzstd-dev \
+        libexpat1-dev liblz4-dev libpcre2-dev libprotobuf-dev libprotoc-dev \
+        libsnappy-dev libyaml-dev zlib1g-dev libzstd-dev \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY . .

@@ -22,7 +22,7 @@ RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(RELE
 	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked \
 	-Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
 BUILT := .build-release/release
-STATIC_LIBRARIES := expat lz4 snappy yaml z zstd
+STATIC_LIBRARIES := expat lz4 pcre2-8 protobuf snappy yaml z zstd
 # The scratch copy to which Tools/mutants applies Tests/Mutants.
 MUTATED := --package-path .build-mutants/package
 

@@ -203,6 +203,14 @@ let modules: [Module] = [
         testUses: ["SystemEnvironment"]
     ),
     Module(name: "JSON", layer: .host, uses: ["YAML"], hasTests: false),
+    Module(name: "CPCRE2", layer: .host, isC: true, isSystem: true, hasTests: false),
+    Module(name: "CProtobuf", layer: .host, isC: true, hasTests: false),
+    Module(
+        name: "Schemas",
+        layer: .host,
+        uses: ["Bytes", "CPCRE2", "CProtobuf"],
+        libraries: ["pcre2-8", "protobuf"]
+    ),
     Module(name: "ObjectStorage", layer: .host, uses: ["Bytes", "Digests"]),
     Module(name: "Bcrypt", layer: .host, uses: ["Bytes", "Credentials", "KeyspaceModel"]),
     Module(
@@ -707,10 +715,10 @@ let settings: [SwiftSetting] =
         .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
     ]
 
-/// Snappy is C++, so its static archive needs the C++ runtime.
+/// Snappy and libprotobuf are C++, so their static archives need the C++ runtime.
 func linkerSettings(for libraries: [String]) -> [LinkerSetting] {
     libraries.map { .linkedLibrary($0) }
-        + (libraries.contains("snappy")
+        + (libraries.contains("snappy") || libraries.contains("protobuf")
             ? [.linkedLibrary("stdc++", .when(platforms: [.linux]))] : [])
 }
 

@@ -1,0 +1,267 @@
+internal import MartletBytes
+
+/// Converts a Protobuf message to JSON.
+///
+/// It follows Protobuf's JSON mapping with three choices that suit queries: fields keep their .proto
+/// names, 64-bit integers are numbers, and fields without presence appear with their default values.
+struct ProtobufDecoder {
+    private typealias Field = ProtobufFile.Field
+    private typealias Message = ProtobufFile.Message
+    private typealias Value = ProtobufFields.Value
+
+    private let types: ProtobufTypes
+    private var budget = DecodingBudget()
+
+    /// Decodes Confluent's message indexes and the message that follows them.
+    static func decode(_ bytes: ByteSlice, schema: ProtobufSchema) throws -> OrderedJSON {
+        var reader = ByteReader(bytes)
+        let count = Int64(zigZag: try reader.varint())
+        guard count >= 0 else {
+            throw DecodeError.malformed("a negative number of message indexes")
+        }
+        var candidates = schema.file.messages
+        var remaining = count
+        while true {
+            // An empty list stands for the first message.
+            let index = count == 0 ? 0 : Int(Int64(zigZag: try reader.varint()))
+            guard candidates.indices.contains(index) else {
+                throw DecodeError.malformed("the schema has no message at index \(index)")
+            }
+            remaining -= 1
+            guard remaining > 0 else {
+                var decoder = ProtobufDecoder(types: schema.types)
+                return try decoder.value(
+                    candidates[index],
+                    reader.slice(reader.remaining),
+                    depth: 0
+                )
+            }
+            candidates = candidates[index].messages
+        }
+    }
+
+    private init(types: ProtobufTypes) { self.types = types }
+
+    private mutating func value(
+        _ message: Message,
+        _ bytes: ByteSlice,
+        depth: Int
+    ) throws
+        -> OrderedJSON
+    {
+        try budget.charge(depth: depth)
+        let object = OrderedJSON.object(try members(of: message, bytes, depth: depth + 1))
+        if message.fullName == ".google.protobuf.Any" {
+            return try expand(object, depth: depth + 1)
+        }
+        return WellKnownJSON.convert(object, of: message.fullName) ?? object
+    }
+
+    private mutating func members(
+        of message: Message,
+        _ bytes: ByteSlice,
+        depth: Int
+    ) throws
+        -> [OrderedJSON.Member]
+    {
+        let fields = message.fields + (types.extensions[message.fullName] ?? [])
+        let values = try occurrences(of: fields, in: bytes)
+        var members: [OrderedJSON.Member] = []
+        for field in fields {
+            try budget.charge(bytes: field.name.utf8.count)
+            if let value = try value(of: field, values[field.number] ?? [], depth: depth) {
+                members.append(.init(field.name, value))
+            }
+        }
+        return members
+    }
+
+    /// Groups the values by field number, dropping unknown fields and overwritten members of a oneof.
+    private mutating func occurrences(
+        of fields: [Field],
+        in bytes: ByteSlice
+    ) throws
+        -> [Int: [Value]]
+    {
+        let indexes = Dictionary(fields.indices.map { (fields[$0].number, $0) }) { $1 }
+        var values: [Int: [Value]] = [:]
+        var chosen: [Int: Int] = [:]
+        for (number, value) in try ProtobufFields(bytes, budget: &budget).entries {
+            guard let index = indexes[number], fields[index].accepts(value) else { continue }
+            if let oneof = fields[index].oneof,
+                let previous = chosen.updateValue(number, forKey: oneof), previous != number
+            {
+                values[previous] = nil
+            }
+            values[number, default: []].append(value)
+        }
+        return values
+    }
+
+    /// Returns nil for an absent field that has presence.
+    private mutating func value(
+        of field: Field,
+        _ values: [Value],
+        depth: Int
+    ) throws
+        -> OrderedJSON?
+    {
+        guard let message = types.message(named: field.typeName) else {
+            if field.label == .repeated { return try scalars(of: field, values) }
+            let hasPresence = field.label != nil || field.oneof != nil || field.extendee != nil
+            guard let value = values.last ?? (hasPresence ? nil : field.type.zero) else {
+                return nil
+            }
+            return try scalar(of: field, value)
+        }
+        let parts = values.compactMap(\.bytes)
+        if field.label == .repeated {
+            if message.isMapEntry { return try map(message, parts, depth: depth + 1) }
+            var items: [OrderedJSON] = []
+            for part in parts { items.append(try value(message, part, depth: depth + 1)) }
+            return .array(items)
+        }
+        guard parts.count > 1 else {
+            return try parts.first.map { try value(message, $0, depth: depth) }
+        }
+        // Repeated occurrences of a singular message are merged, which concatenation does.
+        let merged = ByteSlice(parts.flatMap(\.array))
+        try budget.charge(bytes: merged.count)
+        return try value(message, merged, depth: depth)
+    }
+
+    private mutating func map(
+        _ entry: Message,
+        _ parts: [ByteSlice],
+        depth: Int
+    ) throws
+        -> OrderedJSON
+    {
+        var members: [OrderedJSON.Member] = []
+        var indexes: [[UInt8]: Int] = [:]
+        for part in parts {
+            try budget.charge(depth: depth)
+            let values = try occurrences(of: entry.fields, in: part)
+            var pair: [OrderedJSON] = []
+            for field in entry.fields {
+                let given = values[field.number] ?? [field.type.zero]
+                pair.append(try value(of: field, given, depth: depth) ?? .null)
+            }
+            guard pair.count == 2 else { throw DecodeError.malformed("a map entry") }
+            let key = pair[0].string ?? pair[0].text
+            if let index = indexes[Array(key.utf8)] {
+                members[index].value = pair[1]
+            } else {
+                indexes[Array(key.utf8)] = members.count
+                members.append(.init(key, pair[1]))
+            }
+        }
+        return .object(members)
+    }
+
+    private mutating func scalars(of field: Field, _ values: [Value]) throws -> OrderedJSON {
+        var items: [OrderedJSON] = []
+        for value in values {
+            guard let packed = value.bytes, field.type.zero.bytes == nil else {
+                items.append(try scalar(of: field, value))
+                continue
+            }
+            var reader = ByteReader(packed)
+            while !reader.isAtEnd {
+                let element: Value =
+                    switch field.type.zero {
+                    case .fixed32: .fixed32(try reader.integer())
+                    case .fixed64: .fixed64(try reader.integer())
+                    case .varint, .bytes, .group: .varint(try reader.varint())
+                    }
+                items.append(try scalar(of: field, element))
+            }
+        }
+        return .array(items)
+    }
+
+    private mutating func scalar(of field: Field, _ value: Value) throws -> OrderedJSON {
+        let bits: UInt64
+        switch value {
+        case .bytes(let bytes), .group(let bytes):
+            try budget.charge(bytes: bytes.count)
+            return field.type == .string ? OrderedJSON(text: bytes) : OrderedJSON(base64: bytes)
+        case .varint(let number), .fixed64(let number): bits = number
+        case .fixed32(let number): bits = UInt64(number)
+        }
+        try budget.charge()
+        let low = UInt32(truncatingIfNeeded: bits)
+        switch field.type {
+        case .bool: return .bool(bits != 0)
+        case .float: return OrderedJSON(float: Float(bitPattern: low))
+        case .double: return OrderedJSON(float: Double(bitPattern: bits))
+        case .int32, .sfixed32: return OrderedJSON(integer: Int32(bitPattern: low))
+        case .int64, .sfixed64: return OrderedJSON(integer: Int64(bitPattern: bits))
+        case .uint32, .fixed32: return OrderedJSON(integer: low)
+        case .sint32: return OrderedJSON(integer: Int64(zigZag: UInt64(low)))
+        case .sint64: return OrderedJSON(integer: Int64(zigZag: bits))
+        case .enumeration:
+            if field.typeName == ".google.protobuf.NullValue" { return .null }
+            let number = Int(Int32(bitPattern: low))
+            guard let name = types.enums[field.typeName]?[number] else {
+                return OrderedJSON(integer: number)
+            }
+            try budget.charge(bytes: name.utf8.count)
+            return .string(name)
+        case .uint64, .fixed64, .string, .bytes, .message, .group: return OrderedJSON(integer: bits)
+        }
+    }
+
+    /// Decodes the content of an `Any` if the schema contains its type.
+    private mutating func expand(_ any: OrderedJSON, depth: Int) throws -> OrderedJSON {
+        guard let url = any["type_url"]?.string, let encoded = any["value"]?.string else {
+            return any
+        }
+        guard let name = url.split(separator: "/").last else { return .object([]) }
+        let type = OrderedJSON.Member("@type", .string(url))
+        guard let message = types.message(named: ".\(name)"),
+            let bytes = Base64.decode(Array(encoded.utf8))
+        else { return .object([type, .init("value", .string(encoded))]) }
+        let content = try value(message, ByteSlice(bytes), depth: depth)
+        let isSpecial = ["Any", "Struct", "Value"].contains { name == "google.protobuf.\($0)" }
+        guard let members = content.members, !isSpecial else {
+            return .object([type, .init("value", content)])
+        }
+        return .object([type] + members)
+    }
+}
+
+extension ProtobufFields.Value {
+    fileprivate var bytes: ByteSlice? {
+        switch self {
+        case .bytes(let bytes), .group(let bytes): bytes
+        case .varint, .fixed32, .fixed64: nil
+        }
+    }
+}
+
+extension ProtobufFile.FieldType {
+    /// The default value, in the wire type of this type.
+    fileprivate var zero: ProtobufFields.Value {
+        switch self {
+        case .double, .fixed64, .sfixed64: .fixed64(0)
+        case .float, .fixed32, .sfixed32: .fixed32(0)
+        case .string, .bytes, .message: .bytes(.empty)
+        case .group: .group(.empty)
+        case .int32, .int64, .uint32, .uint64, .sint32, .sint64, .bool, .enumeration: .varint(0)
+        }
+    }
+}
+
+extension ProtobufFile.Field {
+    /// Whether a value has this field's wire type; Protobuf treats any other as an unknown field.
+    fileprivate func accepts(_ value: ProtobufFields.Value) -> Bool {
+        switch (type.zero, value) {
+        case (.varint, .varint), (.fixed32, .fixed32), (.fixed64, .fixed64), (.bytes, .bytes),
+            (.group, .group):
+            true
+        case (.varint, .bytes), (.fixed32, .bytes), (.fixed64, .bytes): label == .repeated
+        default: false
+        }
+    }
+}

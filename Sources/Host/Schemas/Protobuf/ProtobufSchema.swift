@@ -1,0 +1,127 @@
+internal import MartletBytes
+
+/// A linked Protobuf file with the files that it imports.
+final class ProtobufSchema: Sendable {
+    typealias Import = (path: String, schema: ProtobufSchema)
+
+    let file: ProtobufFile
+
+    /// The linked `FileDescriptorProto`.
+    let descriptor: ByteSlice
+
+    /// The direct and indirect imports, each after its own imports.
+    let imports: [Import]
+
+    /// The types of the file and its imports.
+    let types: ProtobufTypes
+
+    /// Compiles .proto text or a base64 descriptor, and returns it with its canonical text.
+    static func compile(
+        _ input: String,
+        references: [Schema.Reference]
+    ) throws
+        -> (schema: ProtobufSchema, canonical: String)
+    {
+        var supplied: [String: ProtobufSchema] = [:]
+        for reference in references {
+            if case .protobuf(let schema) = reference.schema.model {
+                supplied[reference.name] = schema
+            }
+        }
+        var text = input
+        // Valid .proto text is never base64. A descriptor is converted to the text that the registry
+        // will store, so that the schema behaves the same when it is read back.
+        if let bytes = Base64.decode(input.utf8.filter { $0 != 0x0a && $0 != 0x0d }),
+            !bytes.isEmpty, (try? ProtobufFields(ByteSlice(bytes))) != nil
+        {
+            let file = try ProtobufSchema(ByteSlice(bytes), supplied: supplied).file
+            text = ProtobufPrinter.text(of: file, normalized: false)
+            try SchemaLimits.checkSize(of: text, "the descriptor's .proto text")
+        }
+        let parsed = try LibProtobuf.parse(text)
+        let schema = try ProtobufSchema(parsed, supplied: supplied)
+        let canonical = ProtobufPrinter.text(of: try ProtobufFile(parsed), normalized: false)
+        guard !canonical.isEmpty else { throw SchemaError("the schema is empty") }
+        return (schema, canonical)
+    }
+
+    /// Links a `FileDescriptorProto`, taking its imports from `supplied` or else the built-in files.
+    init(_ unlinked: ByteSlice, supplied: [String: ProtobufSchema]) throws {
+        var imports: [Import] = []
+        var seen: Set<String> = []
+        for path in try ProtobufFields(unlinked).slices(3).map(\.text) where !seen.contains(path) {
+            guard let schema = try supplied[path] ?? BuiltInProtobufFiles.schema(path) else {
+                throw SchemaError(
+                    "import \(path.quoted) was not found: add a reference with this name"
+                )
+            }
+            imports += (schema.imports + [(path, schema)]).filter { seen.insert($0.path).inserted }
+        }
+        let (linked, printable) = try LibProtobuf.link(
+            unlinked,
+            dependencies: imports.map { ($0.path, $0.schema.descriptor) }
+        )
+        self.imports = imports
+        descriptor = linked.compacted
+        file = try ProtobufFile(printable)
+        types = ProtobufTypes(of: file, imports: imports.map(\.schema.file))
+    }
+
+    /// The full names of the messages that records can have as their type, by message indexes.
+    var messageIndexes: [[Int]: String] {
+        var names: [[Int]: String] = [:]
+        var open = [(path: [Int](), messages: file.messages)]
+        while let (path, messages) = open.popLast() {
+            for (index, message) in messages.enumerated() where !message.isMapEntry {
+                names[path + [index]] = message.fullName
+                open.append((path + [index], message.messages))
+            }
+        }
+        return names
+    }
+}
+
+/// The messages, enums and extensions of linked files, by full name with a leading dot.
+struct ProtobufTypes: Sendable {
+    /// The messages of the main file come first.
+    private(set) var messages: [ProtobufFile.Message] = []
+    private(set) var ownMessageCount = 0
+    private(set) var indexes: [String: Int] = [:]
+
+    /// The names of each enum's constants by number.
+    private(set) var enums: [String: [Int: String]] = [:]
+
+    /// The extensions of each message, named as in Protobuf's JSON mapping.
+    private(set) var extensions: [String: [ProtobufFile.Field]] = [:]
+
+    init(of file: ProtobufFile, imports: [ProtobufFile]) {
+        add(file.messages, file.enums, file.extensions, scope: file.scope)
+        ownMessageCount = messages.count
+        for file in imports { add(file.messages, file.enums, file.extensions, scope: file.scope) }
+    }
+
+    func message(named name: String) -> ProtobufFile.Message? { indexes[name].map { messages[$0] } }
+
+    private mutating func add(
+        _ declared: [ProtobufFile.Message],
+        _ declaredEnums: [ProtobufFile.Enum],
+        _ fields: [ProtobufFile.Field],
+        scope: String
+    ) {
+        for type in declaredEnums {
+            enums[type.fullName] = Dictionary(type.constants.map { ($0.number, $0.name) }) {
+                first,
+                _ in first
+            }
+        }
+        for var field in fields {
+            field.name = "[\("\(scope).\(field.name)".dropFirst())]"
+            extensions[field.extendee ?? "", default: []].append(field)
+        }
+        for message in declared {
+            indexes[message.fullName] = messages.count
+            messages.append(message)
+            add(message.messages, message.enums, message.extensions, scope: message.fullName)
+        }
+    }
+}
