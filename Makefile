@@ -291,6 +291,9 @@ pipeline-faults: setup build debug-products ## the exactly-once example while no
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
 
+schema-comparison: setup build ## 20,000 Avro verdicts against Apache Avro's, and records from fastavro
+	$(PYTHON) -m pytest $(SUITE)/schema_comparison.py
+
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
 

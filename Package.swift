@@ -676,7 +676,7 @@ let fuzzed = [
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
     "EtcdSnapshot", "Tiering", "TraceWire", "Transport",
-    "XML",
+    "Schemas", "XML",
 ]
 
 /// These modules and all that they use, however indirectly.

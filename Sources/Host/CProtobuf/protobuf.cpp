@@ -38,6 +38,8 @@ namespace {
 
 // The nesting of braces in the text, and the number of parts in an option's name.
 constexpr int kMaxNesting = 32;
+// The tokens in one file; the parser holds about 400 bytes for each.
+constexpr int kMaxTokens = 250'000;
 // The length of a fully qualified name, which is stored again for everything declared inside it.
 constexpr size_t kMaxNameBytes = 512;
 // The pairwise checks among reserved ranges, extension ranges, fields and options in one file.
@@ -65,17 +67,22 @@ struct FirstError : pb::io::ErrorCollector, pb::DescriptorPool::ErrorCollector {
     }
 };
 
-void checkNesting(const uint8_t *text, size_t size) {
+void checkTokens(const uint8_t *text, size_t size) {
     pb::io::ArrayInputStream input(text, int(size));
     FirstError ignored;
     pb::io::Tokenizer tokenizer(&input, &ignored);
     int braces = 0, angles = 0;
-    while (tokenizer.Next()) {
+    for (int count = 1; tokenizer.Next(); count++) {
+        if (count > kMaxTokens) {
+            throw std::runtime_error("the file has more than " + std::to_string(kMaxTokens) + " tokens");
+        }
         const std::string &token = tokenizer.current().text;
         braces = std::max(0, braces + (token == "{") - (token == "}"));
         angles = std::max(0, angles + (token == "<") - (token == ">"));
-        require(braces + angles <= kMaxNesting,
-                "declarations are nested more than " + std::to_string(kMaxNesting) + " levels deep");
+        if (braces + angles > kMaxNesting) {
+            throw std::runtime_error("declarations are nested more than " +
+                                     std::to_string(kMaxNesting) + " levels deep");
+        }
     }
 }
 
@@ -131,7 +138,7 @@ void dropNewerOptions(pb::Message &options) {
         require(option.name_size() > 0 && option.name_size() <= kMaxNesting,
                 "an option's name must have 1 to " + std::to_string(kMaxNesting) + " parts");
         const auto &aggregate = option.aggregate_value();
-        checkNesting(reinterpret_cast<const uint8_t *>(aggregate.data()), aggregate.size());
+        checkTokens(reinterpret_cast<const uint8_t *>(aggregate.data()), aggregate.size());
         const auto &name = option.name(0);
         if (name.is_extension() || options.GetDescriptor()->FindFieldByName(name.name_part())) {
             kept.push_back(option);
@@ -227,7 +234,7 @@ void uninterpretOptions(pb::FileDescriptorProto &file, const pb::DescriptorPool 
 }
 
 std::string parse(const uint8_t *text, size_t size) {
-    checkNesting(text, size);
+    checkTokens(text, size);
     pb::io::ArrayInputStream input(text, int(size));
     FirstError error;
     pb::io::Tokenizer tokenizer(&input, &error);
@@ -249,17 +256,23 @@ std::string linkLast(const uint8_t *bytes, size_t size) {
     // A missing weak import would be replaced by a placeholder instead of being reported.
     file.clear_weak_dependency();
     prepareForLinking(set, file);
-    pb::DescriptorPool pool;
+    auto pool = std::make_unique<pb::DescriptorPool>();
     const pb::FileDescriptor *linked = nullptr;
     for (const auto &each : set.file()) {
         FirstError error;
-        linked = pool.BuildFileCollectingErrors(each, &error);
+        try {
+            linked = pool->BuildFileCollectingErrors(each, &error);
+        } catch (...) {
+            // The destructor of a pool that was interrupted fails an assertion, which would abort.
+            static_cast<void>(pool.release());
+            throw;
+        }
         require(linked != nullptr, error.text);
     }
     pb::FileDescriptorSet output;
     linked->CopyTo(output.add_file());
     linked->CopyTo(output.add_file());
-    uninterpretOptions(*output.mutable_file(1), pool);
+    uninterpretOptions(*output.mutable_file(1), *pool);
     return output.SerializePartialAsString();
 }
 

@@ -58,7 +58,7 @@ public final class Schema: Sendable {
         try SchemaLimits.checkSize(of: text, "the schema")
         if let other = references.first(where: { $0.schema.format != format }) {
             throw SchemaError(
-                "reference '\(other.name)' is a \(other.schema.format.rawValue) schema, "
+                "reference '\(other.name)' has the type \(other.schema.format.rawValue), "
                     + "not \(format.rawValue)"
             )
         }

@@ -188,8 +188,8 @@ struct JSONSchemaLoader {
 
     private mutating func array() throws -> JSONSchema.List {
         var list = JSONSchema.List()
-        if isModern, let prefix = try subschemas(in: "prefixItems") {
-            list.tuple = prefix
+        if isModern, keywords["prefixItems"] != nil || keywords["items"] == .bool(false) {
+            list.tuple = try subschemas(in: "prefixItems") ?? []
             list.remainder = try remainder("items", "unevaluatedItems")
         } else {
             if keywords["items"]?.elements == nil {

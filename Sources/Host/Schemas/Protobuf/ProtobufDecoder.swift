@@ -6,7 +6,6 @@ internal import MartletBytes
 /// names, 64-bit integers are numbers, and fields without presence appear with their default values.
 struct ProtobufDecoder {
     private typealias Field = ProtobufFile.Field
-    private typealias Message = ProtobufFile.Message
     private typealias Value = ProtobufFields.Value
 
     private let types: ProtobufTypes
@@ -20,60 +19,55 @@ struct ProtobufDecoder {
             throw DecodeError.malformed("a negative number of message indexes")
         }
         var candidates = schema.file.messages
-        var remaining = count
-        while true {
+        var name = ""
+        for _ in 0..<max(count, 1) {
             // An empty list stands for the first message.
             let index = count == 0 ? 0 : Int(Int64(zigZag: try reader.varint()))
             guard candidates.indices.contains(index) else {
                 throw DecodeError.malformed("the schema has no message at index \(index)")
             }
-            remaining -= 1
-            guard remaining > 0 else {
-                var decoder = ProtobufDecoder(types: schema.types)
-                return try decoder.value(
-                    candidates[index],
-                    reader.slice(reader.remaining),
-                    depth: 0
-                )
-            }
-            candidates = candidates[index].messages
+            (name, candidates) = (candidates[index].fullName, candidates[index].messages)
         }
+        guard let type = schema.types.indexes[name] else {
+            preconditionFailure("the table of types holds every message of the file")
+        }
+        var decoder = ProtobufDecoder(types: schema.types)
+        return try decoder.message(type, reader.slice(reader.remaining), depth: 0)
     }
 
     private init(types: ProtobufTypes) { self.types = types }
 
-    private mutating func value(
-        _ message: Message,
-        _ bytes: ByteSlice,
+    /// Decodes the message with index `type`.
+    ///
+    /// The recursive functions pass indexes and leave the rest to others, to keep their frames small.
+    private mutating func message(_ type: Int, _ bytes: ByteSlice, depth: Int) throws -> OrderedJSON
+    {
+        try budget.charge(depth: depth)
+        let fields = fields(of: type)
+        let values = try occurrences(of: fields, in: bytes)
+        var members: [OrderedJSON.Member] = []
+        for field in fields {
+            if let value = try value(of: field, values[field.number] ?? [], depth: depth + 1) {
+                members.append(.init(field.name, value))
+            }
+        }
+        return try specialForm(of: .object(members), type: type, depth: depth + 1)
+    }
+
+    private func fields(of type: Int) -> [Field] {
+        types.messages[type].fields + (types.extensions[types.messages[type].fullName] ?? [])
+    }
+
+    private mutating func specialForm(
+        of object: OrderedJSON,
+        type: Int,
         depth: Int
     ) throws
         -> OrderedJSON
     {
-        try budget.charge(depth: depth)
-        let object = OrderedJSON.object(try members(of: message, bytes, depth: depth + 1))
-        if message.fullName == ".google.protobuf.Any" {
-            return try expand(object, depth: depth + 1)
-        }
-        return WellKnownJSON.convert(object, of: message.fullName) ?? object
-    }
-
-    private mutating func members(
-        of message: Message,
-        _ bytes: ByteSlice,
-        depth: Int
-    ) throws
-        -> [OrderedJSON.Member]
-    {
-        let fields = message.fields + (types.extensions[message.fullName] ?? [])
-        let values = try occurrences(of: fields, in: bytes)
-        var members: [OrderedJSON.Member] = []
-        for field in fields {
-            try budget.charge(bytes: field.name.utf8.count)
-            if let value = try value(of: field, values[field.number] ?? [], depth: depth) {
-                members.append(.init(field.name, value))
-            }
-        }
-        return members
+        let name = types.messages[type].fullName
+        if name == ".google.protobuf.Any" { return try expand(object, depth: depth) }
+        return WellKnownJSON.convert(object, of: name) ?? object
     }
 
     /// Groups the values by field number, dropping unknown fields and overwritten members of a oneof.
@@ -106,32 +100,33 @@ struct ProtobufDecoder {
     ) throws
         -> OrderedJSON?
     {
-        guard let message = types.message(named: field.typeName) else {
-            if field.label == .repeated { return try scalars(of: field, values) }
-            let hasPresence = field.label != nil || field.oneof != nil || field.extendee != nil
-            guard let value = values.last ?? (hasPresence ? nil : field.type.zero) else {
-                return nil
-            }
-            return try scalar(of: field, value)
+        try budget.charge(bytes: field.name.utf8.count)
+        guard let type = types.indexes[field.typeName] else {
+            return try scalars(of: field, values)
         }
+        if field.label == .repeated { return try messages(type, values, depth: depth + 1) }
+        return values.isEmpty ? nil : try message(type, merged(values), depth: depth)
+    }
+
+    /// Merges the occurrences of a singular message, which concatenating their encodings does.
+    private mutating func merged(_ values: [Value]) throws -> ByteSlice {
         let parts = values.compactMap(\.bytes)
-        if field.label == .repeated {
-            if message.isMapEntry { return try map(message, parts, depth: depth + 1) }
-            var items: [OrderedJSON] = []
-            for part in parts { items.append(try value(message, part, depth: depth + 1)) }
-            return .array(items)
-        }
-        guard parts.count > 1 else {
-            return try parts.first.map { try value(message, $0, depth: depth) }
-        }
-        // Repeated occurrences of a singular message are merged, which concatenation does.
-        let merged = ByteSlice(parts.flatMap(\.array))
-        try budget.charge(bytes: merged.count)
-        return try value(message, merged, depth: depth)
+        if parts.count == 1 { return parts[0] }
+        try budget.charge(bytes: parts.reduce(0) { $0 + $1.count })
+        return ByteSlice(parts.flatMap(\.array))
+    }
+
+    private mutating func messages(_ type: Int, _ values: [Value], depth: Int) throws -> OrderedJSON
+    {
+        let parts = values.compactMap(\.bytes)
+        if types.messages[type].isMapEntry { return try map(fields(of: type), parts, depth: depth) }
+        var items: [OrderedJSON] = []
+        for part in parts { items.append(try message(type, part, depth: depth)) }
+        return .array(items)
     }
 
     private mutating func map(
-        _ entry: Message,
+        _ entry: [Field],
         _ parts: [ByteSlice],
         depth: Int
     ) throws
@@ -141,9 +136,9 @@ struct ProtobufDecoder {
         var indexes: [[UInt8]: Int] = [:]
         for part in parts {
             try budget.charge(depth: depth)
-            let values = try occurrences(of: entry.fields, in: part)
+            let values = try occurrences(of: entry, in: part)
             var pair: [OrderedJSON] = []
-            for field in entry.fields {
+            for field in entry {
                 let given = values[field.number] ?? [field.type.zero]
                 pair.append(try value(of: field, given, depth: depth) ?? .null)
             }
@@ -159,7 +154,12 @@ struct ProtobufDecoder {
         return .object(members)
     }
 
-    private mutating func scalars(of field: Field, _ values: [Value]) throws -> OrderedJSON {
+    private mutating func scalars(of field: Field, _ values: [Value]) throws -> OrderedJSON? {
+        guard field.label == .repeated else {
+            let hasPresence = field.label != nil || field.oneof != nil || field.extendee != nil
+            let value = values.last ?? (hasPresence ? nil : field.type.zero)
+            return try value.map { try scalar(of: field, $0) }
+        }
         var items: [OrderedJSON] = []
         for value in values {
             guard let packed = value.bytes, field.type.zero.bytes == nil else {
@@ -219,10 +219,10 @@ struct ProtobufDecoder {
         }
         guard let name = url.split(separator: "/").last else { return .object([]) }
         let type = OrderedJSON.Member("@type", .string(url))
-        guard let message = types.message(named: ".\(name)"),
+        guard let index = types.indexes[".\(name)"],
             let bytes = Base64.decode(Array(encoded.utf8))
         else { return .object([type, .init("value", .string(encoded))]) }
-        let content = try value(message, ByteSlice(bytes), depth: depth)
+        let content = try message(index, ByteSlice(bytes), depth: depth)
         let isSpecial = ["Any", "Struct", "Value"].contains { name == "google.protobuf.\($0)" }
         guard let members = content.members, !isSpecial else {
             return .object([type, .init("value", content)])

@@ -100,8 +100,6 @@ struct ProtobufTypes: Sendable {
         for file in imports { add(file.messages, file.enums, file.extensions, scope: file.scope) }
     }
 
-    func message(named name: String) -> ProtobufFile.Message? { indexes[name].map { messages[$0] } }
-
     private mutating func add(
         _ declared: [ProtobufFile.Message],
         _ declaredEnums: [ProtobufFile.Enum],
