@@ -87,7 +87,7 @@ HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
-	outside-package api-docs
+	outside-package api-docs schema-comparison
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)

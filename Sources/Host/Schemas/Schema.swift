@@ -190,11 +190,8 @@ public final class Schema: Sendable {
                 AvroPrinter.text(of: schema, normalized: true)
             )
         case .protobuf:
-            let (schema, canonical) = try ProtobufSchema.compile(text, references: references)
-            return (
-                .protobuf(schema), canonical,
-                ProtobufPrinter.text(of: schema.file, normalized: true)
-            )
+            let compiled = try ProtobufSchema.compile(text, references: references)
+            return (.protobuf(compiled.schema), compiled.canonical, compiled.normalized)
         case .json:
             let schema = try JSONSchema(text, references: references)
             return (.json(schema), schema.document.text, schema.document.withSortedKeys.text)

@@ -120,7 +120,8 @@ struct ProtobufTests {
     }
 
     @Test(arguments: [
-        ("", "the schema is empty"), ("message {", "line 1, column 9"), ("AAAA", "line 1"),
+        ("", "the schema is empty"), ("syntax = 'proto2';", "the schema is empty"),
+        ("message {", "line 1, column 9"), ("AAAA", "line 1"),
         (proto3("message A { B b = 1; }"), "\"B\" is not defined"),
         (proto3("message A { int32 a = 1; int32 b = 1; }"), "already been used"),
         (proto3("import 'b.proto';"), "import 'b.proto' was not found"),

@@ -15,12 +15,12 @@ final class ProtobufSchema: Sendable {
     /// The types of the file and its imports.
     let types: ProtobufTypes
 
-    /// Compiles .proto text or a base64 descriptor, and returns it with its canonical text.
+    /// Compiles .proto text or a base64 descriptor, and returns it with its two printed forms.
     static func compile(
         _ input: String,
         references: [Schema.Reference]
     ) throws
-        -> (schema: ProtobufSchema, canonical: String)
+        -> (schema: ProtobufSchema, canonical: String, normalized: String)
     {
         var supplied: [String: ProtobufSchema] = [:]
         for reference in references {
@@ -41,8 +41,13 @@ final class ProtobufSchema: Sendable {
         let parsed = try LibProtobuf.parse(text)
         let schema = try ProtobufSchema(parsed, supplied: supplied)
         let canonical = ProtobufPrinter.text(of: try ProtobufFile(parsed), normalized: false)
-        guard !canonical.isEmpty else { throw SchemaError("the schema is empty") }
-        return (schema, canonical)
+        let normalized = ProtobufPrinter.text(of: schema.file, normalized: true)
+        guard !normalized.isEmpty else { throw SchemaError("the schema is empty") }
+        // Printing can add tokens and braces, and the stored text must stay within the parser's limits.
+        for printed in [canonical, normalized] where printed != text {
+            _ = try LibProtobuf.parse(printed)
+        }
+        return (schema, canonical, normalized)
     }
 
     /// Links a `FileDescriptorProto`, taking its imports from `supplied` or else the built-in files.

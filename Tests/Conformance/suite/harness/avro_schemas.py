@@ -92,7 +92,9 @@ class Generator:
         while True:
             changed = copy.deepcopy(schema)
             for _ in range(self.random.randint(1, 3)):
-                holder, key = self.random.choice(list(_slots({"type": changed}, "type"))[1:] or [(None, None)])
+                holder, key = self.random.choice(
+                    list(_slots({"type": changed}, "type"))[1:] or [(None, None)]
+                )
                 if holder is None or self.random.random() < 0.2:
                     self.change_record(changed)
                 else:

@@ -1,0 +1,14 @@
+"""The long variants of test_schema_formats.py: `make schema-comparison`."""
+
+import pytest
+
+from harness.schema_formats import compare_avro_records, compare_avro_verdicts
+
+
+@pytest.mark.parametrize("batch", range(10))
+def test_avro_verdicts_match_apache_avro(single, name, batch):
+    compare_avro_verdicts(single, name, range(1000 + 40 * batch, 1040 + 40 * batch), changes=50)
+
+
+def test_avro_records_decode_as_in_fastavro(single, name):
+    compare_avro_records(single, name, range(1000, 1300), values=20)
