@@ -16,7 +16,7 @@ from .kafka import create_topic, produce
 def call(cluster, method, path, body=None):
     headers = {"Content-Type": "application/vnd.schemaregistry.v1+json"}
     payload = None if body is None else json.dumps(body)
-    status, _, data = AdminAPI(cluster.nodes[0].url).send(method, path, payload, headers)
+    status, _, data = AdminAPI(f"http://{cluster.nodes[0].http}").send(method, path, payload, headers)
     assert status == 200, f"{method} {path} {payload}: {status} {data}"
     return json.loads(data)
 
@@ -33,7 +33,9 @@ def framed(schema_id, payload):
 def decoded(cluster, topic, records, **json_options):
     """Produce records, and return their values as `martlet consume` decodes them."""
     produce(cluster, create_topic(cluster, topic), records)
-    output = cluster.cli("consume", topic, "-o", "json").stdout
+    output = cluster.cli(
+        "consume", topic, "--decode", "--registry", cluster.nodes[0].http, "-o", "json"
+    ).stdout
     return [json.loads(line, **json_options)["value"] for line in output.split("\n") if line]
 
 
