@@ -115,6 +115,7 @@ let modules: [Module] = [
     ),
     Module(name: "KafkaWire", layer: .wire, uses: ["Bytes"], testVectors: ["Vectors"]),
     Module(name: "SASLWire", layer: .wire, uses: ["Bytes", "Credentials"]),
+    Module(name: "DNSWire", layer: .wire, uses: ["Bytes"], hasTests: false),
     Module(name: "PeerWire", layer: .wire, uses: ["Bytes", "Model", "RaftCore"]),
     Module(name: "TraceWire", layer: .wire, uses: ["Bytes", "Model"]),
     Module(name: "DiagnosticReports", layer: .wire, uses: ["Bytes"], hasTests: false),
@@ -390,12 +391,21 @@ let modules: [Module] = [
         hasTests: false
     ),
     Module(
+        name: "Discovery",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "DNSWire", "EtcdWire", "KeyspaceModel",
+            "NodeClient", "ServiceModel", "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        packages: [httpTypes, hummingbird, nioCore, nioPosix]
+    ),
+    Module(
         name: "BackupService",
         layer: .fronts,
         uses: [
             "Backup", "Bytes", "ClientCore", "Controller", "CoordinatorService", "Credentials",
             "EtcdWire", "Groups", "KafkaFront", "KafkaWire", "KeyspaceModel", "Model", "NodeClient",
-            "NodeRuntime", "ObjectStorage", "Sessions", "Streams", "Telemetry",
+            "NodeRuntime", "ObjectStorage", "ServiceModel", "Sessions", "Streams", "Telemetry",
         ],
         hasTests: false
     ),
@@ -455,6 +465,7 @@ let modules: [Module] = [
         packages: [crypto]
     ),
     Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging]),
+    Module(name: "ServiceModel", layer: .client, hasTests: false),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
     Module(
         name: "AdminClient",
@@ -477,7 +488,7 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
-            "Records", "Resilience",
+            "Records", "Resilience", "ServiceModel",
         ],
         packages: [
             coreMetrics, deque, logging, nioCore, nioPosix, nioSSL, serviceLifecycle, tracing,
@@ -520,6 +531,7 @@ let modules: [Module] = [
         uses: [
             "AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics",
             "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment",
+            "Discovery",
             "EtcdFront", "EtcdHTTP", "EtcdWire", "Groups", "HTTPFront", "Journal", "KafkaFront",
             "Keyspace", "KeyspaceModel", "Metering", "Model", "NodeClient", "NodeRuntime",
             "NodeSettings", "OIDC", "OTLP", "ObjectStorage", "PeerWire", "RaftCore", "S3Storage",
@@ -574,6 +586,7 @@ let modules: [Module] = [
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
+            "JSON", "ServiceModel",
             "ObjectStorage", "S3Storage",
             "AdminClient", "Mirroring", "Node", "Resilience",
         ],
@@ -661,7 +674,7 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Backup",
+    "Backup", "DNSWire",
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
     "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
     "ClusterMetrics", "Diagnostics", "NodeClient", "NodeRuntime", "Sessions",

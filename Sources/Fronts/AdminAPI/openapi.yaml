@@ -681,6 +681,162 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/AuditRecord"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /services:
+    get:
+      operationId: listServices
+      summary: Lists the services that have an instance or a policy, by name.
+      tags: [discovery]
+      parameters:
+        - {$ref: "#/components/parameters/search"}
+        - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/cursor"}
+      responses:
+        "200":
+          description: A page of services.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Page"
+                properties:
+                  items:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, instances, draining, dns, mtls]
+                      properties:
+                        name: {type: string}
+                        instances: {type: integer, description: Includes those that are draining.}
+                        draining: {type: integer}
+                        dns: {type: boolean}
+                        mtls: {type: boolean}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}:
+    parameters: [{$ref: "#/components/parameters/serviceName"}]
+    get:
+      operationId: getService
+      summary: Returns a service's instances and policy, or waits for them to change.
+      tags: [discovery]
+      parameters:
+        - {name: after, in: query, description: "Wait while the service has this `version`.", schema: {type: string}}
+        - {$ref: "#/components/parameters/wait"}
+      responses:
+        "200":
+          description: The service. One that nobody has used has no instances and the default policy.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [name, instances, policy, policy_revision, version]
+                properties:
+                  name: {type: string}
+                  instances: {type: array, items: {$ref: "#/components/schemas/ServiceInstance"}}
+                  policy: {$ref: "#/components/schemas/ServicePolicy"}
+                  policy_revision: {type: integer, description: 0 if the service has no policy.}
+                  version: {type: string, description: "Opaque, and the same on all nodes."}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}/instances/{id}:
+    parameters: [{$ref: "#/components/parameters/serviceName"}, {$ref: "#/components/parameters/instanceID"}]
+    put:
+      operationId: registerInstance
+      summary: Registers an instance on a new lease, and replaces any that has its ID.
+      tags: [discovery]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [address, port]
+              properties:
+                address: {type: string, description: An IPv4 or IPv6 address., examples: [10.0.0.7]}
+                port: {type: integer, minimum: 1, maximum: 65535}
+                zone: {type: string, pattern: "^[A-Za-z0-9._-]{0,63}$"}
+                weight: {type: integer, minimum: 1, maximum: 10000, default: 100}
+                labels: {$ref: "#/components/schemas/ServiceLabels"}
+                draining: {type: boolean, default: false}
+                ttl_seconds: {type: integer, minimum: 2, maximum: 3600, default: 10}
+                session: {type: string, pattern: "^[A-Za-z0-9._-]{1,63}$", description: A value that is unique to the registering process.}
+      responses:
+        "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: updateInstance
+      summary: Changes an instance's drain state or weight.
+      tags: [discovery]
+      parameters: [{$ref: "#/components/parameters/instanceSession"}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties: {draining: {type: boolean}, weight: {type: integer, minimum: 1, maximum: 10000}}
+      responses:
+        "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deregisterInstance
+      summary: Removes an instance.
+      tags: [discovery]
+      parameters: [{$ref: "#/components/parameters/instanceSession"}]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}/instances/{id}/heartbeat:
+    parameters: [{$ref: "#/components/parameters/serviceName"}, {$ref: "#/components/parameters/instanceID"}]
+    post:
+      operationId: renewInstance
+      summary: Restarts an instance's TTL. After status 404, register it again.
+      tags: [discovery]
+      parameters: [{$ref: "#/components/parameters/instanceSession"}]
+      responses:
+        "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}/policy:
+    parameters: [{$ref: "#/components/parameters/serviceName"}]
+    put:
+      operationId: setServicePolicy
+      summary: Replaces a service's policy.
+      tags: [discovery]
+      parameters:
+        - {name: if_revision, in: query, description: "Fail with 409 unless this is the service's `policy_revision`.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ServicePolicy"}}}
+      responses:
+        "200":
+          description: The policy's revision.
+          content: {application/json: {schema: {type: object, required: [revision], properties: {revision: {type: integer}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteServicePolicy
+      summary: Returns a service to the default policy.
+      tags: [discovery]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /prometheus/targets:
+    get:
+      operationId: listPrometheusTargets
+      summary: Lists the instances of the services that the caller may read, for Prometheus's `http_sd_configs`.
+      tags: [discovery]
+      parameters: [{name: service, in: query, description: Only this service., schema: {$ref: "#/components/schemas/ServiceName"}}]
+      responses:
+        "200":
+          description: A target group for each instance.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  required: [targets, labels]
+                  properties:
+                    targets: {type: array, items: {type: string}}
+                    labels: {type: object, additionalProperties: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
   /backups:
     post:
       operationId: createBackup
@@ -896,6 +1052,9 @@ components:
     limit: {name: limit, in: query, description: The most items to return., schema: {type: integer, minimum: 1, maximum: 500, default: 50}}
     cursor: {name: cursor, in: query, description: "The `next_cursor` of the previous page.", schema: {type: string}}
     wait: {name: wait_ms, in: query, description: How long to wait if there is nothing to return., schema: {type: integer, minimum: 0, maximum: 30000, default: 0}}
+    serviceName: {name: name, in: path, required: true, schema: {$ref: "#/components/schemas/ServiceName"}}
+    instanceID: {name: id, in: path, required: true, schema: {$ref: "#/components/schemas/ServiceName"}}
+    instanceSession: {name: session, in: query, description: "Fail with 409 unless the instance was registered with this `session`.", schema: {type: string}}
     key: {name: key, in: query, required: true, schema: {type: string, minLength: 1}}
     prefix: {name: prefix, in: query, description: Only keys that start with this., schema: {type: string}}
     encoding: {name: encoding, in: query, description: "The encoding of `key` or `prefix`.", schema: {type: string, enum: [utf8, base64], default: utf8}}
@@ -984,6 +1143,83 @@ components:
       additionalProperties: false
       required: [data]
       properties: {data: {type: string}, encoding: {type: string, enum: [utf8, base64], default: utf8}}
+    ServiceName: {type: string, pattern: "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}
+    ServiceMilliseconds: {type: integer, minimum: 1, maximum: 86400000}
+    ServiceLabels:
+      type: object
+      description: Names have up to 63 characters from a-z, 0-9 and _, and start with a letter.
+      maxProperties: 16
+      additionalProperties: {type: string, pattern: "^[A-Za-z0-9._-]{1,63}$"}
+    ServiceInstance:
+      type: object
+      required: [id, address, port, zone, weight, labels, draining]
+      properties:
+        id: {type: string}
+        address: {type: string}
+        port: {type: integer}
+        zone: {type: string}
+        weight: {type: integer}
+        labels: {$ref: "#/components/schemas/ServiceLabels"}
+        draining: {type: boolean}
+    ServiceSplit:
+      type: array
+      maxItems: 16
+      items:
+        type: object
+        additionalProperties: false
+        required: [labels, weight]
+        properties:
+          labels: {$ref: "#/components/schemas/ServiceLabels"}
+          weight: {type: integer, minimum: 0, maximum: 10000}
+    ServiceRetries:
+      type: object
+      additionalProperties: false
+      required: [attempts, "on"]
+      properties:
+        attempts: {type: integer, minimum: 1, maximum: 10}
+        "on":
+          type: array
+          minItems: 1
+          uniqueItems: true
+          items: {enum: [5xx, gateway-error, connect-failure, refused-stream, reset, unavailable, cancelled, deadline-exceeded, internal, resource-exhausted]}
+        per_try_timeout_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+        backoff_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+    ServicePolicy:
+      type: object
+      additionalProperties: false
+      properties:
+        dns: {type: boolean, default: false, description: Whether anyone may look the service up by DNS.}
+        protocol: {enum: [http, grpc, tcp], default: http}
+        split: {$ref: "#/components/schemas/ServiceSplit"}
+        routes:
+          type: array
+          maxItems: 32
+          items:
+            type: object
+            additionalProperties: false
+            properties:
+              path_prefix: {type: string}
+              headers: {type: object, maxProperties: 8, additionalProperties: {type: string}}
+              split: {$ref: "#/components/schemas/ServiceSplit"}
+              timeout_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+              retries: {$ref: "#/components/schemas/ServiceRetries"}
+        timeout_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+        retries: {$ref: "#/components/schemas/ServiceRetries"}
+        outlier_ejection:
+          type: object
+          additionalProperties: false
+          properties:
+            consecutive_errors: {type: integer, minimum: 1, maximum: 1000}
+            failure_percent: {type: integer, minimum: 1, maximum: 100}
+            minimum_requests: {type: integer, minimum: 1, maximum: 1000000}
+            interval_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+            ejection_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+            max_ejected_percent: {type: integer, minimum: 1, maximum: 100}
+        mtls:
+          type: object
+          additionalProperties: false
+          properties:
+            allowed_callers: {type: array, maxItems: 256, description: "If absent, every service of the tenant.", items: {$ref: "#/components/schemas/ServiceName"}}
     Cluster:
       type: object
       required: [id, requires_authentication, feature_level, nodes, groups, leaderless, under_replicated, unhealthy, violations]

@@ -1,3 +1,4 @@
+internal import MartletDiscovery
 internal import MartletHTTPFront
 internal import MartletNodeSettings
 internal import MartletEtcdFront
@@ -18,11 +19,13 @@ struct Listeners: Sendable {
     private let http: HTTPFront
     private let placements: [ListenerConfiguration.Service: ConnectionPlacement]
     private let gates: ConnectionGates
+    private let services: NodeServices
 
     /// The most that is read from a client at once: a typical 64 KiB produce batch with its framing.
     private static let readBytesMax = 128 << 10
 
-    init(shards: [ShardLoop], http: HTTPFront, gates: ConnectionGates) {
+    init(shards: [ShardLoop], http: HTTPFront, gates: ConnectionGates, services: NodeServices) {
+        self.services = services
         self.gates = gates
         self.http = http
         self.shards = shards
@@ -39,7 +42,11 @@ struct Listeners: Sendable {
         var channels: [any Channel] = []
         for (listener, tls) in listeners {
             do throws(CLIError) {
-                channels.append(try await open(listener, tls: tls))
+                let channel = try await open(listener, tls: tls)
+                channels.append(channel)
+                if listener.service == .dns {
+                    channels.append(try await openDatagrams(beside: channel, at: listener.address))
+                }
             } catch {
                 await Self.close(channels)
                 throw error
@@ -71,6 +78,21 @@ struct Listeners: Sendable {
             return channel
         } catch {
             throw .cannotListen(on: address, for: listener.service.rawValue, error)
+        }
+    }
+
+    /// Opens DNS's UDP socket on the address and port that its TCP listener has.
+    private func openDatagrams(
+        beside stream: any Channel,
+        at address: Address
+    ) async throws(CLIError) -> any Channel {
+        do {
+            guard let bound = stream.localAddress else { throw ChannelError.unknownLocalAddress }
+            return try await services.discovery.dns.listen(on: bound, loop: stream.eventLoop)
+        } catch {
+            var failure = CLIError.cannotListen(on: address, for: "dns", error)
+            failure.fix = failure.fix.replacing("ss -ltnp", with: "ss -lunp")
+            throw failure
         }
     }
 
@@ -149,7 +171,7 @@ struct Listeners: Sendable {
         case .resp:
             channel.close(promise: nil)
         case .dns:
-            channel.close(promise: nil)
+            try services.discovery.dns.accept(channel)
         case .xds:
             channel.close(promise: nil)
         }

@@ -135,8 +135,13 @@ public final class Node: Sendable {
                 let onEnd = directory.noting(onEnd)
                 try await host.start(shard, from: recovered, in: directory, log: log, onEnd: onEnd)
             }
-            listeners = try await Listeners(shards: host.shards, http: host.http, gates: host.gates)
-                .open(certificates.listeners)
+            listeners = try await Listeners(
+                shards: host.shards,
+                http: host.http,
+                gates: host.gates,
+                services: host.services
+            )
+            .open(certificates.listeners)
             if let peer = configuration.peer { try await host.transport?.listen(on: peer) }
         } catch {
             await Listeners.close(listeners)

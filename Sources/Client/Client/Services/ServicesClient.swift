@@ -110,7 +110,8 @@ public final class ServicesClient: Service, Sendable {
         try await Task.sleep(for: Backoff.standard.delay(beforeRetry: count, using: RandomSource()))
     }
 
-    private func attempt(_ request: ServiceRequest) async throws -> ServiceResponse {
+    /// Sends a request once, outside the resilience policies.
+    func attempt(_ request: ServiceRequest) async throws -> ServiceResponse {
         try await pool.send(
             request,
             headers: telemetry.traceHeaders(),

@@ -6,6 +6,7 @@ internal import MartletKafkaWire
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletServiceModel
 
 /// Restores a backup into the running cluster; it only ever adds, and checks everything first.
 ///
@@ -143,11 +144,15 @@ struct Restorer: Sendable {
         )
         let isPlaced =
             policy.replicas != 0 || !policy.regions.isEmpty || !policy.leaderRegion.isEmpty
-        let options = KeyspaceImporter.Options(
+        var options = KeyspaceImporter.Options(
             revisionBump: request.bumpRevision ?? 0,
             marksCompacted: request.markCompacted == true,
             policy: isPlaced ? policy : nil
         )
+        // The addresses of old instances may belong to other processes by now (ADR 54).
+        if keyspace.name == SystemKeyspaceName.services.rawValue {
+            options.leasedPrefix = InstanceRegistration.keyPrefix
+        }
         // A keyspace `default` exists already, so the import does not place it.
         if isPlaced, keyspace.name == KeyspaceName.ofDefault {
             try await cluster.withEtcd {

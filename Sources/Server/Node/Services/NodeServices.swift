@@ -1,4 +1,5 @@
 internal import MartletAPIKit
+internal import MartletDiscovery
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
@@ -9,6 +10,7 @@ internal import MartletTelemetry
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
+    let discovery: DiscoveryService
     private let keyspaces: SystemKeyspaces
 
     init(_ configuration: NodeConfiguration, node: LocalNode, runtime: NodeRuntime, log: Log) {
@@ -19,10 +21,12 @@ final class NodeServices: Sendable {
             tokens: runtime.settings.tokens
         )
         keyspaces = SystemKeyspaces(on: node)
-        routes = []
+        discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
+        routes = [discovery.routes]
     }
 
     func stop() async {
+        await discovery.dns.stop()
         await keyspaces.stop()
     }
 }

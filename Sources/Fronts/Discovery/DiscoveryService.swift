@@ -1,0 +1,33 @@
+public import MartletAPIKit
+internal import MartletController
+internal import MartletNodeClient
+public import MartletSystemKeyspaces
+public import MartletTelemetry
+
+/// A node's service catalogue, with its HTTP routes and its DNS server (ADR 54).
+public struct DiscoveryService: Sendable {
+    public let catalogs: ViewCache<Catalog>
+    public let dns: DNSServer
+    private let metrics = DiscoveryMetrics()
+
+    /// `domain` is the DNS zone, in lower case and without the final dot.
+    public init(_ keyspaces: SystemKeyspaces, domain: String) {
+        let (node, catalogs) = (keyspaces.node, keyspaces.cache(of: Catalog.self, in: .services))
+        self.catalogs = catalogs
+        let zone = ServiceZone(domain: domain) { name in
+            guard let image = await node.metadata() else {
+                throw APIError(.unavailable, "the node has not joined its cluster yet")
+            }
+            // Anyone can send queries, so those for a tenant without a catalogue start no view.
+            guard let tenant = image.tenancy[name: name], !tenant.isSuspended,
+                image.keyspace(named: tenant.qualify(SystemKeyspaceName.services.rawValue)) != nil
+            else { return Catalog() }
+            return try await catalogs.cached(of: tenant.id).view
+        }
+        dns = DNSServer(zone: zone, metrics: metrics)
+    }
+
+    public var routes: any APIRoutes { CatalogRoutes(catalogs: catalogs, metrics: metrics) }
+
+    public func writeMetrics(into page: inout Exposition) { metrics.write(into: &page) }
+}

@@ -1,0 +1,40 @@
+/// The limits of service discovery; docs/services/discovery.md lists them for users.
+enum Limits {
+    /// Checked against the node's view, so concurrent registrations can exceed them slightly.
+    static let servicesMax = 2_000
+    static let serviceInstancesMax = 2_000
+    static let tenantInstancesMax = 20_000
+
+    static let instanceBytesMax = 8 << 10
+    static let policyBytesMax = 64 << 10
+
+    static let labelsMax = 16
+    static let weightMax = 10_000
+    static let routesMax = 32
+    static let destinationsMax = 16
+    static let headersMax = 8
+    static let matchBytesMax = 256
+    static let callersMax = 256
+    static let retriesMax = 10
+    static let millisecondsMax = 86_400_000
+
+    /// How often a change is tried while other requests change the same instance.
+    static let changeAttempts = 5
+
+    /// DNS queries that a node works on at once; more are dropped.
+    static let queriesMax = 1_024
+
+    /// The TTL of all records and of negative answers, which caches add to the time that a change takes.
+    static let recordTTLSeconds: UInt32 = 1
+
+    /// The bytes per second by which UDP responses to one network may exceed their queries.
+    static let amplificationBytesPerSecond = 128 << 10
+
+    static let dnsConnectionsMax = 256
+
+    /// How long a TCP connection may take to send a whole query and read the response.
+    static let dnsIdleSeconds: Int64 = 10
+
+    /// A query over TCP, and a datagram.
+    static let queryBytesMax = 2_048
+}
