@@ -14,6 +14,8 @@ import { groupsPage } from "./pages/groups/groups.js";
 import { keyPage } from "./pages/keys/key.js";
 import { keyspacePage } from "./pages/keys/keyspace.js";
 import { keyspacesPage } from "./pages/keys/keyspaces.js";
+import { servicePage } from "./pages/services/service.js";
+import { servicesPage } from "./pages/services/services.js";
 import { topicPage } from "./pages/topics/topic.js";
 import { topicsPage } from "./pages/topics/topics.js";
 
@@ -55,6 +57,8 @@ export const pages = [
   { path: "/keyspaces", render: keyspacesPage, menu: data("Keyspaces", "key") },
   { path: "/keyspaces/:name", render: keyspacePage },
   { path: "/keyspaces/:name/key", render: keyPage },
+  { path: "/services", render: servicesPage, menu: data("Services", "server") },
+  { path: "/services/:name", render: servicePage },
   { path: "/tenants", render: tenantsPage, menu: menu("Access", "Tenants", "grid", admins) },
   { path: "/tenants/:name", render: tenantPage },
   { path: "/users", render: usersPage, menu: menu("Access", "Users", "user", admins) },
