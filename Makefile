@@ -83,7 +83,7 @@ HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 
 .PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
-	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
+	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-discovery bench-capacity robustness failover \
 	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
@@ -347,6 +347,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-placement
 	$(MAKE) bench-tenants
 	$(MAKE) bench-observability
+	$(MAKE) bench-discovery
 	$(MAKE) bench-capacity
 	$(MAKE) bench-sdk
 	$(MAKE) bench-data
@@ -378,6 +379,9 @@ bench-data: setup build ## benchmark tiered storage, backups and migrations
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tracing.py
+
+bench-discovery: setup build ## benchmark how fast endpoint changes and expiry reach subscribers
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/discovery.py
 
 bench-capacity: setup build ## compare the predictions of martlet plan with measured loads
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/capacity.py

@@ -48,23 +48,10 @@ def scrape(account, node):
     return page
 
 
-class Prometheus(Process):
-    """Runs the shipped configuration and rules against the account's cluster, at a short interval."""
+class PrometheusServer(Process):
+    """Runs the configuration in a folder's prometheus.yml."""
 
-    def __init__(self, account):
-        folder = shutil.copytree(MONITORING, account.folder / "prometheus")
-        targets = [account.address("etcd", node) for node in account.cluster.nodes]
-        config = (folder / "prometheus.yml").read_text()
-        for old, new in {
-            "15s": "1s",
-            "/etc/prometheus/martlet/ca.pem": account.ca.cert,
-            "/etc/prometheus/martlet/prometheus.pem": account.client_identity.cert,
-            "/etc/prometheus/martlet/prometheus.key": account.client_identity.key,
-            '["10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"]': json.dumps(targets),
-        }.items():
-            assert old in config
-            config = config.replace(old, str(new))
-        (folder / "prometheus.yml").write_text(config)
+    def __init__(self, folder):
         self.address = f"127.0.0.1:{free_port()}"
         flags = [f"--config.file={folder}/prometheus.yml", f"--storage.tsdb.path={folder}/data"]
         super().__init__(["prometheus", *flags, f"--web.listen-address={self.address}"], folder / "log")
@@ -87,3 +74,23 @@ class Prometheus(Process):
         """The values of an instant query, without those that are not a number."""
         values = [series["value"][1] for series in self.get("query", query=expression)["result"]]
         return [float(value) for value in values if value != "NaN"]
+
+
+class Prometheus(PrometheusServer):
+    """Runs the shipped configuration and rules against the account's cluster, at a short interval."""
+
+    def __init__(self, account):
+        folder = shutil.copytree(MONITORING, account.folder / "prometheus")
+        targets = [account.address("etcd", node) for node in account.cluster.nodes]
+        config = (folder / "prometheus.yml").read_text()
+        for old, new in {
+            "15s": "1s",
+            "/etc/prometheus/martlet/ca.pem": account.ca.cert,
+            "/etc/prometheus/martlet/prometheus.pem": account.client_identity.cert,
+            "/etc/prometheus/martlet/prometheus.key": account.client_identity.key,
+            '["10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"]': json.dumps(targets),
+        }.items():
+            assert old in config
+            config = config.replace(old, str(new))
+        (folder / "prometheus.yml").write_text(config)
+        super().__init__(folder)
