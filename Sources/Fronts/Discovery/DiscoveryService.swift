@@ -15,14 +15,13 @@ public struct DiscoveryService: Sendable {
         let (node, catalogs) = (keyspaces.node, keyspaces.cache(of: Catalog.self, in: .services))
         self.catalogs = catalogs
         let zone = ServiceZone(domain: domain) { name in
-            guard let image = await node.metadata() else {
-                throw APIError(.unavailable, "the node has not joined its cluster yet")
-            }
+            guard let image = await node.metadata() else { return nil }
             // Anyone can send queries, so those for a tenant without a catalogue start no view.
             guard let tenant = image.tenancy[name: name], !tenant.isSuspended,
                 image.keyspace(named: tenant.qualify(SystemKeyspaceName.services.rawValue)) != nil
             else { return Catalog() }
-            return try await catalogs.cached(of: tenant.id).view
+            return await catalogs.first(of: tenant.id, within: Limits.dnsLoadTime) { _ in true }?
+                .view
         }
         dns = DNSServer(zone: zone, metrics: metrics)
     }

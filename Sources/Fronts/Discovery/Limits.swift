@@ -24,6 +24,9 @@ enum Limits {
     /// DNS queries that a node works on at once; more are dropped.
     static let queriesMax = 1_024
 
+    /// How long a query waits for a catalogue to load, so that an offline one cannot use up `queriesMax`.
+    static let dnsLoadTime = Duration.seconds(1)
+
     /// The TTL of all records and of negative answers, which caches add to the time that a change takes.
     static let recordTTLSeconds: UInt32 = 1
 

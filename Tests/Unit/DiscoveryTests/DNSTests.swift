@@ -1,4 +1,3 @@
-import MartletAPIKit
 import MartletBytes
 import MartletDNSWire
 import MartletKeyspaceModel
@@ -32,7 +31,7 @@ import Testing
                 })
         )
         zone = ServiceZone(domain: "z") { tenant in
-            guard tenant != "down" else { throw APIError(.unavailable, "") }
+            guard tenant != "down" else { return nil }
             return tenant == "acme" ? catalog : Catalog()
         }
     }

@@ -11,9 +11,10 @@ struct ServiceZone: Sendable {
 
     private let domain: [String]
     private let apex: DNSName
-    private let catalog: @Sendable (_ tenant: String) async throws -> Catalog
+    private let catalog: @Sendable (_ tenant: String) async -> Catalog?
 
-    init(domain: String, catalog: @escaping @Sendable (String) async throws -> Catalog) {
+    /// `catalog` returns nil if the node cannot tell what the tenant has.
+    init(domain: String, catalog: @escaping @Sendable (String) async -> Catalog?) {
         self.domain = domain.split(separator: ".").map(String.init)
         self.catalog = catalog
         apex = DNSName(self.domain)
@@ -31,7 +32,7 @@ struct ServiceZone: Sendable {
             return wantsSOA ? DNSResponse(.noError, answers: [soa]) : negative(.noError)
         }
         let (name, tenant) = (labels[labels.count - 2], labels[labels.count - 1])
-        guard let catalog = try? await catalog(tenant) else { return DNSResponse(.serverFailure) }
+        guard let catalog = await catalog(tenant) else { return DNSResponse(.serverFailure) }
         guard let service = catalog.services[name], service.policy.dns,
             let records = Self.select(Array(labels.dropLast(2)), of: service, for: question.type)
         else { return negative(.nameError) }

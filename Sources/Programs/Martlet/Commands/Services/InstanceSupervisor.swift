@@ -39,18 +39,21 @@ struct InstanceSupervisor: Sendable {
                 if !Task.isCancelled { continuation.yield(.failed(error)) }
             }
         }
-        var iterator = events.makeAsyncIterator()
-        let first = await iterator.next()
+        var first: Event?
+        for await event in events {
+            first = event
+            break
+        }
         registering.cancel()
         await registering.value
         switch first {
         case .exited(let status): return status
         case .failed(let error):
-            if let child { _ = await stop(child, after: .zero, &iterator) }
+            if let child { _ = await stop(child, after: .zero, events) }
             throw error
         case .signalled, nil:
             guard let child else { return 0 }
-            return await stop(child, after: drainTime, &iterator)
+            return await stop(child, after: drainTime, events)
         }
     }
 
@@ -58,14 +61,14 @@ struct InstanceSupervisor: Sendable {
     private func stop(
         _ child: ChildProcess,
         after delay: Duration,
-        _ events: inout AsyncStream<Event>.Iterator
+        _ events: AsyncStream<Event>
     ) async -> Int32 {
         let timer = Task {
             try await Task.sleep(for: delay)
             child.send(SIGTERM)
         }
         defer { timer.cancel() }
-        while let event = await events.next() {
+        for await event in events {
             switch event {
             case .exited(let status): return status
             case .signalled: child.send(SIGTERM)

@@ -62,7 +62,7 @@ struct ServiceRun: AsyncParsableCommand {
             throw ValidationError("--check-failures must be at least 1.")
         }
         if let path = checkHttp,
-            !path.hasPrefix("/") || !path.utf8.allSatisfy((0x21..<0x7f).contains)
+            !path.hasPrefix("/") || !path.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7f })
         {
             throw ValidationError("--check-http takes a percent-encoded path, such as /health.")
         }
