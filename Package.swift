@@ -439,8 +439,7 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "Client", "ClientCore", "Compression", "EtcdWire", "KafkaWire",
-            "KeyspaceModel", "Model",
-            "Streams",
+            "KeyspaceModel", "Model", "Resilience", "Streams",
         ],
         testUses: ["Groups", "Keyspace"]
     ),
@@ -488,7 +487,7 @@ let modules: [Module] = [
     Module(
         name: "Kubernetes",
         layer: .client,
-        uses: ["JSON", "YAML"],
+        uses: ["JSON", "Resilience", "YAML"],
         packages: [httpClient, logging, nioCore, nioHTTP1, nioSSL]
     ),
     Module(

@@ -1,3 +1,4 @@
+internal import MartletResilience
 public import Logging
 internal import Synchronization
 

@@ -1,3 +1,4 @@
+internal import MartletResilience
 internal import AsyncHTTPClient
 internal import FoundationEssentials
 public import MartletJSON
@@ -265,7 +266,7 @@ extension KubernetesClient {
             request.headers.add(name: "Content-Type", value: contentType)
             request.body = .bytes(Array(body))
         }
-        return try await withTimeout(Self.requestTimeout) { [request] in
+        return try await Deadline(Self.requestTimeout).run { [request] _ in
             let response = try await open(request)
             let body = try await response.body.collect(upTo: Self.responseBytesMax)
             return Data(body.readableBytesView)

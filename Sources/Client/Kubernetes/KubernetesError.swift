@@ -22,25 +22,3 @@ public struct KubernetesError: Error, Decodable, Equatable, CustomStringConverti
 
     public var description: String { message ?? "the API server answered with status \(code)" }
 }
-
-/// An operation that did not finish in time.
-public struct TimeoutError: Error, CustomStringConvertible {
-    public var description: String { "the request timed out" }
-}
-
-/// Runs `body`, and cancels it and throws `TimeoutError` once `limit` has passed.
-func withTimeout<Value: Sendable>(
-    _ limit: Duration,
-    _ body: @escaping @Sendable () async throws -> Value
-) async throws -> Value {
-    try await withThrowingTaskGroup(of: Value?.self) { group in
-        group.addTask { try await body() }
-        group.addTask {
-            try await Task.sleep(for: limit)
-            return nil
-        }
-        defer { group.cancelAll() }
-        guard case .some(.some(let value)) = try await group.next() else { throw TimeoutError() }
-        return value
-    }
-}

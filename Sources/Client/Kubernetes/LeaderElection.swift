@@ -1,3 +1,4 @@
+internal import MartletResilience
 internal import FoundationEssentials
 public import Logging
 internal import MartletJSON
@@ -84,7 +85,7 @@ public struct LeaderElection: Sendable {
 
     /// Gives up the lease if this process holds it, so that another need not wait for the expiry.
     public func release() async {
-        _ = try? await withTimeout(renewDeadline) {
+        _ = try? await Deadline(renewDeadline).run { _ in
             guard let lease = try await client.get(Lease.self, key),
                 lease.spec?.holderIdentity == identity
             else { return }
@@ -99,7 +100,7 @@ public struct LeaderElection: Sendable {
                 let lease = try await client.get(Lease.self, key)
                 let now = ContinuousClock.now
                 if observer.mayTake(lease?.spec ?? Lease.Spec(), as: identity, now: now) {
-                    try await withTimeout(renewDeadline) { try await write(over: lease) }
+                    try await Deadline(renewDeadline).run { _ in try await write(over: lease) }
                     return now
                 }
             } catch {
@@ -119,7 +120,7 @@ public struct LeaderElection: Sendable {
             let start = ContinuousClock.now
             guard start < deadline else { throw LeadershipLost() }
             do {
-                try await withTimeout(start.duration(to: deadline)) {
+                try await Deadline(start.duration(to: deadline)).run { _ in
                     let lease = try await client.get(Lease.self, key)
                     guard lease?.spec?.holderIdentity == identity else { throw LeadershipLost() }
                     try await write(over: lease)

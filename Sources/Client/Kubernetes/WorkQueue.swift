@@ -1,7 +1,10 @@
-/// Exponential backoff with jitter.
-enum Backoff {
+internal import MartletResilience
+
+extension Backoff {
+    /// The delay after consecutive failures, which starts at 0.2 s.
     static func delay(afterFailures count: Int, max limit: Duration) -> Duration {
-        min(.milliseconds(100 << min(count, 20)), limit) * Double.random(in: 0.8...1)
+        exponential(initial: .milliseconds(100), maximum: limit, jitter: 0.2)
+            .delay(beforeRetry: count + 1, using: RandomSource())
     }
 }
 

@@ -25,7 +25,9 @@ public struct Promotion {
         }
         if let port = settings.target.kafka, !topics.isEmpty {
             promoted += try await port.withKafka { client in
-                try await topics.concurrentMap { try await Self.promote(topic: $0, on: client) }
+                try await topics.concurrentMap(limit: Limits.concurrentCallsMax) {
+                    try await Self.promote(topic: $0, on: client)
+                }
             }
         }
         guard let port = settings.target.etcd else { return promoted }

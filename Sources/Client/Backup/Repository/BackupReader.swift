@@ -1,3 +1,4 @@
+internal import MartletClientCore
 public import MartletBytes
 internal import MartletObjectStorage
 

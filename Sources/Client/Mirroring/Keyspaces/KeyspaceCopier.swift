@@ -14,7 +14,7 @@ struct KeyspaceCopier: Sendable {
     private var subject: MirrorMonitor.Subject { MirrorMonitor.Subject(.keyspace, targetName) }
 
     func run() async {
-        var backoff = Backoff()
+        var backoff = RetryPacer()
         while !Task.isCancelled {
             let start = ContinuousClock.now
             do {

@@ -9,7 +9,7 @@ struct KeyspaceInspector {
         let rules = settings.keyspaces
         let existing = try await target.withEtcd { try await KeyspaceDescription.all(on: $0) }.keys
             .filter { name in rules.isEmpty || rules.contains { $0.selects(target: name) } }
-        let contents = try await existing.concurrentMap {
+        let contents = try await existing.concurrentMap(limit: Limits.concurrentCallsMax) {
             [target] name -> (String, KeyspaceTarget.Content) in
             do {
                 return (

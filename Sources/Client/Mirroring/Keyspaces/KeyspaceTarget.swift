@@ -158,7 +158,9 @@ struct KeyspaceTarget {
             )
             leases[marker.id] = marker.seconds
         }
-        _ = try await leases.map { LeaseGrantRequest(ttl: $1, id: $0) }.concurrentMap {
+        _ = try await leases.map { LeaseGrantRequest(ttl: $1, id: $0) }.concurrentMap(
+            limit: Limits.concurrentCallsMax
+        ) {
             [client] request in
             do {
                 let _: LeaseGrantResponse = try await client.call(.leaseGrant, request)

@@ -161,7 +161,8 @@ struct KeyspaceWriter {
     private mutating func learnLeases(of changes: ArraySlice<KeyChange>) async throws {
         if leaseSeconds.count > Limits.cachedLeasesMax { leaseSeconds = [:] }
         let unknown = Array(Set(changes.map(\.lease)).filter { $0 != 0 && leaseSeconds[$0] == nil })
-        let seconds = try await unknown.concurrentMap { [source] id -> Int64 in
+        let seconds = try await unknown.concurrentMap(limit: Limits.concurrentCallsMax) {
+            [source] id -> Int64 in
             let response: LeaseTimeToLiveResponse = try await source.call(
                 .leaseTimeToLive,
                 LeaseTimeToLiveRequest(id: id)

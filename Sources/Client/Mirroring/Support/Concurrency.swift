@@ -1,16 +1,23 @@
 internal import FoundationEssentials
 internal import MartletClientCore
+internal import MartletResilience
 internal import Synchronization
 
-/// Exponential backoff with jitter, from 0.1 to 5 seconds.
-struct Backoff {
-    private var milliseconds = 100
+/// The pauses of a loop that retries for ever, from 0.1 to 5 seconds.
+struct RetryPacer {
+    private static let backoff = Backoff.exponential(
+        initial: .milliseconds(100),
+        maximum: .seconds(5),
+        jitter: 0.5
+    )
 
-    mutating func reset() { self = Backoff() }
+    private var failures = 0
+
+    mutating func reset() { failures = 0 }
 
     mutating func wait() async {
-        await pause(.milliseconds(Int.random(in: milliseconds / 2...milliseconds)))
-        milliseconds = min(2 * milliseconds, 5_000)
+        failures += 1
+        await pause(Self.backoff.delay(beforeRetry: failures, using: RandomSource()))
     }
 }
 
@@ -19,25 +26,6 @@ func pause(_ duration: Duration) async { try? await Task.sleep(for: duration) }
 
 /// Milliseconds since 1970.
 func wallTime() -> Int64 { Date().milliseconds }
-
-extension Array where Element: Sendable {
-    /// Like `map`, with up to `Limits.concurrentCallsMax` calls at a time.
-    func concurrentMap<Value: Sendable>(
-        _ body: @escaping @Sendable (Element) async throws -> Value
-    ) async throws -> [Value] {
-        try await withThrowingTaskGroup(of: (Int, Value).self) { group in
-            var results: [(Int, Value)] = []
-            for (index, element) in enumerated() {
-                if index >= Limits.concurrentCallsMax, let result = try await group.next() {
-                    results.append(result)
-                }
-                group.addTask { (index, try await body(element)) }
-            }
-            for try await result in group { results.append(result) }
-            return results.sorted { $0.0 < $1.0 }.map(\.1)
-        }
-    }
-}
 
 extension Array {
     func chunks(of size: Int) -> [[Element]] {

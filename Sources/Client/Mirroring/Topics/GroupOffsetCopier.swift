@@ -47,7 +47,7 @@ struct GroupOffsetCopier: Sendable {
         guard !known.isEmpty else { return }
         let (positions, groups) = (known, try await self.groups())
         monitor.retain(Set(groups.map(\.name)), of: .group)
-        _ = try await groups.concurrentMap { group in
+        _ = try await groups.concurrentMap(limit: Limits.concurrentCallsMax) { group in
             let subject = MirrorMonitor.Subject(.group, group.name)
             do {
                 // A topic may have been promoted since.

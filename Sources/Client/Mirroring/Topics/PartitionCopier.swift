@@ -38,7 +38,7 @@ struct PartitionCopier: Sendable {
 
     /// Copies in transactions if there is a producer, and by imports otherwise.
     private func copy(with producer: CheckpointProducer?) async {
-        var backoff = Backoff()
+        var backoff = RetryPacer()
         var session: Session?
         for await _ in tracker.wakeUps {
             guard let source = tracker.state.source else { continue }

@@ -12,7 +12,7 @@ struct SourcePoller: Sendable {
         let subject = MirrorMonitor.Subject(.task, "polling the source")
         var topics: [MetadataResponse.Topic] = []
         var describedAt: ContinuousClock.Instant?
-        var backoff = Backoff()
+        var backoff = RetryPacer()
         while !Task.isCancelled {
             let tracked = trackers.all
             do {

@@ -75,7 +75,8 @@ struct TopicInspector {
     ) async throws -> Source {
         let topics = try await TopicDescription.all(matching: filter, on: client)
         let copier = GroupOffsetCopier(source: client, target: target, filter: settings.groups)
-        let groups = try await copier.groups().concurrentMap { group in
+        let groups = try await copier.groups().concurrentMap(limit: Limits.concurrentCallsMax) {
+            group in
             let missing = try await copier.missingOffsets(of: group.name, positions)
             return MirrorReport.Group(
                 name: group.name,

@@ -37,7 +37,7 @@ struct TopicMirror: Sendable {
     }
 
     func run() async {
-        var backoff = Backoff()
+        var backoff = RetryPacer()
         while !Task.isCancelled {
             do {
                 return try await ports.source.withKafka { source in
