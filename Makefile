@@ -264,8 +264,8 @@ audit: ## check that each seed gives the same trace in four builds: AUDIT_SEEDS=
 
 conformance: conformance-scripts conformance-suite ## third-party clients against real nodes
 
-conformance-scripts: setup build ## only the conformance scripts, many of which compare with etcd
-	$(PYTHON) Tests/Conformance/run.py --jobs 3 --operations $(if $(FULL_TESTS),3000,1000)
+conformance-scripts: setup build ## only the conformance scripts, many of which compare with etcd; FULL_TESTS=1 for all
+	$(PYTHON) Tests/Conformance/run.py --jobs 3 $(if $(FULL_TESTS),--operations 3000,--operations 1000 --short)
 
 conformance-suite: setup build debug-products ## only the pytest suite; FILTER=main_job selects tests, JOBS=0 runs one file at a time
 	$(PYTHON) -m pytest $(SUITE) -n $(JOBS) --dist loadfile --durations 10 -k '$(FILTER)'

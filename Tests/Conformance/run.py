@@ -56,6 +56,8 @@ def streams(checks, options):
 
 
 PARTS = {
+    # The longest part comes first, so that it does not end up running alone.
+    "kafka-clients": module("clients"),
     "etcdctl": module("etcdctl"),
     "etcdctl-sessions": module("etcdctl_sessions"),
     "etcdctl-auth": module("etcdctl_auth"),
@@ -82,7 +84,6 @@ PARTS = {
     "metrics": module("metrics"),
     "kafka-wire": module("kafka_wire"),
     "kcat": module("kcat"),
-    "kafka-clients": module("clients"),
     "kafka-transactions": module("transactions"),
     "kafka-bad-requests": module("bad_requests"),
     "kafka-kills": module("kills"),
@@ -100,6 +101,12 @@ PARTS = {
     "load": load,
 }
 
+# Long variants of features that another part or the pytest suite also tests; --short leaves them out.
+LONG_PARTS = {
+    "etcdctl-auth", "etcdctl-check", "kafka-bank", "kafka-logins", "kafka-moves",
+    "kafka-segments", "load", "streams",
+}
+
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
@@ -110,9 +117,10 @@ def main():
         "--operations", type=int, default=3000, help="how many of them in each of four runs")
     parser.add_argument("--count", type=int, default=3000, help="packages of the load part")
     parser.add_argument("--jobs", type=int, default=1, help="how many parts run at a time")
+    parser.add_argument("--short", action="store_true", help="leave out the long variants")
     options = parser.parse_args()
     checks = Checks()
-    names = options.only or list(PARTS)
+    names = options.only or [name for name in PARTS if not (options.short and name in LONG_PARTS)]
     if options.jobs > 1 and len(names) > 1:
         side_by_side(checks, names, options)
     else:
