@@ -449,8 +449,7 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "Client", "ClientCore", "Compression", "EtcdWire", "KafkaWire",
-            "KeyspaceModel", "Model",
-            "Streams",
+            "KeyspaceModel", "Model", "Resilience", "Streams",
         ],
         testUses: ["Groups", "Keyspace"]
     ),
@@ -499,7 +498,7 @@ let modules: [Module] = [
     Module(
         name: "Kubernetes",
         layer: .client,
-        uses: ["JSON", "YAML"],
+        uses: ["JSON", "Resilience", "YAML"],
         packages: [httpClient, logging, nioCore, nioHTTP1, nioSSL]
     ),
     Module(
