@@ -149,7 +149,9 @@ def main() -> None:
         account, nodes = with_dns(cluster).create_tenant("acme"), cluster.nodes
         writer = Connection(account, nodes[0])
         for name in ("web", "killed"):
-            wait_until(lambda name=name: writer.call("PUT", f"{name}/policy", {"dns": True}), ignore=AssertionError)
+            wait_until(
+                lambda name=name: writer.call("PUT", f"{name}/policy", {"dns": True}), ignore=AssertionError
+            )
         for number in range(INSTANCES):
             body = {"address": f"10.0.1.{number}", "port": 80, "ttl_seconds": 3600}
             writer.call("PUT", f"web/instances/i{number}", body)

@@ -98,7 +98,10 @@ def test_dig_resolves_published_services(api, node):
     assert (found.answer, found.flags) == ([("A", "10.0.0.1")], ["qr", "aa", "rd"])
     assert dig(node, "SHOP.Acme", "AAAA", "+tcp").answer == [("AAAA", "fd00::2")]
     located = dig(node, "_http._tcp.shop.acme", "SRV")
-    assert located.answer == [("SRV", f"0 100 81 b.shop.acme.{ZONE}."), ("SRV", f"0 5 80 a.shop.acme.{ZONE}.")]
+    assert located.answer == [
+        ("SRV", f"0 100 81 b.shop.acme.{ZONE}."),
+        ("SRV", f"0 5 80 a.shop.acme.{ZONE}."),
+    ]
     assert located.additional == [("A", "10.0.0.1"), ("AAAA", "fd00::2")]
     assert dig(node, "c.shop.acme").answer == [("A", "10.0.0.3")]
 
@@ -156,7 +159,10 @@ def test_callers_act_only_on_their_own_services(tenants, api, app):
     ):
         assert mine.status(method, f"services/{path}", body) == 403, (method, path)
     assert mine.status("DELETE", "services/app-mine/instances/..%2Ftheirs%2Fa") == 400
-    assert "permission denied" in app.cli("kv", "get", "a", "--keyspace", "__martlet_services", check=False).stderr
+    assert (
+        "permission denied"
+        in app.cli("kv", "get", "a", "--keyspace", "__martlet_services", check=False).stderr
+    )
     assert {item["name"][:4] for item in mine.items("services")} == {"app-"}
     assert instances(AdminAPI.of(tenants.root), "theirs") == {}
 
@@ -205,13 +211,17 @@ def test_a_registration_follows_its_check_and_command(api, app, tmp_path):
         wait_until(lambda: api.status("DELETE", path) == 200, "a registration to revoke")
         wait_until(lambda: "registered again" in process.log, "the lost lease to be noticed")
         healthy.unlink()
-        wait_until(lambda: "deregistering" in process.log and not instances(api, "app-run"), "the check to fail")
+        wait_until(
+            lambda: "deregistering" in process.log and not instances(api, "app-run"), "the check to fail"
+        )
         healthy.touch()
         wait_until(lambda: instances(api, "app-run"), "the check to pass")
         assert process.stop() == 128 + signal.SIGTERM, process.log
     with running(app, tmp_path / "replaced", *arguments, "--", "sleep", "600") as process:
         wait_until(lambda: "registered instance" in process.log, "the registration")
-        wait_until(lambda: register(api, "app-run", "a", port=81) and process.poll(), "the exit", interval=0.3)
+        wait_until(
+            lambda: register(api, "app-run", "a", port=81) and process.poll(), "the exit", interval=0.3
+        )
         assert "another process has registered" in process.log
     assert instances(api, "app-run")["a"]["port"] == 81
     assert service(app, *arguments, "--", "sh", "-c", "exit 7", check=False).returncode == 7
@@ -248,7 +258,9 @@ def test_the_manuals_commands(tenants, node, tmp_path):
 
     def passes(step):
         before, _, words = step.command.partition("martlet service ")
-        command = before + (shlex.join(map(str, service_command(account, *shlex.split(words)))) if words else "")
+        command = before + (
+            shlex.join(map(str, service_command(account, *shlex.split(words)))) if words else ""
+        )
         output = run("bash", "-c", command, env=account.env, cwd=tmp_path).stdout
         # The width of a column depends on the port.
         step.output = re.sub(" +", " ", step.output)
