@@ -70,6 +70,8 @@ final class InternalTransport: ClientTransport {
         for _ in 0..<2 { try node.admit(channel) }
         let handler = SessionHandler(try session(for: endpoint), peer: caller.peer)
         try channel.pipeline.syncOperations.addHandler(handler)
+        // A front that is shutting down has closed the channel, which NIO must then not register.
+        _ = try channel.syncOptions?.getOption(.autoRead)
     }
 
     private func session(for endpoint: Endpoint) throws -> any ProtocolSession {
