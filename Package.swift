@@ -115,6 +115,7 @@ let modules: [Module] = [
     ),
     Module(name: "KafkaWire", layer: .wire, uses: ["Bytes"], testVectors: ["Vectors"]),
     Module(name: "SASLWire", layer: .wire, uses: ["Bytes", "Credentials"]),
+    Module(name: "RESPWire", layer: .wire, uses: ["Bytes"]),
     Module(name: "PeerWire", layer: .wire, uses: ["Bytes", "Model", "RaftCore"]),
     Module(name: "TraceWire", layer: .wire, uses: ["Bytes", "Model"]),
     Module(name: "DiagnosticReports", layer: .wire, uses: ["Bytes"], hasTests: false),
@@ -203,6 +204,7 @@ let modules: [Module] = [
         testUses: ["SystemEnvironment"]
     ),
     Module(name: "JSON", layer: .host, uses: ["YAML"], hasTests: false),
+    Module(name: "CacheStore", layer: .host, uses: ["Bytes", "Controller", "Model", "RESPWire"]),
     Module(name: "ObjectStorage", layer: .host, uses: ["Bytes", "Digests"]),
     Module(name: "Bcrypt", layer: .host, uses: ["Bytes", "Credentials", "KeyspaceModel"]),
     Module(
@@ -390,6 +392,17 @@ let modules: [Module] = [
         hasTests: false
     ),
     Module(
+        name: "CacheFront",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "CacheStore", "ClientCore", "Controller", "Credentials",
+            "Environment", "EtcdWire", "Groups", "KeyspaceModel", "Model", "NodeClient",
+            "NodeRuntime", "RESPWire", "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        packages: [httpTypes, hummingbird],
+        hasTests: false
+    ),
+    Module(
         name: "BackupService",
         layer: .fronts,
         uses: [
@@ -526,6 +539,7 @@ let modules: [Module] = [
             "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering",
             "Transport",
             "APIKit", "SystemKeyspaces",
+            "CacheFront", "CacheStore",
         ],
         packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
     ),
@@ -661,7 +675,7 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Backup",
+    "Backup", "CacheStore", "RESPWire",
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
     "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
     "ClusterMetrics", "Diagnostics", "NodeClient", "NodeRuntime", "Sessions",

@@ -1,3 +1,4 @@
+internal import MartletCacheFront
 internal import MartletHTTPFront
 internal import MartletNodeSettings
 internal import MartletEtcdFront
@@ -147,7 +148,17 @@ struct Listeners: Sendable {
             }
             try http.accept(channel, from: client)
         case .resp:
-            channel.close(promise: nil)
+            let cache = CacheListener(
+                isEncrypted: tls != nil,
+                requiresPassword: listener.requiresPassword
+            )
+            let session = CacheSession(shard.front(CacheFront.self), listener: cache)
+            try pipeline.addHandler(
+                SessionHandler(
+                    session,
+                    certificateName: { [weak identifying] in identifying?.peerCommonName }
+                )
+            )
         case .dns:
             channel.close(promise: nil)
         case .xds:

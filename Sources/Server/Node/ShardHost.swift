@@ -1,4 +1,5 @@
 internal import MartletBackupService
+internal import MartletCacheFront
 internal import MartletDiagnostics
 internal import MartletEnvironment
 internal import MartletGroups
@@ -78,18 +79,19 @@ final class ShardHost: Sendable {
             storage: recovered,
             workers: reportWorkers
         )
+        let cache = configuration.cacheNode()
         runtime = NodeRuntime(
             settings,
             shardCount: shards.count,
             fronts: configuration.fronts(with: diagnostics, tiering: tiering) + [
-                backupMetrics.front
+                backupMetrics.front, cache.front,
             ]
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
         let node = configuration.localNode(home: home, gates: gates)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
-        services = NodeServices(configuration, node: node, runtime: runtime, log: log)
+        services = NodeServices(configuration, node: node, runtime: runtime, cache: cache, log: log)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),
             services: configuration.httpServices(services, backups: backups),
@@ -162,6 +164,7 @@ final class ShardHost: Sendable {
     /// Transfers leadership if asked to, and answers pending requests.
     func drain(transfersLeadership: Bool) async {
         await backups.stop()
+        await services.cache.leave()
         await withCheckedContinuation { continuation in
             runtime.beginShutdown(transfersLeadership: transfersLeadership) {
                 continuation.resume()

@@ -53,7 +53,7 @@ public struct FuzzTarget: Sendable {
         + storageTargets
         + recordImportTargets + importTargets
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
-        + backupTargets
+        + backupTargets + cacheTargets
         + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets
         + diagnosticsTargets + xmlTargets
 }

@@ -34,7 +34,13 @@ import Testing
         let configuration = try Settings(flags: ["--data-dir=d"]).nodeConfiguration()
         let runtime = NodeRuntime(configuration.runtimeSettings, shardCount: 1, fronts: []) { _ in }
         let log = configuration.log.open(node: "n1")
-        let services = NodeServices(configuration, node: node, runtime: runtime, log: log)
+        let services = NodeServices(
+            configuration,
+            node: node,
+            runtime: runtime,
+            cache: configuration.cacheNode(),
+            log: log
+        )
         let options = AdminService.Options(nodeName: "", version: "", hosts: [])
         let table = AdminService(services.authenticator, options, services: services.routes).routes
         let served = table.routes.flatMap { path, routes in

@@ -1,4 +1,5 @@
 internal import MartletAPIKit
+internal import MartletCacheFront
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
@@ -10,8 +11,15 @@ final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
     private let keyspaces: SystemKeyspaces
+    let cache: CacheNode
 
-    init(_ configuration: NodeConfiguration, node: LocalNode, runtime: NodeRuntime, log: Log) {
+    init(
+        _ configuration: NodeConfiguration,
+        node: LocalNode,
+        runtime: NodeRuntime,
+        cache: CacheNode,
+        log: Log
+    ) {
         authenticator = Authenticator(
             node: node,
             allowsAnonymous: configuration.adminAPI.mode == .anonymous,
@@ -19,10 +27,13 @@ final class NodeServices: Sendable {
             tokens: runtime.settings.tokens
         )
         keyspaces = SystemKeyspaces(on: node)
-        routes = []
+        self.cache = cache
+        cache.start(with: keyspaces)
+        routes = [CacheRoutes(cache, runtime: runtime)]
     }
 
     func stop() async {
+        await cache.stop()
         await keyspaces.stop()
     }
 }

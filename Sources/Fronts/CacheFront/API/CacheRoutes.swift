@@ -1,0 +1,148 @@
+internal import HTTPTypes
+internal import Hummingbird
+public import MartletAPIKit
+internal import MartletBytes
+internal import MartletController
+internal import MartletModel
+internal import MartletNodeClient
+public import MartletNodeRuntime
+internal import MartletRESPWire
+internal import MartletSessions
+
+/// The cache's routes under `/api/v1/cache`, for the CLI and the console.
+public struct CacheRoutes: APIRoutes {
+    private struct Status: Encodable {
+        struct Node: Encodable {
+            let name: String
+            var partitions = 0
+            var keys: Int64 = 0
+            var bytes: Int64 = 0
+        }
+
+        let nodes: [Node]
+    }
+
+    private struct Key: Encodable {
+        struct Field: Encodable {
+            let name: BytesField
+            let value: BytesField
+        }
+
+        let key: BytesField
+        let type: String
+        let ttlMs: Int64?
+        var value: BytesField?
+        var fields: [Field]?
+    }
+
+    private struct NewValue: Codable {
+        let value: BytesInput
+        let ttlMs: Int64?
+    }
+
+    /// The calls of `SCAN` for one page; a page of a selective pattern may be empty before the last.
+    private static let scansPerPage = 64
+    private static let keyParameters = ["key", "encoding"]
+
+    private let node: CacheNode
+    private let connection: InternalConnection
+
+    public init(_ node: CacheNode, runtime: NodeRuntime) {
+        self.node = node
+        connection = InternalConnection(runtime: runtime)
+    }
+
+    public func add(to table: inout RouteTable) {
+        table.add(.get, "cache") { _, caller in try .json(await status(for: caller)) }
+        table.add(.get, "cache/keys", query: ["match", "limit", "cursor"]) { request, caller in
+            try .json(await page(request, for: caller))
+        }
+        table.add(.get, "cache/key", query: Self.keyParameters) { request, caller in
+            try .json(await read(Self.key(in: request), for: caller))
+        }
+        table.add(.put, "cache/key", query: Self.keyParameters) { request, caller in
+            let body = try await request.body(NewValue.self)
+            var command: [ByteSlice] = [
+                "set", try Self.key(in: request), try body.value.bytes(of: "value"),
+            ]
+            if let ttl = body.ttlMs { command += ["px", ByteSlice(String(ttl))] }
+            _ = try await connection.run([command], as: caller)
+            return .done
+        }
+        table.add(.delete, "cache/key", query: Self.keyParameters) { request, caller in
+            let replies = try await connection.run(
+                [["del", try Self.key(in: request)]],
+                as: caller
+            )
+            return try .json(["deleted": replies[0].integer ?? 0])
+        }
+        table.add(.delete, "cache/keys") { _, caller in
+            _ = try await connection.run([["flushdb"]], as: caller)
+            caller.audit("FlushCache", "cache", .succeeded)
+            return .done
+        }
+        PrefixRoutes(node: node, connection: connection).add(to: &table)
+    }
+
+    private static func key(in request: APIRequest) throws(APIError) -> ByteSlice {
+        guard let text = request["key"] else {
+            throw APIError(.invalidRequest, "the query parameter key is missing")
+        }
+        let encoding: BytesEncoding = try request.choice("encoding") ?? .utf8
+        return try encoding.decode(text, of: "key")
+    }
+
+    private func status(for caller: Caller) async throws -> Status {
+        guard await caller.node.metadata()?.cache.members.isEmpty == false else {
+            return Status(nodes: [])
+        }
+        let usage = try await connection.run([["usage"]], as: caller)[0].elements
+        let image = await caller.node.metadata() ?? caller.metadata
+        var nodes: [NodeID: Status.Node] = [:]
+        for (owner, sizes) in zip(image.cache.owners.map(\.node), usage.map(\.elements)) {
+            var row = nodes[owner] ?? Status.Node(name: image.node(owner)?.name ?? owner.hex)
+            row.partitions += 1
+            row.keys += sizes.first?.integer ?? 0
+            row.bytes += sizes.last?.integer ?? 0
+            nodes[owner] = row
+        }
+        return Status(nodes: nodes.values.sorted { $0.name < $1.name })
+    }
+
+    private func page(_ request: APIRequest, for caller: Caller) async throws -> Page<BytesField> {
+        let (limit, pattern) = (try request.limit, ByteSlice(request["match"] ?? "*"))
+        var cursor = try request.cursor ?? "0"
+        var keys: [ByteSlice] = []
+        for _ in 0..<Self.scansPerPage where keys.count < limit {
+            let scan: [ByteSlice] = [
+                "scan", cursor, "match", pattern, "count", ByteSlice(String(limit)),
+            ]
+            let parts = try await connection.run([scan], as: caller)[0].elements
+            cursor = parts.first?.bytes ?? "0"
+            keys += parts.last?.elements.compactMap(\.bytes) ?? []
+            if cursor == "0" { break }
+        }
+        let next = cursor == "0" ? nil : Cursor.text(of: cursor)
+        return Page(items: keys.sorted().map { BytesField($0) }, nextCursor: next)
+    }
+
+    private func read(_ key: ByteSlice, for caller: Caller) async throws -> Key {
+        let commands: [[ByteSlice]] = [["type", key], ["pttl", key], ["mget", key]]
+        let replies = try await connection.run(commands, as: caller)
+        let ttl = replies[1].integer.flatMap { $0 < 0 ? nil : $0 }
+        if let value = replies[2].elements.first?.bytes {
+            return Key(key: BytesField(key), type: "string", ttlMs: ttl, value: BytesField(value))
+        }
+        guard replies[0] == .status("hash") else {
+            throw APIError(.notFound, "the key is not in the cache")
+        }
+        let parts = try await connection.run([["hgetall", key]], as: caller)[0].elements.compactMap(
+            \.bytes
+        )
+        let fields = stride(from: 0, to: parts.count - 1, by: 2).map { (parts[$0], parts[$0 + 1]) }
+            .sorted { $0.0 < $1.0 }.map {
+                Key.Field(name: BytesField($0.0), value: BytesField($0.1))
+            }
+        return Key(key: BytesField(key), type: "hash", ttlMs: ttl, fields: fields)
+    }
+}

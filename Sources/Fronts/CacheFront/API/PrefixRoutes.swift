@@ -1,0 +1,146 @@
+internal import FoundationEssentials
+internal import HTTPTypes
+internal import Hummingbird
+internal import MartletAPIKit
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletNodeClient
+internal import MartletSessions
+internal import MartletSystemKeyspaces
+
+/// Lists, sets and removes a tenant's backed prefixes.
+struct PrefixRoutes: Sendable {
+    private struct Change: Codable {
+        let mode: PrefixRule.Mode
+        let keyspace: String
+        let delayMs: Int?
+    }
+
+    private static let defaultDelayMilliseconds = 1_000
+    private static let attemptsMax = 5
+
+    let node: CacheNode
+    let connection: InternalConnection
+
+    func add(to table: inout RouteTable) {
+        table.add(.get, "cache/prefixes") { _, caller in
+            let permissions = caller.permissions
+            let rules = try await views.current(for: caller).view.rules.filter {
+                permissions.allows(.describe, .cacheKey(ByteSlice($0.prefix)))
+            }
+            return try .json(Page(items: rules, total: rules.count))
+        }
+        table.add(.put, "cache/prefix", query: ["prefix"]) { request, caller in
+            let (prefix, change) = (request["prefix"] ?? "", try await request.body(Change.self))
+            let delay = change.mode == .writeBack ? Self.defaultDelayMilliseconds : nil
+            let rule = PrefixRule(
+                prefix: prefix,
+                mode: change.mode,
+                keyspace: change.keyspace,
+                delayMs: change.delayMs ?? delay
+            )
+            try await authorize(rule, for: caller)
+            try await store(rule, at: prefix, for: caller)
+            return try .json(rule)
+        }
+        table.add(.delete, "cache/prefix", query: ["prefix"]) { request, caller in
+            try caller.require(.alter, .cluster, as: "the cache's prefixes")
+            try await store(nil, at: request["prefix"] ?? "", for: caller)
+            return .done
+        }
+    }
+
+    private var views: ViewCache<PrefixView> {
+        get throws(APIError) {
+            guard let views = node.views else {
+                throw APIError(.unavailable, "the node is shutting down")
+            }
+            return views
+        }
+    }
+
+    /// A rule sends other users' writes to a keyspace, so it takes an admin who may use that keyspace.
+    private func authorize(_ rule: PrefixRule, for caller: Caller) async throws {
+        try caller.require(.alter, .cluster, as: "the cache's prefixes")
+        if let problem = rule.problem { throw APIError(.invalidRequest, problem) }
+        for operation in [ACLOperation.read, .write] {
+            try caller.require(operation, .keyspace(rule.keyspace), as: "keyspace \(rule.keyspace)")
+        }
+        // This fails if the keyspace does not exist, or has users of its own that would exclude the cache.
+        _ = try await caller.client.withEtcd(keyspace: rule.keyspace) {
+            try await KeyspaceCalls(client: $0).currentRevision()
+        }
+    }
+
+    private func store(_ rule: PrefixRule?, at prefix: String, for caller: Caller) async throws {
+        let key = ByteSlice(PrefixRule.storedPrefix + prefix)
+        let operation: RequestOp.Request =
+            try rule.map {
+                .requestPut(PutRequest(key: key, value: ByteSlice(Array(try JSON.encode($0)))))
+            }
+            ?? .requestDeleteRange(DeleteRangeRequest(key: key))
+        for _ in 0..<Self.attemptsMax {
+            let snapshot = try await views.current(for: caller)
+            try Self.check(rule, at: prefix, against: snapshot.view.rules)
+            // A keyspace that does not exist yet will begin at revision 1.
+            let isUnchanged = Compare(
+                result: .less,
+                target: .mod,
+                key: ByteSlice(PrefixRule.storedPrefix),
+                targetUnion: .modRevision(max(1, snapshot.revision) + 1),
+                rangeEnd: "prefixes0"
+            )
+            let request = TxnRequest(
+                compare: [isUnchanged],
+                success: [RequestOp(request: operation)]
+            )
+            let response: TxnResponse = try await views.keyspace.write(for: caller) {
+                try await $0.call(.txn, request)
+            }
+            guard response.succeeded else { continue }
+            let target = rule.map { "\($0.mode.rawValue) to keyspace \($0.keyspace)" } ?? "volatile"
+            caller.audit("SetCachePrefix", "cache prefix \(prefix): \(target)", .succeeded)
+            return try await awaitNodes(for: caller)
+        }
+        throw APIError(.conflict, "the prefixes are being changed by another request: try again")
+    }
+
+    private static func check(
+        _ rule: PrefixRule?,
+        at prefix: String,
+        against rules: [PrefixRule]
+    ) throws(APIError) {
+        let others = rules.filter { !$0.prefix.utf8.elementsEqual(prefix.utf8) }
+        guard rule != nil else {
+            guard others.count == rules.count else { return }
+            throw APIError(.notFound, "the prefix '\(prefix)' is not backed")
+        }
+        if let other = others.first(where: { $0.overlaps(prefix) }) {
+            throw APIError(.conflict, "the prefix overlaps the backed prefix '\(other.prefix)'")
+        }
+        guard others.count < Limits.prefixesOfTenant else {
+            throw APIError(
+                .conflict,
+                "a tenant can back at most \(Limits.prefixesOfTenant) prefixes"
+            )
+        }
+    }
+
+    /// An owner executes a batch only under the sender's rules, so one for every partition confirms them.
+    private func awaitNodes(for caller: Caller) async throws(APIError) {
+        guard await caller.node.metadata()?.cache.members.isEmpty == false else { return }
+        node.suspendRules(of: caller.identity.tenant)
+        let own = Identity.maintenance(in: caller.identity.tenant)
+        do throws(APIError) {
+            _ = try await connection.run([["dbsize"]], as: own, from: "", on: caller.node)
+        } catch {
+            throw APIError(
+                .unavailable,
+                "the change is stored, but not all nodes have it yet: \(error.message)"
+            )
+        }
+    }
+}

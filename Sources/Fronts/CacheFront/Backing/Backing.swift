@@ -1,0 +1,180 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletModel
+internal import MartletNodeClient
+internal import MartletRESPWire
+internal import Synchronization
+
+/// A batch that needs its prefix's keyspace.
+struct BackingJob: Sendable {
+    var batch: Batch
+    var operations: [Operation]
+    let deadline: Instant
+    let completion: @Sendable (BatchResult) -> Void
+
+    /// Whether the job was in a transaction that the keyspace rejected, so that it must run alone.
+    var isSuspect = false
+
+    init(
+        _ batch: Batch,
+        _ operations: [Operation],
+        deadline: Instant,
+        completion: @escaping @Sendable (BatchResult) -> Void
+    ) {
+        self.batch = batch
+        self.operations = operations
+        self.deadline = deadline
+        self.completion = completion
+    }
+
+    var hasWrites: Bool { operations.contains(where: \.isWrite) }
+
+    /// Keeps the first units, at least one, that fit the limits; the sender sends the others again.
+    mutating func trim(toOperations operationsMax: Int, bytes bytesMax: Int) {
+        var (units, count, bytes) = (0, 0, 0)
+        for size in batch.units {
+            bytes += operations[count..<count + size].reduce(0) { $0 + $1.request.byteCount }
+            guard units == 0 || count + size <= operationsMax && bytes <= bytesMax else { break }
+            (units, count) = (units + 1, count + size)
+        }
+        batch.units.removeSubrange(units...)
+        operations.removeSubrange(count...)
+    }
+}
+
+/// One backed prefix on one node, as the shards see it; a `BackingWorker` does its work on the keyspace.
+///
+/// Nothing runs until the first job arrives.
+final class Backing: Sendable {
+    private struct State {
+        var jobs: [BackingJob] = []
+        var isAccepting = true
+        var isClosed = false
+        var isSignalled = false
+        var waiter: CheckedContinuation<Void, Never>?
+        var running: (worker: BackingWorker, task: Task<Void, Never>)?
+    }
+
+    let rule: PrefixRule
+    let prefix: ByteSlice
+    let tenant: TenantID
+    private let node: CacheNode
+    private let local: LocalNode
+    private let state = Mutex(State())
+    private let coherentUntil = Atomic<UInt64>(0)
+    private let unflushed = Atomic(0)
+
+    init(_ rule: PrefixRule, of tenant: TenantID, on node: CacheNode, via local: LocalNode) {
+        self.rule = rule
+        prefix = ByteSlice(rule.prefix)
+        self.tenant = tenant
+        self.node = node
+        self.local = local
+    }
+
+    /// Whether the watch is current enough for cached values to be served.
+    func isCoherent(at now: Instant) -> Bool {
+        now.number < coherentUntil.load(ordering: .acquiring)
+    }
+
+    func setCoherent(until end: Instant) { coherentUntil.store(end.number, ordering: .releasing) }
+
+    var unflushedCount: Int {
+        get { unflushed.load(ordering: .relaxed) }
+        set { unflushed.store(newValue, ordering: .relaxed) }
+    }
+
+    var isAccepting: Bool { state.withLock { $0.isAccepting } }
+
+    func submit(_ job: BackingJob) {
+        let isAccepted = state.withLock { state in
+            guard state.isAccepting else { return false }
+            state.jobs.append(job)
+            if state.running == nil {
+                let worker = BackingWorker(self, on: node, via: local)
+                state.running = (worker, Task { await worker.run() })
+            }
+            state.waiter.take()?.resume()
+            return true
+        }
+        if !isAccepted { job.completion(.rejected) }
+    }
+
+    /// Waits, for a bounded time, until the writes that have been acknowledged are flushed or lost.
+    func drain() async { await state.withLock { $0.running?.worker }?.drain() }
+
+    static func drain(_ backings: [Backing]) async {
+        await withDiscardingTaskGroup { tasks in
+            for backing in backings { tasks.addTask { await backing.drain() } }
+        }
+    }
+
+    /// Flushes, unless the task is cancelled, and stops.
+    func close() async {
+        state.withLock { $0.isAccepting = false }
+        await drain()
+        let (jobs, task) = state.withLock { state in
+            state.isClosed = true
+            state.waiter.take()?.resume()
+            return (exchange(&state.jobs, with: []), state.running.take()?.task)
+        }
+        for job in jobs { job.completion(.rejected) }
+        await withTaskCancellationHandler {
+            await task?.value
+        } onCancel: {
+            task?.cancel()
+        }
+    }
+
+    /// Makes the worker look for work.
+    func signal() {
+        state.withLock { state in
+            state.isSignalled = true
+            state.waiter.take()?.resume()
+        }
+    }
+
+    /// Waits for a job or a signal, and returns false once the backing is closed.
+    func waitForWork() async -> Bool {
+        await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
+            state.withLock { state in
+                let hasWork = state.isClosed || state.isSignalled || !state.jobs.isEmpty
+                if hasWork { continuation.resume() } else { state.waiter = continuation }
+            }
+        }
+        return state.withLock { state in
+            state.isSignalled = false
+            return !state.isClosed
+        }
+    }
+
+    /// Removes the oldest jobs that fit into one transaction together.
+    func takeJobs(operationsMax: Int, bytesMax: Int) -> [BackingJob] {
+        state.withLock { state in
+            var taken: [BackingJob] = []
+            var (count, bytes) = (0, 0)
+            for var job in state.jobs {
+                job.trim(toOperations: job.isSuspect ? 0 : operationsMax, bytes: bytesMax)
+                count += job.operations.count
+                bytes += job.batch.body.count
+                let fits = count <= operationsMax && bytes <= bytesMax
+                guard taken.isEmpty || fits && !job.isSuspect && !taken[0].isSuspect else { break }
+                taken.append(job)
+            }
+            state.jobs.removeFirst(taken.count)
+            return taken
+        }
+    }
+
+    /// Has the jobs of a rejected transaction run one unit at a time, to find the one that is at fault.
+    func retrySeparately(_ jobs: [BackingJob]) {
+        let isAccepted = state.withLock { state in
+            guard !state.isClosed else { return false }
+            state.jobs.insert(contentsOf: jobs, at: 0)
+            for index in jobs.indices { state.jobs[index].isSuspect = true }
+            return true
+        }
+        if !isAccepted { for job in jobs { job.completion(.rejected) } }
+    }
+}

@@ -1,0 +1,67 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletController
+
+/// The jobs that share one read and one write of their keyspace.
+struct BackingRound {
+    let jobs: [BackingJob]
+    private(set) var keys: [ByteSlice: CacheKey] = [:]
+    private(set) var keysToRead: [ByteSlice] = []
+
+    /// The keys whose values the writes may depend on.
+    private(set) var keysToCompare: [ByteSlice] = []
+    private(set) var readCount = 0
+
+    /// Whether the transaction has been sent and not answered.
+    var isCommitting = false
+
+    init(_ jobs: [BackingJob], rule: PrefixRule) {
+        self.jobs = jobs
+        var (read, compared) = (Set<ByteSlice>(), Set<ByteSlice>())
+        for job in jobs {
+            let hasWrites = job.hasWrites
+            for operation in job.operations {
+                guard let key = operation.key, key.bytes.count <= CacheKey.bytesMax else {
+                    continue
+                }
+                keys[key.bytes] = key
+                if !operation.isWrite { readCount += 1 }
+                // A delayed write needs the key's revision, to tell later changes from earlier ones.
+                guard rule.mode == .writeBack || !operation.command.isBlindWrite(operation.request)
+                else { continue }
+                read.insert(key.bytes)
+                if hasWrites { compared.insert(key.bytes) }
+            }
+        }
+        (keysToRead, keysToCompare) = (Array(read), Array(compared))
+    }
+
+    /// Executes the jobs on the keys' values, and returns their results and what has changed.
+    func execute(
+        on values: [ByteSlice: Store.Value],
+        entryBytesMax: Int,
+        now: Int64
+    ) -> (results: [BatchResult], writes: [KeyspaceCalls.Write]) {
+        let tenant = jobs[0].batch.tenant
+        let scratch = Store(
+            limitBytes: .max,
+            entryBytesMax: entryBytesMax,
+            policy: EvictionPolicy(.lru, seed: 0)
+        )
+        for (bytes, key) in keys {
+            if let value = values[bytes] { scratch.put(value, at: key, of: tenant, now: now) }
+        }
+        let results = jobs.map { scratch.execute($0.operations, of: $0.batch, now: now) }
+        var writes: [KeyspaceCalls.Write] = []
+        for (bytes, key) in keys {
+            let former = values[bytes].flatMap {
+                $0.expiresAt == 0 || now <= $0.expiresAt ? $0 : nil
+            }
+            let value = scratch.value(of: key, of: tenant, now: now).map {
+                Store.Value($0.bytes, expiresAt: ExpiryLease.rounded($0.expiresAt))
+            }
+            if value != former { writes.append((bytes, value)) }
+        }
+        return (results, writes)
+    }
+}

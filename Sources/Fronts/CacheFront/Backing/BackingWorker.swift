@@ -1,0 +1,436 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletClientCore
+internal import MartletController
+internal import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletNodeClient
+internal import Synchronization
+
+/// Executes the jobs of one backed prefix in rounds, flushes its delayed writes and follows its keyspace.
+///
+/// A round reads its keys, executes all its commands on a scratch store and writes what has changed in one
+/// transaction, so the commands of many connections share a commit. One round or flush runs at a time.
+actor BackingWorker {
+    /// A transaction that conflicts more often is left to its sender to retry.
+    private static let attemptsMax = 8
+    private static let retryNanoseconds: UInt64 = 250_000_000
+    private static let grantedLeasesMax = 4_096
+
+    /// How often the watch is compared with the keyspace, and how long that vouches for cached values.
+    private static let probeNanoseconds: UInt64 = 500_000_000
+    private static let coherentNanoseconds: UInt64 = 3_000_000_000
+
+    private let backing: Backing
+    private let node: CacheNode
+    private let local: LocalNode
+    private let operationsMax: Int
+    private let bytesMax: Int
+
+    /// Nil if the fence must be raised before the next call.
+    private var fence: Int64?
+
+    /// The tenure of each partition when this node last raised the fence.
+    private var fencedTenures: [UInt64?] = []
+    private var coherence = Coherence()
+    private var buffer = WriteBuffer() { didSet { backing.unflushedCount = buffer.writes.count } }
+    private var flushAt: Instant?
+
+    /// What writes are answered while flushing fails; more of them would only be lost as well.
+    private var flushFailure: (any Error)?
+    private var grantedDeadlines: Set<Int64> = []
+
+    init(_ backing: Backing, on node: CacheNode, via local: LocalNode) {
+        self.backing = backing
+        self.node = node
+        self.local = local
+        // The fence takes one operation, and a key appears in a comparison as well as in its write.
+        operationsMax = max(1, node.settings.transactionOperationsMax - 1)
+        bytesMax = node.settings.transactionBytesMax / 3
+    }
+
+    func run() async {
+        let watcher = Task { await followKeyspace() }
+        while await backing.waitForWork() {
+            var isConnected = false
+            try? await connect { calls, _ in
+                isConnected = true
+                repeat { try await step(calls) } while await backing.waitForWork()
+            }
+            guard !isConnected else { continue }
+            for job in backing.takeJobs(operationsMax: .max, bytesMax: .max) {
+                job.completion(.rejected)
+            }
+            if flushAt != nil { scheduleFlush(in: Self.retryNanoseconds) }
+        }
+        watcher.cancel()
+        await watcher.value
+        let lostCount = UInt64(buffer.writes.count)
+        node.state.withLock { $0.counters.lostWrites += lostCount }
+    }
+
+    func drain() async {
+        guard !buffer.writes.isEmpty else { return }
+        let (sequence, deadline) = (
+            buffer.lastSequence, node.now().instant + Limits.commandNanoseconds
+        )
+        scheduleFlush(in: 0)
+        while buffer.hasWrites(upTo: sequence), node.now().instant < deadline, !Task.isCancelled {
+            try? await Task.sleep(for: .milliseconds(5))
+        }
+    }
+
+    private func connect(_ body: (KeyspaceCalls, Identity) async throws -> Void) async throws {
+        let identity = await KeyspaceCalls.identity(in: backing.tenant, on: local)
+        try await KeyspaceCalls.connect(to: backing.rule.keyspace, as: identity, via: local) {
+            try await body($0, identity)
+        }
+    }
+
+    /// Throws if the connection should be replaced.
+    private func step(_ calls: KeyspaceCalls) async throws {
+        var failure: (any Error)?
+        if let flushAt, node.now().instant >= flushAt {
+            do {
+                try await flush(calls)
+                (flushFailure, self.flushAt) = (nil, nil)
+            } catch {
+                (flushFailure, failure, grantedDeadlines) = (error, error, [])
+                scheduleFlush(in: Self.retryNanoseconds)
+            }
+        }
+        let jobs = backing.takeJobs(operationsMax: operationsMax, bytesMax: bytesMax).filter(admit)
+        if !jobs.isEmpty { try await execute(jobs, calls) }
+        if let failure { throw failure }
+    }
+
+    /// Answers a job that cannot run, and returns whether it can.
+    private func admit(_ job: BackingJob) -> Bool {
+        let failure = job.hasWrites ? flushFailure : nil
+        guard failure != nil || node.now().instant >= job.deadline else { return true }
+        let rejection = (failure as? ClientError)?.rejection
+        job.completion(rejection.map { .failure($0, count: job.operations.count) } ?? .rejected)
+        return false
+    }
+
+    private func execute(_ jobs: [BackingJob], _ calls: KeyspaceCalls) async throws {
+        var round = BackingRound(jobs, rule: backing.rule)
+        coherence.beginRound(with: round.keys.keys)
+        do {
+            for attempt in 0..<Self.attemptsMax {
+                guard let results = try await self.attempt(&round, isRetry: attempt > 0, calls)
+                else {
+                    continue
+                }
+                for (job, result) in zip(jobs, results) { job.completion(result) }
+                return
+            }
+            for job in jobs { job.completion(.rejected) }
+        } catch {
+            grantedDeadlines = []
+            if let rejection = (error as? ClientError)?.rejection {
+                let isAlone = jobs.count == 1 && jobs[0].isSuspect
+                guard isAlone else { return backing.retrySeparately(jobs) }
+                jobs[0].completion(.failure(rejection, count: jobs[0].operations.count))
+            } else {
+                let isUnknown = round.isCommitting
+                if isUnknown { drop(round.keys.keys) }
+                for job in jobs { job.completion(isUnknown ? .unknown : .rejected) }
+            }
+            throw error
+        }
+    }
+
+    /// Returns the jobs' results, or nil after a conflict.
+    private func attempt(
+        _ round: inout BackingRound,
+        isRetry: Bool,
+        _ calls: KeyspaceCalls
+    ) async throws -> [BatchResult]? {
+        let rejected = round.jobs.map { _ in BatchResult.rejected }
+        let tenures = currentTenures()
+        guard round.keys.values.allSatisfy({ tenures[$0.partition] != nil }) else {
+            return rejected
+        }
+        if fence == nil || !isFenced(round, by: tenures) {
+            fence = try await calls.raiseFence()
+            fencedTenures = tenures
+        }
+        var readings: [ByteSlice: KeyspaceCalls.Reading] = [:]
+        if isRetry || !round.keysToRead.isEmpty {
+            readings = try await read(round.keysToRead, calls)
+        }
+        // The fence was read first, so a later owner's raise comes after it.
+        guard isFenced(round, by: currentTenures()) else { return rejected }
+        guard let fence else { return nil }
+        let before = readings.compactMapValues(\.value)
+            .merging(buffered: buffer, among: readings.keys)
+        let outcome = round.execute(
+            on: before,
+            entryBytesMax: entryBytesMax,
+            now: node.now().milliseconds
+        )
+        var committed: Int64?
+        if backing.rule.mode == .writeBack {
+            delay(outcome.writes, of: round, readings)
+        } else if !outcome.writes.isEmpty {
+            let conditions = round.keysToCompare.map { ($0, readings[$0]?.modRevision ?? 0) }
+            try await grantLeases(for: outcome.writes, calls)
+            round.isCommitting = true
+            committed = try await commit(outcome.writes, if: conditions, fence: fence, calls)
+            round.isCommitting = false
+            guard committed != nil else { return nil }
+        }
+        var values = readings.map { ($0.key, before[$0.key], $0.value.revision) }
+        values += outcome.writes.map {
+            ($0.key, $0.value, committed ?? readings[$0.key]?.revision ?? 0)
+        }
+        cache(values, of: round)
+        return outcome.results
+    }
+
+    /// A key and its value must fit into a transaction, with the key's comparison and the fence.
+    private var entryBytesMax: Int { max(0, node.settings.transactionBytesMax - 1_024) }
+
+    /// The partitions that this node may work on now.
+    private func currentTenures() -> [UInt64?] {
+        let (now, isAccepting) = (node.now(), backing.isAccepting)
+        return node.state.withLock { state in
+            (0..<CacheOwnership.partitionCount).map {
+                isAccepting && state.stage == .running ? state.tenure(of: $0, at: now) : nil
+            }
+        }
+    }
+
+    private func isFenced(_ round: BackingRound, by tenures: [UInt64?]) -> Bool {
+        !fencedTenures.isEmpty
+            && round.keys.values.allSatisfy {
+                tenures[$0.partition] != nil && tenures[$0.partition] == fencedTenures[$0.partition]
+            }
+    }
+
+    /// Also learns the fence, and forgets the delayed writes that the keyspace has superseded.
+    private func read(
+        _ keys: [ByteSlice],
+        _ calls: KeyspaceCalls
+    ) async throws -> [ByteSlice: KeyspaceCalls.Reading] {
+        let (readings, latest) = try await calls.read(keys, now: node.now().milliseconds)
+        fence = latest == 0 ? nil : latest
+        let superseded = readings.filter { key, reading in
+            buffer.writes[key].map { $0.base.modRevision != reading.modRevision } ?? false
+        }
+        for key in superseded.keys { buffer.remove(key) }
+        drop(superseded.keys)
+        return readings
+    }
+
+    private func grantLeases(for writes: [KeyspaceCalls.Write], _ calls: KeyspaceCalls) async throws
+    {
+        let now = node.now().milliseconds
+        // A lease whose deadline has passed may be gone.
+        let missing = Set(writes.compactMap { $0.value?.expiresAt }).filter {
+            $0 != 0 && ($0 <= now || !grantedDeadlines.contains($0))
+        }
+        guard !missing.isEmpty else { return }
+        try await calls.grantLeases(until: missing, now: now)
+        if grantedDeadlines.count >= Self.grantedLeasesMax { grantedDeadlines = [] }
+        grantedDeadlines.formUnion(missing)
+    }
+
+    private func commit(
+        _ writes: [KeyspaceCalls.Write],
+        if conditions: [KeyspaceCalls.Condition],
+        fence: Int64,
+        _ calls: KeyspaceCalls
+    ) async throws -> Int64? {
+        do {
+            let revision = try await calls.commit(writes, if: conditions, fence: fence)
+            // Deleting what is absent makes no revision, and the latest is then another client's.
+            if let revision, writes.contains(where: { $0.value != nil }) {
+                coherence.noteOwnWrite(at: revision)
+            }
+            return revision
+        } catch {
+            if error.rejection == nil { self.fence = nil }
+            throw error
+        }
+    }
+
+    /// Caches each value that was current at its revision, if it is safe to; a later one replaces an earlier.
+    private func cache(_ values: [(ByteSlice, Store.Value?, Int64)], of round: BackingRound) {
+        let (now, tenant, tenures) = (node.now(), backing.tenant, fencedTenures)
+        let readCount = UInt64(round.readCount)
+        let entries = values.compactMap { bytes, value, revision in
+            round.keys[bytes].map { ($0, coherence.mayCache(bytes, asOf: revision) ? value : nil) }
+        }
+        node.state.withLock { state in
+            state.counters.readThrough += readCount
+            for (key, value) in entries {
+                let isOwner = state.tenure(of: key.partition, at: now) == tenures[key.partition]
+                state.store.put(isOwner ? value : nil, at: key, of: tenant, now: now.milliseconds)
+            }
+        }
+    }
+
+    /// Removes keys from the cache, and returns how many it had.
+    @discardableResult
+    private func drop(_ keys: some Sequence<ByteSlice>) -> Int {
+        let keys = keys.filter { $0.count <= CacheKey.bytesMax }.map { CacheKey($0) }
+        guard !keys.isEmpty else { return 0 }
+        let (now, tenant) = (node.now().milliseconds, backing.tenant)
+        return node.state.withLock { state in
+            keys.count { state.store.put(nil, at: $0, of: tenant, now: now) }
+        }
+    }
+}
+
+// Write-back.
+extension BackingWorker {
+    private func delay(
+        _ writes: [KeyspaceCalls.Write],
+        of round: BackingRound,
+        _ readings: [ByteSlice: KeyspaceCalls.Reading]
+    ) {
+        for (key, value) in writes {
+            guard let reading = readings[key], let partition = round.keys[key]?.partition,
+                let tenure = fencedTenures[partition]
+            else { preconditionFailure("a write-back round reads and owns all its keys") }
+            let base = (reading.modRevision, reading.revision)
+            let write = WriteBuffer.Write(
+                value: value,
+                base: base,
+                partition: partition,
+                tenure: tenure
+            )
+            buffer.put(write, at: key.compacted)
+        }
+        if buffer.isFull {
+            scheduleFlush(in: 0)
+        } else if flushAt == nil, !writes.isEmpty {
+            scheduleFlush(in: UInt64(backing.rule.delayMs ?? 0) * 1_000_000)
+        }
+    }
+
+    private func scheduleFlush(in nanoseconds: UInt64) {
+        flushAt = node.now().instant + nanoseconds
+        guard nanoseconds > 0 else { return backing.signal() }
+        Task { [backing] in
+            try? await Task.sleep(for: .nanoseconds(nanoseconds), clock: .suspending)
+            backing.signal()
+        }
+    }
+
+    private func flush(_ calls: KeyspaceCalls) async throws {
+        for keys in buffer.groups(operationsMax: operationsMax, bytesMax: bytesMax) {
+            var attempts = 0
+            while try await !flush(keys, calls) {
+                attempts += 1
+                guard attempts < Self.attemptsMax else { throw ClientError.timedOut }
+                _ = try await read(keys, calls)
+            }
+        }
+    }
+
+    /// Returns false after a conflict.
+    private func flush(_ keys: [ByteSlice], _ calls: KeyspaceCalls) async throws -> Bool {
+        try discardOrphans(among: keys)
+        if fence == nil, keys.contains(where: { buffer.writes[$0] != nil }) {
+            fence = try await calls.raiseFence()
+        }
+        try await grantLeases(for: keys.map { ($0, buffer.writes[$0]?.value) }, calls)
+        // The fence was read first, so a later owner's raise comes after it.
+        try discardOrphans(among: keys)
+        let pending = keys.compactMap { key in buffer.writes[key].map { (key: key, write: $0) } }
+        guard !pending.isEmpty else { return true }
+        let writes = pending.map { ($0.key, $0.write.value) }
+        let conditions = pending.map { ($0.key, $0.write.base.modRevision) }
+        guard let fence, try await commit(writes, if: conditions, fence: fence, calls) != nil else {
+            return false
+        }
+        for key in keys { buffer.remove(key) }
+        return true
+    }
+
+    /// Gives up the writes whose partitions another node may have served; throws if that is not known now.
+    private func discardOrphans(among keys: [ByteSlice]) throws(ClientError) {
+        let now = node.now()
+        for key in keys {
+            guard let write = buffer.writes[key] else { continue }
+            let (partition, tenure) = (write.partition, write.tenure)
+            switch node.state.withLock({
+                $0.flushPermission(for: partition, since: tenure, at: now)
+            }) {
+            case .granted: continue
+            case .postponed: throw .unreachable("the node has no lease")
+            case .denied:
+                buffer.remove(key)
+                node.state.withLock { $0.counters.lostWrites += 1 }
+            }
+        }
+    }
+}
+
+// Invalidation.
+extension BackingWorker {
+    private func followKeyspace() async {
+        while !Task.isCancelled {
+            try? await connect { try await watch($0, as: $1) }
+            backing.setCoherent(until: .zero)
+            if coherence.watchEnded() { await node.purge([backing.prefix], of: backing.tenant) }
+            try? await Task.sleep(for: .nanoseconds(Self.retryNanoseconds))
+        }
+    }
+
+    /// Returns or throws when events may have been missed.
+    private func watch(_ calls: KeyspaceCalls, as identity: Identity) async throws {
+        // UTF-8 has no byte 0xff, so the last one can be increased.
+        var end = backing.prefix.array
+        end[end.count - 1] += 1
+        let request = WatchCreateRequest(key: backing.prefix, rangeEnd: ByteSlice(end))
+        var watch = EtcdWatch(request, idleInterval: .nanoseconds(Self.probeNanoseconds / 2))
+        var probe: (at: Instant, revision: Int64) = (node.now().instant, 0)
+        while true {
+            switch try await watch.next(on: calls.client) {
+            case .created: coherence.watchOpened()
+            case .events(let events): invalidate(events.compactMap(\.kv))
+            case .idle: break
+            case .compacted: return
+            }
+            // A replica that is cut off keeps a watch open without sending anything.
+            if watch.revision >= probe.revision {
+                backing.setCoherent(until: probe.at + Self.coherentNanoseconds)
+                guard case let now = node.now().instant, now >= probe.at + Self.probeNanoseconds
+                else {
+                    continue
+                }
+                probe = (now, try await calls.currentRevision())
+                guard await KeyspaceCalls.identity(in: backing.tenant, on: local) == identity,
+                    probe.revision >= watch.revision
+                else { return }
+            }
+            if watch.revision < probe.revision { watch.requestProgress() }
+        }
+    }
+
+    private func invalidate(_ changes: [KeyValue]) {
+        let stale = changes.filter { coherence.noteChange(of: $0.key, at: $0.modRevision) }
+        for change in stale
+        where change.modRevision > buffer.writes[change.key]?.base.revision ?? .max {
+            buffer.remove(change.key)
+        }
+        let count = UInt64(drop(stale.map(\.key)))
+        if count > 0 { node.state.withLock { $0.counters.invalidated += count } }
+    }
+}
+
+extension [ByteSlice: Store.Value] {
+    /// The values with the delayed writes of these keys applied.
+    fileprivate func merging(
+        buffered buffer: WriteBuffer,
+        among keys: some Sequence<ByteSlice>
+    ) -> Self {
+        var merged = self
+        for key in keys { if let write = buffer.writes[key] { merged[key] = write.value } }
+        return merged
+    }
+}

@@ -1,0 +1,96 @@
+internal import FoundationEssentials
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletKeyspaceModel
+internal import MartletSystemKeyspaces
+
+/// Backs the cache's keys under a prefix with the same keys of a keyspace.
+///
+/// It is stored as JSON under `prefixes/PREFIX` in the tenant's `__martlet_cache`.
+struct PrefixRule: Sendable, Equatable, Codable {
+    enum Mode: String, Sendable, Codable {
+        case writeThrough = "write-through"
+        case writeBack = "write-back"
+    }
+
+    static let storedPrefix = "prefixes/"
+
+    let prefix: String
+    let mode: Mode
+    let keyspace: String
+
+    /// For write-back, the time from a write to the start of its flush.
+    var delayMs: Int?
+
+    /// Why the rule cannot be used, or nil if it can.
+    var problem: String? {
+        guard (1...Limits.prefixBytes).contains(prefix.utf8.count) else {
+            return "a prefix has 1 to \(Limits.prefixBytes) bytes"
+        }
+        guard !overlaps(KeyspaceCalls.fenceKey.text) else {
+            return
+                "the prefix must not cover the key \(KeyspaceCalls.fenceKey), which the cache uses"
+        }
+        guard KeyspaceName.isSound(keyspace), !KeyspaceName.isSystem(keyspace) else {
+            return "'\(keyspace)' is not the name of a keyspace that can back a prefix"
+        }
+        guard mode == .writeBack else {
+            return delayMs == nil ? nil : "only write-back has a delay"
+        }
+        let range = Limits.delayMilliseconds
+        return delayMs.map(range.contains) == true
+            ? nil : "write-back needs a delay of \(range.lowerBound) to \(range.upperBound) ms"
+    }
+
+    func overlaps(_ other: String) -> Bool {
+        prefix.utf8.starts(with: other.utf8) || other.utf8.starts(with: prefix.utf8)
+    }
+}
+
+/// A tenant's stored rules.
+struct PrefixView: KeyspaceView {
+    private var stored: [ByteSlice: PrefixRule] = [:]
+
+    /// Sorted by prefix; of rules that overlap, which only a direct write can store, the first counts.
+    var rules: [PrefixRule] {
+        var rules: [PrefixRule] = []
+        for (_, rule) in stored.sorted(by: { $0.key < $1.key })
+        where rules.last?.overlaps(rule.prefix) != true && rules.count < Limits.prefixesOfTenant {
+            rules.append(rule)
+        }
+        return rules
+    }
+
+    mutating func put(_ entry: KeyValue) {
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        let rule = try? decoder.decode(PrefixRule.self, from: Data(entry.value.array))
+        let isValid = rule.map {
+            $0.problem == nil && entry.key == ByteSlice(PrefixRule.storedPrefix + $0.prefix)
+        }
+        stored[entry.key] = isValid == true ? rule : nil
+    }
+
+    mutating func remove(_ key: ByteSlice) { stored[key] = nil }
+}
+
+/// The backed prefixes of one tenant on this node; all other keys are volatile.
+final class TenantRules: Sendable {
+    let backings: [Backing]
+
+    /// The same on all nodes that have the same rules.
+    let fingerprint: UInt64
+
+    init(_ backings: [Backing]) {
+        self.backings = backings
+        var writer = ByteWriter()
+        for rule in backings.map(\.rule) {
+            for text in [rule.prefix, rule.keyspace] { writer.lengthPrefixed(ByteSlice(text)) }
+            writer.varint(UInt64(rule.delayMs ?? 0))
+        }
+        fingerprint = FNV1a.hash(of: writer.slice)
+    }
+
+    func backing(of key: ByteSlice) -> Backing? { backings.first { key.hasPrefix($0.prefix) } }
+}

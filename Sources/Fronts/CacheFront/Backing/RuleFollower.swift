@@ -1,0 +1,100 @@
+internal import MartletBytes
+internal import MartletController
+internal import MartletSystemKeyspaces
+internal import Synchronization
+
+/// Applies one tenant's prefix rules to this node, whenever they change or a refresh is asked for.
+///
+/// Before a prefix changes its mode, its writes are flushed and its keys are dropped, while the tenant's
+/// commands wait. A value from one mode therefore never appears in another.
+final class RuleFollower: Sendable {
+    private struct State {
+        var rules: TenantRules?
+
+        /// A read that began before the last suspension must not end it.
+        var suspensions = 0
+        var task: Task<Void, Never>?
+    }
+
+    /// The least time between two reads, and after one that has failed.
+    private static let readInterval = Duration.milliseconds(20)
+    private static let retryInterval = Duration.milliseconds(100)
+
+    let tenant: TenantID
+    private let views: ViewCache<PrefixView>
+    private let node: CacheNode
+    private let requests: AsyncStream<Void>.Continuation
+    private let state = Mutex(State())
+
+    init(_ tenant: TenantID, views: ViewCache<PrefixView>, node: CacheNode) {
+        self.tenant = tenant
+        self.views = views
+        self.node = node
+        let (stream, requests) = AsyncStream.makeStream(
+            of: Void.self,
+            bufferingPolicy: .bufferingNewest(1)
+        )
+        self.requests = requests
+        let task = Task { await run(stream) }
+        state.withLock { $0.task = task }
+    }
+
+    var backings: [Backing] { state.withLock { $0.rules?.backings ?? [] } }
+
+    func refresh() { requests.yield() }
+
+    func suspend() {
+        state.withLock { state in
+            state.suspensions += 1
+            node.state.withLock { $0.setRules(nil, of: tenant) }
+        }
+        refresh()
+    }
+
+    func stop() async {
+        let task = state.withLock { $0.task.take() }
+        task?.cancel()
+        await task?.value
+    }
+
+    private func run(_ requests: AsyncStream<Void>) async {
+        await withDiscardingTaskGroup { tasks in
+            tasks.addTask {
+                for await _ in await self.views.updates(of: self.tenant) { self.refresh() }
+            }
+            for await _ in requests {
+                let suspensions = state.withLock { $0.suspensions }
+                let snapshot = try? await views.current(as: .maintenance(in: tenant), from: "")
+                if let snapshot { await apply(snapshot.view.rules, suspensions) } else { refresh() }
+                try? await Task.sleep(for: snapshot == nil ? Self.retryInterval : Self.readInterval)
+                if Task.isCancelled { break }
+            }
+            tasks.cancelAll()
+        }
+        for backing in backings { await backing.close() }
+    }
+
+    private func apply(_ wanted: [PrefixRule], _ suspensions: Int) async {
+        let former = state.withLock { $0.rules }
+        var latest = former ?? TenantRules([])
+        if latest.backings.map(\.rule) != wanted {
+            node.state.withLock { $0.setRules(nil, of: tenant) }
+            let ended = latest.backings.filter { !wanted.contains($0.rule) }
+            for backing in ended { await backing.close() }
+            let kept = latest.backings
+            latest = TenantRules(
+                wanted.map { rule in
+                    kept.first { $0.rule == rule }
+                        ?? Backing(rule, of: tenant, on: node, via: views.keyspace.node)
+                }
+            )
+            let added = latest.backings.filter { backing in !kept.contains { $0 === backing } }
+            await node.purge((ended + added).map(\.prefix), of: tenant)
+        }
+        state.withLock { [latest] state in
+            state.rules = latest
+            guard state.suspensions == suspensions else { return }
+            node.state.withLock { $0.setRules(latest, of: tenant) }
+        }
+    }
+}

@@ -1,0 +1,60 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletModel
+
+/// The writes of a write-back prefix that have been acknowledged and not flushed; each key's last counts.
+struct WriteBuffer {
+    struct Write {
+        /// Nil deletes the key.
+        let value: Store.Value?
+
+        /// What the keyspace held just before the write; any later change there supersedes it.
+        let base: (modRevision: Int64, revision: Int64)
+        let partition: Int
+        let tenure: UInt64
+
+        /// The position of the key's first unflushed write among all.
+        fileprivate(set) var sequence: UInt64 = 0
+    }
+
+    private(set) var writes: [ByteSlice: Write] = [:]
+    private(set) var lastSequence: UInt64 = 0
+    private var byteCount = 0
+
+    var isFull: Bool { writes.count >= Limits.unflushedKeys || byteCount >= Limits.unflushedBytes }
+
+    mutating func put(_ write: Write, at key: ByteSlice) {
+        var write = write
+        lastSequence += 1
+        write.sequence = remove(key)?.sequence ?? lastSequence
+        writes[key] = write
+        byteCount += key.count + (write.value?.bytes.count ?? 0)
+    }
+
+    @discardableResult
+    mutating func remove(_ key: ByteSlice) -> Write? {
+        guard let write = writes.removeValue(forKey: key) else { return nil }
+        byteCount -= key.count + (write.value?.bytes.count ?? 0)
+        return write
+    }
+
+    func hasWrites(upTo sequence: UInt64) -> Bool {
+        writes.values.contains { $0.sequence <= sequence }
+    }
+
+    /// All keys, oldest first, in groups that each fit into a transaction.
+    func groups(operationsMax: Int, bytesMax: Int) -> [[ByteSlice]] {
+        var groups: [[ByteSlice]] = []
+        var bytes = 0
+        for (key, write) in writes.sorted(by: { $0.value.sequence < $1.value.sequence }) {
+            let size = key.count + (write.value?.bytes.count ?? 0)
+            if groups.last?.count ?? operationsMax >= operationsMax || bytes + size > bytesMax {
+                groups.append([])
+                bytes = 0
+            }
+            groups[groups.count - 1].append(key)
+            bytes += size
+        }
+        return groups
+    }
+}

@@ -1,0 +1,204 @@
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletEnvironment
+public import MartletGroups
+public import MartletModel
+public import MartletSessions
+public import MartletTelemetry
+internal import Synchronization
+
+/// The cache on one shard: its connections, and on the home shard the node's part in the cluster.
+public final class CacheFront: ProtocolFront {
+    struct Counters {
+        /// Indexed by the command's raw value.
+        var commands = [UInt64](repeating: 0, count: Command.allCases.count)
+        var denied: UInt64 = 0
+        var unavailable: UInt64 = 0
+        var forwarded: UInt64 = 0
+    }
+
+    private static let trustRetryNanoseconds: UInt64 = 250_000_000
+
+    let context: FrontContext
+    let node: CacheNode
+    let router: Router<CacheFront>
+    var counters = Counters()
+    var buffers: BudgetAccount
+
+    /// Whether a linearizable read has confirmed the metadata, whose tenants and ACLs may be old until then.
+    private(set) var isTrusted = false
+    private(set) var isShuttingDown = false
+    private var nextTrustRead = Instant.zero
+
+    private(set) var sessions: [UInt64: CacheSession] = [:]
+    private var lastNumber: UInt64 = 0
+    private var reviewedVersion: UInt64 = 0
+
+    /// The sessions that continue at the next tick.
+    private var sleepers: [UInt64] = []
+
+    /// The completions of batches that another thread executes or forwards.
+    private var completions: [UInt64: (BatchResult) -> Void] = [:]
+
+    /// Both exist on the home shard only.
+    private let keeper: OwnershipKeeper?
+    let links: PeerLinks?
+
+    init(_ context: FrontContext, node: CacheNode) {
+        self.context = context
+        self.node = node
+        router = Router(context.routes)
+        buffers = BudgetAccount(node.buffers)
+        let isHome = context.shard.id == .home
+        keeper = isHome ? OwnershipKeeper(context, node: node) : nil
+        links = isHome ? PeerLinks(context, node: node, post: router.poster) : nil
+        router.attach(self)
+    }
+
+    public var connectionCount: Int { sessions.count }
+
+    public func advance(to now: Instant) {
+        keeper?.tick()
+        links?.tick(at: now)
+        guard !sessions.isEmpty || node.settings.holdsPartitions else { return }
+        if !isTrusted { confirmMetadata(at: now) }
+        if keeper != nil { node.loginThrottle.advance(to: now) }
+        if reviewedVersion != context.shard.metadataVersion {
+            reviewedVersion = context.shard.metadataVersion
+            for session in sessions.values { session.reviewAccess() }
+        }
+        for number in exchange(&sleepers, with: []) { sessions[number]?.wake() }
+    }
+
+    public func deliver(_ effects: ShardEffects) {
+        guard let keeper, let links else { return }
+        keeper.followMetadata()
+        for note in effects.notes where FrontNoteKind(of: note.bytes) == .cache {
+            switch try? CacheNote(decoding: note.bytes) {
+            case .link(let id, let message): links.receive(message, on: id, from: note.node)
+            case .releaseWanted: keeper.announceRelease(to: note.node)
+            case .released(let epoch): keeper.noteRelease(upTo: epoch, by: note.node)
+            case nil: continue
+            }
+        }
+        links.transmit()
+    }
+
+    public func flush() { links?.transmit() }
+
+    public func beginShutdown() {
+        isShuttingDown = true
+        for session in sessions.values { session.resume() }
+    }
+
+    public func finishShutdown() { for session in sessions.values { session.close() } }
+
+    public func writeMetrics(into page: inout Exposition) {
+        guard node.settings.holdsPartitions else { return }
+        page.write(.cacheCommands) { samples in
+            for (command, count) in zip(Command.allCases, counters.commands) where count > 0 {
+                samples.add(Exposition.labels([("command", command.name)]), count)
+            }
+        }
+        page.write(
+            .cacheErrors,
+            [("denied", counters.denied), ("unavailable", counters.unavailable)]
+        )
+        page.write(.cacheConnections, UInt64(sessions.count))
+        page.write(.cacheForwarded, counters.forwarded)
+        if keeper != nil { node.writeMetrics(into: &page) }
+    }
+
+    /// Returns the session's number, which is unique on the node.
+    func register(_ session: CacheSession) -> UInt64 {
+        lastNumber += 1
+        let number = lastNumber * UInt64(router.shardCount) + UInt64(router.shard.number)
+        sessions[number] = session
+        return number
+    }
+
+    func unregister(_ number: UInt64) { sessions[number] = nil }
+
+    func wakeAtNextTick(_ number: UInt64) { sleepers.append(number) }
+
+    /// Keeps a lease for a while, which a node without a cache listener does only for the admin API.
+    func noteInternalUse() { keeper?.noteUse() }
+
+    /// Has `owner` execute a batch, and calls `completion` once on this shard, perhaps before returning.
+    func submit(_ batch: Batch, to owner: NodeID, completion: @escaping (BatchResult) -> Void) {
+        guard owner != context.shard.node else {
+            let result = node.execute(batch) {
+                let (number, post) = (store(completion), router.poster)
+                return { result in post { $0.complete(number, result) } }
+            }
+            if let result { completion(result) }
+            return
+        }
+        counters.forwarded += UInt64(batch.units.reduce(0, +))
+        let (number, origin) = (store(completion), router.shard)
+        router.send(to: .home) { home in
+            home.links?.send(batch, to: owner) { [unowned home] result in
+                home.router.send(to: origin) { $0.complete(number, result) }
+            }
+        }
+    }
+
+    private func store(_ completion: @escaping (BatchResult) -> Void) -> UInt64 {
+        lastNumber += 1
+        completions[lastNumber] = completion
+        return lastNumber
+    }
+
+    private func complete(_ number: UInt64, _ result: BatchResult) {
+        completions.removeValue(forKey: number)?(result)
+    }
+
+    private func confirmMetadata(at now: Instant) {
+        guard now >= nextTrustRead else { return }
+        nextTrustRead = now + Self.trustRetryNanoseconds
+        context.shard.controlPlane.requests.readControl { [weak self] in
+            if $0 == .readable { self?.isTrusted = true }
+        }
+    }
+}
+
+extension CacheNode {
+    fileprivate func writeMetrics(into page: inout Exposition) {
+        let now = now()
+        let (store, counters, keys, bytes, partitions) = state.withLock { state in
+            let partitions = (0..<CacheOwnership.partitionCount).count {
+                state.tenure(of: $0, at: now) != nil
+            }
+            let store = state.store
+            return (store.counters, state.counters, store.keyCount, store.usedBytes, partitions)
+        }
+        page.write(
+            .cacheLookups,
+            [("hit", store.hits), ("miss", store.misses + counters.readThrough)]
+        )
+        page.write(
+            .cacheRemovals,
+            [
+                ("evicted", store.evicted), ("expired", store.expired),
+                ("invalidated", counters.invalidated), ("moved", counters.moved),
+            ]
+        )
+        page.write(.cacheKeys, UInt64(keys))
+        page.write(.cacheMemory, UInt64(bytes))
+        page.write(.cacheMemoryLimit, UInt64(settings.memoryBytes))
+        page.write(.cachePartitions, UInt64(partitions))
+        page.write(.cacheUnflushed, UInt64(backings.reduce(0) { $0 + $1.unflushedCount }))
+        page.write(.cacheLostWrites, counters.lostWrites)
+    }
+}
+
+extension Exposition {
+    /// Writes a family with one label.
+    fileprivate mutating func write(_ metric: Metric, _ values: [(label: String, count: UInt64)]) {
+        write(metric) { samples in
+            for (label, count) in values {
+                samples.add(Self.labels([(metric.labels[0], label)]), count)
+            }
+        }
+    }
+}

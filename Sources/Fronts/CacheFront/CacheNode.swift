@@ -1,0 +1,176 @@
+internal import MartletBytes
+public import MartletCacheStore
+internal import MartletController
+public import MartletModel
+internal import MartletRESPWire
+public import MartletSessions
+public import MartletSystemKeyspaces
+internal import Synchronization
+
+/// A reading of both clocks.
+public struct Moment: Sendable {
+    let instant: Instant
+
+    /// Since the Unix epoch.
+    let milliseconds: Int64
+
+    public init(_ instant: Instant, milliseconds: Int64) {
+        self.instant = instant
+        self.milliseconds = milliseconds
+    }
+}
+
+/// One node's share of the cache, which the fronts of all its shards use (ADR 52).
+///
+/// A lock guards the store together with the leases and rules that say whether a key may be served, so a
+/// command runs on the thread that read it.
+public final class CacheNode: Sendable {
+    public struct Settings: Sendable {
+        /// Whether the node has a cache listener, and so holds partitions.
+        public var holdsPartitions = false
+        public var memoryBytes = 64 << 20
+        public var eviction = EvictionPolicy.Kind.lru
+
+        /// The requests and replies that all connections together may hold.
+        public var bufferBytes = 256 << 20
+
+        /// The etcd front's limits, within which the transactions of backed prefixes stay.
+        public var transactionOperationsMax = 128
+        public var transactionBytesMax = 1 << 20
+        public var version = ""
+
+        public init() {}
+    }
+
+    let settings: Settings
+    let now: @Sendable () -> Moment
+    let state: Mutex<CacheState>
+    let buffers: ByteBudget
+    let loginThrottle = LoginThrottle()
+    private let rules = Mutex(RuleFollowers())
+
+    public init(
+        _ settings: Settings,
+        id: NodeID,
+        seed: UInt64,
+        now: @escaping @Sendable () -> Moment
+    ) {
+        self.settings = settings
+        self.now = now
+        buffers = ByteBudget(limitBytes: settings.bufferBytes)
+        let policy = EvictionPolicy(settings.eviction, seed: seed)
+        let store = Store(limitBytes: settings.memoryBytes, policy: policy)
+        state = Mutex(CacheState(store: store, leases: PartitionLeases(node: id)))
+    }
+
+    public var front: FrontFactory { { CacheFront($0, node: self) } }
+
+    /// Connects the cache to the keyspaces; it must be called before the shards start.
+    public func start(with keyspaces: SystemKeyspaces) {
+        let views = keyspaces.cache(of: PrefixView.self, in: .cache)
+        rules.withLock { $0.views = views }
+    }
+
+    /// Flushes and hands over the node's partitions, for a bounded time; the etcd front must still be serving.
+    public func leave() async {
+        let start = now()
+        guard settings.holdsPartitions, state.withLock({ $0.hasLease(at: start) }) else { return }
+        state.withLock { $0.stage = .flushing }
+        await Backing.drain(backings)
+        state.withLock { $0.stage = .leaving }
+        let deadline = now().instant + PartitionLeases.leaseNanoseconds
+        while !state.withLock({ $0.leases.hasLeft }), now().instant < deadline, !Task.isCancelled {
+            try? await Task.sleep(for: .milliseconds(10))
+        }
+    }
+
+    /// Ends all work on keyspaces; what has not been flushed by now is lost.
+    public func stop() async {
+        for follower in rules.withLock({ $0.stop() }) { await follower.stop() }
+    }
+
+    var views: ViewCache<PrefixView>? { rules.withLock { $0.views } }
+
+    /// Reads a tenant's prefix rules, for the first time or again.
+    func refreshRules(of tenant: TenantID) {
+        rules.withLock { $0.follower(of: tenant, on: self) }?.refresh()
+    }
+
+    /// Holds back the commands of a tenant, or of all, until its rules have been read again.
+    func suspendRules(of tenant: TenantID? = nil) {
+        for follower in rules.withLock({ $0.followers })
+        where tenant == nil || follower.key == tenant {
+            follower.value.suspend()
+        }
+    }
+
+    /// Forgets the keys and rules of the tenants that have been deleted.
+    func retainTenants(in tenancy: Tenancy) {
+        for follower in rules.withLock({ $0.remove { tenancy[$0] == nil } }) {
+            Task {
+                await follower.stop()
+                state.withLock { $0.remove(follower.tenant) }
+            }
+        }
+    }
+
+    /// The backed prefixes of all tenants, which may have unflushed writes.
+    var backings: [Backing] { rules.withLock { $0.followers.values.flatMap(\.backings) } }
+
+    /// Removes the keys under some prefixes, and lets commands run between the partitions.
+    func purge(_ prefixes: [ByteSlice], of tenant: TenantID) async {
+        for partition in 0..<CacheOwnership.partitionCount where !prefixes.isEmpty {
+            state.withLock {
+                $0.store.removeKeys(withPrefixes: prefixes, in: partition, of: tenant)
+            }
+            await Task.yield()
+        }
+    }
+
+    /// Executes a batch as its keys' owner.
+    ///
+    /// It returns nil if a keyspace is needed; the function that `later` returns then gets the result.
+    func execute(
+        _ batch: Batch,
+        later: () -> @Sendable (BatchResult) -> Void
+    ) -> BatchResult? {
+        guard let operations = batch.operations() else {
+            let error = CommandError("ERR the key's node does not know this command: upgrade it")
+            return .failure(error, count: batch.units.first ?? 1)
+        }
+        let now = now()
+        switch state.withLock({ $0.execute(operations, of: batch, at: now) }) {
+        case .done(let result): return result
+        case .rulesDiffer:
+            refreshRules(of: batch.tenant)
+            return .rejected
+        case .backed(let backing):
+            let deadline = now.instant + Limits.commandNanoseconds
+            backing.submit(BackingJob(batch, operations, deadline: deadline, completion: later()))
+            return nil
+        }
+    }
+}
+
+/// The followers of the tenants that have used the cache on this node.
+private struct RuleFollowers {
+    /// Nil before the node has started and after it has stopped.
+    var views: ViewCache<PrefixView>?
+    private(set) var followers: [TenantID: RuleFollower] = [:]
+
+    mutating func follower(of tenant: TenantID, on node: CacheNode) -> RuleFollower? {
+        if followers[tenant] == nil, let views {
+            followers[tenant] = RuleFollower(tenant, views: views, node: node)
+        }
+        return followers[tenant]
+    }
+
+    mutating func remove(where isGone: (TenantID) -> Bool) -> [RuleFollower] {
+        followers.keys.filter(isGone).compactMap { followers.removeValue(forKey: $0) }
+    }
+
+    mutating func stop() -> [RuleFollower] {
+        views = nil
+        return remove { _ in true }
+    }
+}

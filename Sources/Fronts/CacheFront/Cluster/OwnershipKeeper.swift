@@ -1,0 +1,146 @@
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
+internal import Synchronization
+
+/// Runs a node's part in assigning the partitions, on its home shard (ADR 52).
+///
+/// It joins and leaves the cache, renews the node's lease and releases the partitions that it has lost.
+/// On the control group's leader it also removes the members that have fallen silent.
+final class OwnershipKeeper {
+    private static let renewalNanoseconds: UInt64 = 250_000_000
+    private static let proposalNanoseconds: UInt64 = 250_000_000
+
+    /// How long a member stays after it has missed an election timeout's heartbeats.
+    private static let silenceNanoseconds: UInt64 = 500_000_000
+    private static let internalUseNanoseconds: UInt64 = 60_000_000_000
+
+    private let shard: Shard
+    private let node: CacheNode
+    private var followedVersion: UInt64?
+    private var tenancyVersion: UInt64 = 0
+    private var ownership = CacheOwnership()
+    private var announcedEpoch: UInt64 = 0
+    private var nextRenewal = Instant.zero
+    private var nextProposal = Instant.zero
+    private var usedUntil = Instant.zero
+    private var silentSince: [NodeID: Instant] = [:]
+
+    /// An epoch with departed nodes, and when their leases will have expired.
+    private var settlement: (epoch: UInt64, due: Instant)?
+
+    init(_ context: FrontContext, node: CacheNode) {
+        shard = context.shard
+        self.node = node
+    }
+
+    private var isMember: Bool { ownership.members.contains(shard.node) }
+
+    func noteUse() { usedUntil = node.now().instant + Self.internalUseNanoseconds }
+
+    func tick() {
+        guard node.settings.holdsPartitions || ownership.epoch > 0 else { return }
+        let now = node.now()
+        if node.settings.holdsPartitions || isMember || now.instant < usedUntil { renew(at: now) }
+        let (hasLease, isLeaving, awaited) = node.state.withLock {
+            $0.leases.advance(to: now.instant)
+            $0.store.maintain(now: now.milliseconds)
+            return ($0.hasLease(at: now), $0.stage == .leaving, $0.leases.awaitedNodes)
+        }
+        for other in awaited { shard.send(CacheNote.releaseWanted.encoded, to: other) }
+        announceNewRelease()
+        let changes =
+            (hasLease ? ownChanges(isLeaving: isLeaving) : []) + supervise(at: now.instant)
+        guard !changes.isEmpty, now.instant >= nextProposal else { return }
+        nextProposal = now.instant + Self.proposalNanoseconds
+        for change in changes { shard.propose(.cacheChanged(change)) }
+    }
+
+    /// Ends and begins tenures as the metadata says; it does not call the shard, which may be in a step.
+    func followMetadata() {
+        guard followedVersion != shard.metadataVersion, let image = shard.metadata else { return }
+        followedVersion = shard.metadataVersion
+        if tenancyVersion != image.tenancy.version {
+            tenancyVersion = image.tenancy.version
+            node.retainTenants(in: image.tenancy)
+        }
+        guard image.cache != ownership else { return }
+        let (latest, now, wasMember) = (image.cache, node.now().instant, isMember)
+        let skipsEpochs = latest.epoch > ownership.epoch + 1
+        ownership = latest
+        // A node that was away may have missed a change of the rules.
+        if isMember, !wasMember || skipsEpochs { node.suspendRules() }
+        let lost = node.state.withLock { state in
+            let lost = state.leases.follow(latest, at: now)
+            for partition in lost {
+                state.counters.moved += UInt64(state.store.drop(partition: partition))
+            }
+            return lost
+        }
+        guard !lost.isEmpty else { return }
+        Task { [node, backings = node.backings] in
+            await Backing.drain(backings)
+            node.state.withLock { $0.leases.finishHandovers(of: lost, lostIn: latest.epoch) }
+        }
+    }
+
+    func announceRelease(to other: NodeID) {
+        let epoch = node.state.withLock { $0.leases.releasedEpoch }
+        shard.send(CacheNote.released(epoch: epoch).encoded, to: other)
+    }
+
+    func noteRelease(upTo epoch: UInt64, by other: NodeID) {
+        let now = node.now().instant
+        node.state.withLock { $0.leases.noteRelease(upTo: epoch, by: other, at: now) }
+    }
+
+    private func announceNewRelease() {
+        let epoch = node.state.withLock { $0.leases.releasedEpoch }
+        guard epoch > announcedEpoch else { return }
+        announcedEpoch = epoch
+        for other in ownership.members where other != shard.node { announceRelease(to: other) }
+    }
+
+    /// Reads overlap, so that one which went to a dead leader delays nothing.
+    private func renew(at now: Moment) {
+        guard now.instant >= nextRenewal else { return }
+        nextRenewal = now.instant + Self.renewalNanoseconds
+        shard.controlPlane.requests.readControl { [weak self] outcome in
+            guard outcome == .readable, let self else { return }
+            followMetadata()
+            node.state.withLock { $0.renewLease(readStartedAt: now) }
+        }
+    }
+
+    private func ownChanges(isLeaving: Bool) -> [CacheChange] {
+        let wantsPartitions = node.settings.holdsPartitions && !isLeaving
+        let cluster = shard.controlPlane.cluster
+        guard wantsPartitions != isMember, cluster.commonLevel >= .services,
+            cluster.image.member(shard.node) != nil
+        else { return [] }
+        return [wantsPartitions ? .joined(shard.node) : .left(shard.node)]
+    }
+
+    /// Every node keeps the timers, so that a new leader can act at once.
+    private func supervise(at now: Instant) -> [CacheChange] {
+        var changes: [CacheChange] = []
+        let absent = ownership.members.filter {
+            $0 != shard.node
+                && (shard.controlPlane.monitor.isSilent($0)
+                    || shard.controlPlane.cluster.image.member($0) == nil)
+        }
+        silentSince = Dictionary(absent.map { ($0, silentSince[$0] ?? now) }) { first, _ in first }
+        for member in absent where now >= (silentSince[member] ?? now) + Self.silenceNanoseconds {
+            changes.append(.left(member))
+        }
+        if let latest = ownership.departed.last?.since {
+            if settlement?.epoch != latest {
+                settlement = (latest, now + PartitionLeases.takeoverNanoseconds)
+            }
+            if let settlement, now >= settlement.due { changes.append(.settled(epoch: latest)) }
+        }
+        return shard.servingTerm(.control) == nil ? [] : changes
+    }
+}

@@ -1,0 +1,49 @@
+/// The limits and timings of the cache's front end; docs/services/cache.md lists those that users meet.
+enum Limits {
+    /// One request: the largest value, with room for more arguments.
+    static let requestBytes = 32 << 20
+
+    /// One request before a required login; it fits an OIDC token.
+    static let anonymousRequestBytes = 64 << 10
+
+    /// Input that waits for earlier commands, beyond which the connection is not read.
+    static let backlogBytes = 256 << 10
+
+    /// The same while the client is not reading, as some send a whole pipeline before they do.
+    static let blockedBacklogBytes = 64 << 20
+
+    /// Replies that are gathered before they are handed to the socket.
+    static let outputBytes = 64 << 10
+
+    /// A connection that holds less is never closed for exceeding the node's buffer budget.
+    static let smallConnectionBytes = 1 << 20
+
+    /// Commands of one connection that run before the shard's other work does.
+    static let commandsPerBurst = 4_096
+
+    /// Pipelined commands that are sent to their owners together.
+    static let roundOperations = 256
+    static let roundBytes = 1 << 20
+
+    /// Replies that wait for an earlier command's, beyond which only that command proceeds.
+    static let heldReplyBytes = 8 << 20
+
+    static let transactionOperations = 1 << 18
+    static let transactionBytes = 64 << 20
+    static let watchedKeys = 1_024
+    static let clientNameBytes = 256
+
+    /// How long a command waits for its key's owner; a failover takes about half of this.
+    static let commandNanoseconds: UInt64 = 5_000_000_000
+
+    /// How long a client has to read its last reply.
+    static let lingerNanoseconds: UInt64 = 2_000_000_000
+
+    static let prefixesOfTenant = 32
+    static let prefixBytes = 256
+    static let delayMilliseconds = 10...60_000
+
+    /// Unflushed writes of one prefix on one node, beyond which they are flushed at once.
+    static let unflushedKeys = 8_192
+    static let unflushedBytes = 8 << 20
+}

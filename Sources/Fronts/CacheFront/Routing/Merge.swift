@@ -1,0 +1,56 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletRESPWire
+
+/// How the replies of a command's operations make its own.
+enum Merge {
+    case ready(ByteSlice)
+    case single
+    case array
+    case sum
+    case ok
+    case watch
+    case keyCount
+    case keys
+    case scan(ScanPlan)
+
+    /// Writes the reply, given that none of the operations has failed.
+    ///
+    /// Keys for which `isVisible` is false are left out of lists.
+    func write(
+        _ replies: [ByteSlice],
+        into output: inout RESPWriter,
+        isVisible: (ByteSlice) -> Bool
+    ) {
+        switch self {
+        case .ready(let reply): output.encoded(reply)
+        case .single: output.encoded(replies[0])
+        case .array:
+            output.array(replies.count)
+            for reply in replies { output.encoded(reply) }
+        case .sum: output.integer(replies.reduce(0) { $0 + ($1.decoded.integer ?? 0) })
+        case .ok, .watch: output.ok()
+        case .keyCount:
+            output.integer(replies.reduce(0) { $0 + ($1.decoded.elements.first?.integer ?? 0) })
+        case .keys:
+            output.bulks(replies.flatMap(\.decoded.elements).compactMap(\.bytes).filter(isVisible))
+        case .scan(let scan):
+            let (cursor, keys) = scan.page(from: replies.map(\.decoded))
+            output.array(2)
+            output.text(String(cursor))
+            output.bulks(keys.filter(isVisible))
+        }
+    }
+}
+
+extension ByteSlice {
+    var isErrorReply: Bool { !isEmpty && self[0] == UInt8(ascii: "-") }
+
+    var decoded: Reply { (try? Reply(decoding: self)) ?? .null }
+}
+
+extension Command {
+    private static let encodedNames = allCases.map { ByteSlice($0.name) }
+
+    var encodedName: ByteSlice { Self.encodedNames[Int(rawValue)] }
+}

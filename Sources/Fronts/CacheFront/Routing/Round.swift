@@ -1,0 +1,288 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletModel
+internal import MartletRESPWire
+
+/// Consecutive commands of one connection, split into operations that their owners execute together.
+///
+/// A connection runs one round at a time, and sends nothing more while a batch is under way. The
+/// operations on a key therefore keep their order even if some must be sent again to another node.
+final class Round {
+    /// One operation.
+    struct Step {
+        let command: Command
+        let access: Command.Access
+        let partition: Int
+
+        /// Both refer to `requests`; an operation on a partition has no key.
+        let request: Range<Int>
+        let key: Range<Int>?
+
+        /// The command that the step belongs to.
+        let call: Int
+        var reply: ByteSlice?
+    }
+
+    /// One command.
+    private struct Call {
+        let merge: Merge
+        let steps: Range<Int>
+    }
+
+    enum Phase {
+        case collecting
+        case ready
+        case waiting(batches: Int)
+    }
+
+    /// Whether the commands are those between `MULTI` and `EXEC`.
+    let isTransaction: Bool
+    var phase = Phase.collecting
+
+    /// When the round gives up unless a reply arrives; nil until it first has to wait.
+    var deadline: Instant?
+
+    /// Whether a batch was rejected, so that the next attempt should wait a moment.
+    var wasRejected = false
+
+    private(set) var steps: [Step] = []
+    private var requests = RESPWriter()
+    private var calls: [Call] = []
+    private var finishedCalls = 0
+
+    /// The checks of a transaction's watched keys, which are sent before the other steps.
+    private var checks = 0..<0
+
+    /// The replies that have arrived and are not written yet.
+    private(set) var replyBytes = 0
+
+    init(isTransaction: Bool = false) { self.isTransaction = isTransaction }
+
+    var bytes: ByteSlice { requests.slice }
+
+    var heldBytes: Int { requests.count + replyBytes + steps.count * MemoryLayout<Step>.stride }
+
+    var isFull: Bool {
+        let count = max(steps.count, calls.count)
+        return isTransaction
+            ? count >= Limits.transactionOperations || heldBytes >= Limits.transactionBytes
+            : count >= Limits.roundOperations || requests.count >= Limits.roundBytes
+    }
+
+    var hasChecks: Bool { !checks.isEmpty }
+
+    /// Adds a command whose reply is known.
+    func add(reply: ByteSlice) {
+        replyBytes += reply.count
+        calls.append(Call(merge: .ready(reply), steps: steps.count..<steps.count))
+    }
+
+    /// Adds a command on keys whose arity is valid.
+    func add(_ command: Command, _ request: Request) {
+        let first = steps.count
+        do throws(CommandError) {
+            let merge = try split(command, request)
+            calls.append(Call(merge: merge, steps: first..<steps.count))
+        } catch {
+            add(reply: RESPWriter.encode { $0.error(error) })
+        }
+    }
+
+    /// Makes a transaction depend on its connection's watched keys.
+    func addChecks(of watched: [ByteSlice: Int64]) {
+        let first = steps.count
+        for (key, version) in watched {
+            addStep(.checkversion, key: key, arguments: [ByteSlice(String(version))])
+        }
+        checks = first..<steps.count
+    }
+
+    /// The steps to send next, in order.
+    func unansweredSteps() -> [Int] {
+        guard !isTransaction else {
+            return (Array(checks) + steps.indices.filter { !checks.contains($0) })
+                .filter { steps[$0].reply == nil }
+        }
+        guard finishedCalls < calls.count else { return [] }
+        let first = calls[finishedCalls].steps
+        guard replyBytes > Limits.heldReplyBytes else {
+            return (first.lowerBound..<steps.count).filter { steps[$0].reply == nil }
+        }
+        let unanswered = first.filter { steps[$0].reply == nil }
+        let byteCount = steps[first].reduce(0) { $0 + ($1.reply?.count ?? 0) }
+        guard byteCount > Batch.replyBytesMax else { return unanswered }
+        fail(unanswered, with: .replyTooLarge)
+        return []
+    }
+
+    func answer(_ step: Int, with reply: ByteSlice) {
+        replyBytes += reply.count
+        steps[step].reply = reply
+    }
+
+    func fail(_ failed: some Sequence<Int>, with error: CommandError) {
+        let reply = RESPWriter.encode { $0.error(error) }
+        for step in failed { answer(step, with: reply) }
+    }
+
+    /// Writes the replies that are complete and next in turn, and returns whether the round is over.
+    func emit(
+        into output: inout RESPWriter,
+        watched: inout [ByteSlice: Int64],
+        isVisible: (ByteSlice) -> Bool
+    ) -> Bool {
+        if isTransaction {
+            guard steps.allSatisfy({ $0.reply != nil }) else { return false }
+            let verdicts = steps[checks].compactMap(\.reply)
+            if let error = verdicts.first(where: \.isErrorReply) {
+                output.encoded(error)
+                return true
+            }
+            guard !verdicts.contains(":0\r\n") else {
+                output.nullArray()
+                return true
+            }
+            output.array(calls.count)
+        }
+        while finishedCalls < calls.count {
+            let call = calls[finishedCalls]
+            guard steps[call.steps].allSatisfy({ $0.reply != nil }) else { return false }
+            write(call, into: &output, watched: &watched, isVisible: isVisible)
+            for step in call.steps {
+                replyBytes -= steps[step].reply?.count ?? 0
+                steps[step].reply = .empty
+            }
+            finishedCalls += 1
+        }
+        return true
+    }
+
+    private func write(
+        _ call: Call,
+        into output: inout RESPWriter,
+        watched: inout [ByteSlice: Int64],
+        isVisible: (ByteSlice) -> Bool
+    ) {
+        if case .single = call.merge {
+            return output.encoded(steps[call.steps.lowerBound].reply ?? .empty)
+        }
+        let replies = steps[call.steps].compactMap(\.reply)
+        if let error = replies.first(where: \.isErrorReply) { return output.encoded(error) }
+        if case .watch = call.merge {
+            for (step, reply) in zip(steps[call.steps], replies) {
+                guard let key = step.key.map({ bytes[$0].compacted }), watched[key] == nil else {
+                    continue
+                }
+                watched[key] = reply.decoded.integer ?? 0
+            }
+        }
+        call.merge.write(replies, into: &output, isVisible: isVisible)
+    }
+
+    /// Adds a command's steps, unless it throws.
+    private func split(_ command: Command, _ request: Request) throws(CommandError) -> Merge {
+        switch command.signature.target {
+        case .key:
+            let arguments = request.count > 2 ? (2..<request.count).map { request[$0] } : []
+            addStep(
+                command,
+                key: request[1],
+                arguments: arguments,
+                access: command.access(for: request)
+            )
+            return .single
+        case .keys:
+            let (part, merge): (Command, Merge) =
+                command == .mget
+                ? (.getstring, .array) : command == .watch ? (.keyversion, .watch) : (command, .sum)
+            for index in 1..<request.count { addStep(part, key: request[index]) }
+            return merge
+        case .pairs:
+            guard !request.count.isMultiple(of: 2) else { throw .arity(of: command.name) }
+            for index in stride(from: 1, to: request.count, by: 2) {
+                addStep(.set, key: request[index], arguments: [request[index + 1]])
+            }
+            return .ok
+        case .partitions: return try splitByPartition(command, request)
+        case .partition, .connection: throw .unknownCommand(request)
+        }
+    }
+
+    private func splitByPartition(
+        _ command: Command,
+        _ request: Request
+    ) throws(CommandError) -> Merge {
+        let all = 0..<CacheOwnership.partitionCount
+        switch command {
+        case .scan:
+            let scan = try ScanPlan(request)
+            for partition in scan.partitions {
+                addStep(.partscan, partition: partition, arguments: scan.arguments(for: partition))
+            }
+            return .scan(scan)
+        case .keys:
+            let pattern = try ScanOptions.pattern(request[1])
+            for partition in all { addStep(.partkeys, partition: partition, arguments: [pattern]) }
+            return .keys
+        case .flushdb, .flushall:
+            guard
+                request.count == 1
+                    || request.count == 2 && ["sync", "async"].contains(request.keyword(1))
+            else { throw .syntax }
+            for partition in all { addStep(.partflush, partition: partition) }
+            return .ok
+        default:
+            for partition in all { addStep(.partusage, partition: partition) }
+            return command == .dbsize ? .keyCount : .array
+        }
+    }
+
+    private func addStep(_ command: Command, partition: Int, arguments: [ByteSlice] = []) {
+        let (request, _) = encode(command, ByteSlice(String(partition)), arguments)
+        steps.append(
+            Step(
+                command: command,
+                access: command.signature.access,
+                partition: partition,
+                request: request,
+                key: nil,
+                call: calls.count
+            )
+        )
+    }
+
+    private func addStep(
+        _ command: Command,
+        key: ByteSlice,
+        arguments: [ByteSlice] = [],
+        access: Command.Access? = nil
+    ) {
+        let (request, range) = encode(command, key, arguments)
+        steps.append(
+            Step(
+                command: command,
+                access: access ?? command.signature.access,
+                partition: CacheKey.partition(of: key),
+                request: request,
+                key: range,
+                call: calls.count
+            )
+        )
+    }
+
+    /// Returns where the request and its first argument are.
+    private func encode(
+        _ command: Command,
+        _ first: ByteSlice,
+        _ others: [ByteSlice]
+    ) -> (request: Range<Int>, first: Range<Int>) {
+        let start = requests.count
+        requests.array(2 + others.count)
+        requests.bulk(command.encodedName)
+        requests.bulk(first)
+        let end = requests.count - 2
+        for argument in others { requests.bulk(argument) }
+        return (start..<requests.count, end - first.count..<end)
+    }
+}

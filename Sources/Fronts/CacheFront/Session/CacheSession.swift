@@ -1,0 +1,240 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletRESPWire
+public import MartletSessions
+
+/// The port that a client has connected to.
+public struct CacheListener: Sendable {
+    let isEncrypted: Bool
+    let requiresPassword: Bool
+
+    /// How the audit log names the port; the admin API has sessions too.
+    var api = AuditEvent.API.resp
+
+    public init(isEncrypted: Bool, requiresPassword: Bool) {
+        self.isEncrypted = isEncrypted
+        self.requiresPassword = requiresPassword
+    }
+}
+
+/// One client's connection: it parses requests, has them executed in order, and applies backpressure.
+public final class CacheSession: ProtocolSession {
+    private enum Phase {
+        case running
+
+        /// Until the next tick.
+        case sleeping
+
+        /// Until a login has been checked, or the shard has done its other work.
+        case suspended
+
+        /// The last reply has been written, and input is discarded.
+        case closing(deadline: Instant)
+    }
+
+    private let front: CacheFront
+    private let listener: CacheListener
+    private let presetIdentity: Identity?
+    private var channel: (any SessionChannel)?
+    private var interpreter: Interpreter?
+    private var parser = RequestParser(requestBytesMax: Limits.anonymousRequestBytes)
+    private var phase = Phase.running
+    private var number: UInt64 = 0
+    private var isRunning = false
+    private var isInputClosed = false
+    private var needsFlush = false
+
+    /// The bytes that the socket has been given since it was last writable.
+    private var unsentBytes = 0
+    private var accountedBytes = 0
+
+    public convenience init(_ front: CacheFront, listener: CacheListener) {
+        self.init(front, listener: listener, as: nil)
+    }
+
+    init(_ front: CacheFront, listener: CacheListener, as identity: Identity?) {
+        self.front = front
+        self.listener = listener
+        presetIdentity = identity
+    }
+
+    var access: SessionAccess? { interpreter?.access }
+
+    public var allowsHalfClosure: Bool { true }
+
+    public var acceptsInput: Bool {
+        guard parser.bufferedBytes >= Limits.backlogBytes, let interpreter else { return true }
+        if case .running = phase, interpreter.isIdle, unsentBytes == 0 { return true }
+        return unsentBytes > 0 && interpreter.isAdmitted && !front.buffers.isExceeded
+            && parser.bufferedBytes < Limits.blockedBacklogBytes
+    }
+
+    public func channelOpened(_ channel: any SessionChannel) {
+        self.channel = channel
+        number = front.register(self)
+        let access = SessionAccess(front, listener: listener, host: channel.peer?.host ?? "")
+        if let presetIdentity { access.begin(SessionAccess.Login(identity: presetIdentity)) }
+        let isPrivate = listener.isEncrypted || channel.peer?.isLoopback == true
+        interpreter = Interpreter(front, number: number, access: access, isPrivate: isPrivate)
+        if front.isShuttingDown { close() }
+    }
+
+    public func receive(_ bytes: UnsafeRawBufferPointer) {
+        if case .closing = phase { return }
+        parser.append(bytes)
+        run()
+    }
+
+    public func readCompleted() { flush() }
+
+    public func channelBecameWritable() {
+        unsentBytes = 0
+        resume()
+    }
+
+    public func inputClosed() {
+        isInputClosed = true
+        interpreter?.isInputClosed = true
+        if case .closing = phase { return channel?.closeWhenFlushed() ?? () }
+        resume()
+    }
+
+    public func channelClosed() {
+        (channel, interpreter) = (nil, nil)
+        front.unregister(number)
+        front.buffers.add(-accountedBytes)
+        accountedBytes = 0
+    }
+
+    func close() { channel?.close() }
+
+    /// Closes the connection if its login has been revoked.
+    func reviewAccess() {
+        if front.isTrusted, access?.refresh(at: front.node.now()) == false { close() }
+    }
+
+    func wake() {
+        switch phase {
+        case .closing(let deadline):
+            let isOver = front.isShuttingDown || front.node.now().instant >= deadline
+            isOver ? close() : front.wakeAtNextTick(number)
+        case .running, .sleeping, .suspended:
+            phase = .running
+            resume()
+        }
+    }
+
+    func finishLogin(_ outcome: LoginAttempt.Outcome) {
+        interpreter?.finishLogin(outcome)
+        wake()
+    }
+
+    /// Continues after anything but a read from the socket.
+    func resume() {
+        guard !isRunning else { return }
+        run()
+        flush()
+    }
+
+    private func run() {
+        guard !isRunning, let channel, let interpreter else { return }
+        isRunning = true
+        defer { isRunning = false }
+        if case .running = phase {
+            switch proceed(interpreter, on: channel) {
+            case .proceeded:
+                phase = .suspended
+                front.router.poster { [number] in $0.sessions[number]?.wake() }
+            case .needsInput: if isInputClosed || front.isShuttingDown { finish(interpreter) }
+            case .blocked: break
+            case .sleeps:
+                phase = .sleeping
+                front.wakeAtNextTick(number)
+            case .logsIn: phase = .suspended
+            case .quits: finish(interpreter)
+            }
+            writeOutput(of: interpreter)
+        }
+        accountForBuffers(of: interpreter)
+    }
+
+    /// Executes commands until something must be waited for; `proceeded` means that the burst was long.
+    private func proceed(
+        _ interpreter: Interpreter,
+        on channel: any SessionChannel
+    ) -> Interpreter.Progress {
+        guard interpreter.beginBurst(certificateName: channel.certificateName) else {
+            return .quits
+        }
+        for _ in 0..<Limits.commandsPerBurst {
+            if interpreter.output.count >= Limits.outputBytes { writeOutput(of: interpreter) }
+            guard unsentBytes == 0, self.channel != nil else { return .blocked }
+            let progress =
+                interpreter.hasSealedRound ? interpreter.continueRound() : next(interpreter)
+            guard progress == .proceeded else { return progress }
+        }
+        return .proceeded
+    }
+
+    private func next(_ interpreter: Interpreter) -> Interpreter.Progress {
+        parser.requestBytesMax =
+            interpreter.isAdmitted ? Limits.requestBytes : Limits.anonymousRequestBytes
+        do throws(ProtocolError) {
+            guard !front.isShuttingDown, try parser.parse() else {
+                return interpreter.sealRound() ? .proceeded : .needsInput
+            }
+        } catch {
+            if interpreter.sealRound() { return .proceeded }
+            interpreter.output.error("ERR Protocol error: \(error.reason)")
+            return .quits
+        }
+        let (progress, isConsumed) = interpreter.handle(parser.request)
+        if isConsumed { parser.consume() }
+        return progress
+    }
+
+    private func writeOutput(of interpreter: Interpreter) {
+        let count = interpreter.output.count
+        guard count > 0, let channel else { return }
+        channel.write(interpreter.output.slice)
+        interpreter.output.removeAll(keepingUpTo: Limits.outputBytes)
+        front.context.quotas.charge(interpreter.access.identity, readBytes: count)
+        needsFlush = true
+        // TLS holds back what is not flushed, and the channel would stay writable.
+        guard count >= Limits.outputBytes || !channel.isWritable else { return }
+        channel.flush()
+        if !channel.isWritable { unsentBytes += count }
+    }
+
+    private func flush() {
+        if needsFlush {
+            needsFlush = false
+            channel?.flush()
+        }
+        channel?.resumeReading()
+    }
+
+    private func finish(_ interpreter: Interpreter) {
+        writeOutput(of: interpreter)
+        phase = .closing(deadline: front.node.now().instant + Limits.lingerNanoseconds)
+        parser = RequestParser(requestBytesMax: 0)
+        // A client that has stopped sending may take as long as it likes to read.
+        guard !isInputClosed, !front.isShuttingDown else {
+            return channel?.closeWhenFlushed() ?? ()
+        }
+        channel?.closeOutput()
+        front.wakeAtNextTick(number)
+    }
+
+    private func accountForBuffers(of interpreter: Interpreter) {
+        let held = parser.heldBytes + interpreter.heldBytes + unsentBytes
+        guard held != accountedBytes, channel != nil else { return }
+        let hasGrown = held > accountedBytes
+        front.buffers.add(held - accountedBytes)
+        accountedBytes = held
+        if hasGrown, held > Limits.smallConnectionBytes, front.buffers.isExceeded { close() }
+    }
+}

@@ -1,0 +1,382 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletRESPWire
+internal import MartletSessions
+internal import Synchronization
+
+/// Executes one connection's requests in order, and gathers their replies.
+///
+/// A command on one key that this node serves runs at once. Any other begins a `Round`, which the
+/// pipelined commands after it join.
+final class Interpreter {
+    enum Progress {
+        case proceeded
+        case needsInput
+
+        /// Until a batch returns or the client reads.
+        case blocked
+
+        /// Until the next tick.
+        case sleeps
+        case logsIn
+        case quits
+    }
+
+    /// The progress, and whether the request has been dealt with or must be passed again.
+    typealias Outcome = (progress: Progress, isConsumed: Bool)
+
+    let access: SessionAccess
+    var output = RESPWriter()
+    var isInputClosed = false
+
+    private let front: CacheFront
+    private let node: CacheNode
+
+    /// Whether secrets may be sent, by the same rule as on the other ports.
+    private let isPrivate: Bool
+    private var client: ClientState
+    private var transaction = Transaction()
+    private var round: Round?
+    private var routing: Routing?
+
+    /// Read once for each burst; every command in it had arrived by then.
+    private var now: Moment
+    private let openedAt: Instant
+    private var isCertificateRead = false
+
+    /// The `HELLO` whose login is being checked.
+    private var hello: Hello?
+
+    init(_ front: CacheFront, number: UInt64, access: SessionAccess, isPrivate: Bool) {
+        self.front = front
+        node = front.node
+        self.access = access
+        self.isPrivate = isPrivate
+        client = ClientState(node: front.node, id: number)
+        now = front.node.now()
+        openedAt = now.instant
+    }
+
+    var isAdmitted: Bool { access.rejection == nil }
+
+    var isIdle: Bool { round == nil }
+
+    var heldBytes: Int { (round?.heldBytes ?? 0) + (transaction.queue?.heldBytes ?? 0) }
+
+    var hasSealedRound: Bool {
+        guard let round else { return false }
+        if case .collecting = round.phase { return false }
+        return true
+    }
+
+    /// Returns false if the client's login has been revoked.
+    func beginBurst(certificateName: @autoclosure () -> String?) -> Bool {
+        now = node.now()
+        if front.isTrusted, !isCertificateRead, let image = front.context.shard.metadata {
+            isCertificateRead = true
+            if let name = certificateName() { logIn(byCertificate: name, in: image) }
+        }
+        return access.refresh(at: now) || !front.isTrusted
+    }
+
+    /// Closes the round to further commands, and returns false if none was being collected.
+    func sealRound() -> Bool {
+        guard let round, case .collecting = round.phase else { return false }
+        round.phase = .ready
+        return true
+    }
+
+    func handle(_ request: Request) -> Outcome {
+        guard front.isTrusted else {
+            let isLate = now.instant >= openedAt + Limits.commandNanoseconds
+            return isLate ? reject(.noLease) : (.sleeps, false)
+        }
+        guard let command = Command(request), !command.isInternal || access.isInternal else {
+            // A web page can make a browser send an HTTP request here, whose body would run as commands.
+            let isHTTP = request.keyword(0) == "post" || request.excerpt(0).lowercased() == "host:"
+            return isHTTP ? (.quits, true) : reject(.unknownCommand(request))
+        }
+        let signature = command.signature
+        guard signature.accepts(argumentCount: request.count) else {
+            return reject(.arity(of: command.name))
+        }
+        let isOnConnection = signature.target == .connection
+        if isOnConnection, sealRound() { return (.proceeded, false) }
+        if !isOnConnection || ![.auth, .hello, .quit, .reset].contains(command) {
+            if let outcome = admit(command, request, signature.access) { return outcome }
+        }
+        front.counters.commands[Int(command.rawValue)] += 1
+        do throws(CommandError) {
+            guard !isOnConnection else { return (try executeOnConnection(command, request), true) }
+            if let denial = access.denial(of: command, request) { throw denial }
+            try executeOnKeys(command, request, signature)
+            return (.proceeded, true)
+        } catch {
+            return reject(error)
+        }
+    }
+
+    /// Writes the replies that are ready, and sends the operations that have none yet.
+    func continueRound() -> Progress {
+        guard let round, case .ready = round.phase else { return .blocked }
+        let isOver = round.emit(into: &output, watched: &transaction.watched) { [access, routing] in
+            access.mayList($0, under: routing?.rules)
+        }
+        if isOver { self.round = nil }
+        // The session sends large replies before more are fetched.
+        guard !isOver, output.count < Limits.outputBytes else { return .proceeded }
+        let (tenant, now) = (access.identity.tenant, now)
+        let (hasLease, latest) = node.state.withLock {
+            ($0.hasLease(at: now), $0.routing(for: tenant))
+        }
+        // A node that was frozen must not execute what its client has given up on.
+        guard hasLease || !isInputClosed else { return .quits }
+        if latest == nil || round.wasRejected && round.deadline != nil {
+            node.refreshRules(of: tenant)
+        }
+        guard hasLease else { return wait(in: round, for: .noLease) }
+        guard let latest, !round.wasRejected else { return wait(in: round, for: .noOwner) }
+        guard !latest.ownership.members.isEmpty else { return wait(in: round, for: .noMembers) }
+        routing = latest
+        send(round, by: latest)
+        return .proceeded
+    }
+
+    func finishLogin(_ outcome: LoginAttempt.Outcome) {
+        let hello = hello.take()
+        switch outcome {
+        case .failure(let error): output.error(error)
+        case .success(let login):
+            if login.identity != access.identity { (routing, transaction) = (nil, Transaction()) }
+            access.begin(login)
+            if let hello { client.greet(hello, &output) } else { output.ok() }
+        }
+    }
+
+    /// Returns nil if the command may run, and then it has been charged.
+    private func admit(_ command: Command, _ request: Request, _ needs: Command.Access) -> Outcome?
+    {
+        if let rejection = access.rejection {
+            access.audit(command.name.uppercased(), "cache")
+            return reject(rejection)
+        }
+        guard access.admitConnection() else {
+            if sealRound() { return (.proceeded, false) }
+            output.error("ERR max number of clients reached: the connection quota is used up")
+            return (.quits, true)
+        }
+        let transfer: Transfer =
+            needs.contains(.write)
+            ? .write(byteCount: request.byteCount) : needs.isEmpty ? .none : .read
+        // Redis clients do not retry, so a command above its quota is delayed instead of rejected.
+        guard front.context.quotas.check(access.identity, .interactive, transfer) == .admitted
+        else {
+            return (sealRound() ? .proceeded : .sleeps, false)
+        }
+        return nil
+    }
+
+    private func reject(_ error: CommandError) -> Outcome {
+        transaction.fail()
+        if let round {
+            round.add(reply: RESPWriter.encode { $0.error(error) })
+            if round.isFull { round.phase = .ready }
+        } else {
+            output.error(error)
+        }
+        return (.proceeded, true)
+    }
+
+    private func executeOnKeys(
+        _ command: Command,
+        _ request: Request,
+        _ signature: Command.Signature
+    ) throws(CommandError) {
+        if command == .watch {
+            guard !transaction.isOpen else {
+                throw CommandError("ERR Command 'watch' not allowed inside a transaction")
+            }
+            guard transaction.watched.count + request.count - 1 <= Limits.watchedKeys else {
+                throw CommandError("ERR a connection can watch at most \(Limits.watchedKeys) keys")
+            }
+        }
+        guard !transaction.isOpen else { return try enqueue { $0.add(command, request) } }
+        if round == nil, signature.target == .key, executeHere(command, request, signature.access) {
+            return
+        }
+        let round = round ?? Round()
+        self.round = round
+        round.add(command, request)
+        if round.isFull || command == .watch { round.phase = .ready }
+    }
+
+    /// Returns false if the command needs another node or a keyspace.
+    private func executeHere(
+        _ command: Command,
+        _ request: Request,
+        _ needs: Command.Access
+    ) -> Bool {
+        guard let routing else { return false }
+        let (key, tenant, now) = (CacheKey(request[1]), access.identity.tenant, now)
+        let backing = routing.rules.backing(of: key.bytes)
+        if let backing {
+            guard needs == .read, !command.isOnHash, backing.isCoherent(at: now.instant),
+                access.mayRead(keyspaceOf: backing.rule)
+            else { return false }
+        }
+        return Self.execute(on: node, &output) { state, reply in
+            guard state.serves(key, by: routing, at: now),
+                backing == nil || state.store.contains(key, of: tenant, now: now.milliseconds)
+            else { return false }
+            state.store.execute(
+                command,
+                request,
+                on: key,
+                of: tenant,
+                now: now.milliseconds,
+                reply: &reply
+            )
+            return true
+        }
+    }
+
+    private static func execute(
+        on node: CacheNode,
+        _ output: inout RESPWriter,
+        _ body: @Sendable (borrowing CacheState, inout RESPWriter) -> Bool
+    ) -> Bool {
+        node.state.withLock { body($0, &output) }
+    }
+
+    private func enqueue(_ add: (Round) -> Void) throws(CommandError) {
+        if let queue = transaction.queue {
+            guard !queue.isFull else { throw CommandError("ERR the transaction is too large") }
+            add(queue)
+        }
+        output.status("QUEUED")
+    }
+
+    private func executeOnConnection(
+        _ command: Command,
+        _ request: Request
+    ) throws(CommandError) -> Progress {
+        switch command {
+        case .quit:
+            output.ok()
+            return .quits
+        case .reset:
+            (transaction, routing, client.name, output.version) = (Transaction(), nil, nil, .two)
+            access.begin(SessionAccess.Login(identity: .anonymous))
+            isCertificateRead = false
+            output.status("RESET")
+            // The next burst establishes who the client is.
+            return .sleeps
+        case .multi: try transaction.begin()
+        case .discard: try transaction.discard()
+        case .exec:
+            round = try transaction.commit()
+            round?.phase = .ready
+            return .proceeded
+        case .auth where !transaction.isOpen:
+            guard request.count <= 3 else { throw .syntax }
+            let user = request.count == 3 ? request[1] : ByteSlice(LoginAttempt.defaultUser)
+            return try logIn(user, request[request.count - 1])
+        case .hello where !transaction.isOpen: return try greet(Hello(request))
+        case .unwatch where !transaction.isOpen: transaction.watched = [:]
+        default:
+            try answer(command, request)
+            return .proceeded
+        }
+        output.ok()
+        return .proceeded
+    }
+
+    /// Within a transaction, the reply is made now and held back until `EXEC`.
+    private func answer(_ command: Command, _ request: Request) throws(CommandError) {
+        let tenant = access.identity.tenant
+        guard transaction.isOpen else {
+            return try client.execute(command, request, of: tenant, &output)
+        }
+        var reply = RESPWriter(output.version)
+        do throws(CommandError) {
+            command == .unwatch
+                ? reply.ok() : try client.execute(command, request, of: tenant, &reply)
+        } catch {
+            reply.error(error)
+        }
+        try enqueue { $0.add(reply: reply.slice) }
+    }
+
+    private func greet(_ hello: Hello) throws(CommandError) -> Progress {
+        if let (user, secret) = hello.login {
+            let progress = try logIn(user, secret)
+            self.hello = hello
+            return progress
+        }
+        guard isAdmitted else {
+            throw CommandError("NOAUTH HELLO needs a login: use AUTH first, or HELLO's option AUTH")
+        }
+        client.greet(hello, &output)
+        return .proceeded
+    }
+
+    private func logIn(_ user: ByteSlice, _ secret: ByteSlice) throws(CommandError) -> Progress {
+        guard isPrivate else {
+            throw CommandError("ERR credentials need TLS, unless the client is on the same host")
+        }
+        LoginAttempt(
+            session: client.id,
+            host: access.host,
+            user: user.text,
+            secret: secret.compacted
+        )
+        .start(on: front)
+        return .logsIn
+    }
+
+    private func logIn(byCertificate name: String, in image: MetadataImage) {
+        let identity = UserRecord.isSound(name) ? image.identity(ofLogin: name) : nil
+        guard let identity, image.tenancy[identity.tenant]?.isSuspended == false else {
+            return access.audit("Authenticate", "login by certificate \(name)", of: identity)
+        }
+        access.begin(SessionAccess.Login(identity: identity))
+    }
+
+    private func wait(in round: Round, for reason: CommandError) -> Progress {
+        round.wasRejected = false
+        let deadline = round.deadline ?? now.instant + Limits.commandNanoseconds
+        round.deadline = deadline
+        guard now.instant >= deadline else { return .sleeps }
+        let unanswered = round.unansweredSteps()
+        front.counters.unavailable += UInt64(unanswered.count)
+        round.fail(unanswered, with: reason)
+        return .proceeded
+    }
+
+    private func send(_ round: Round, by routing: Routing) {
+        let dispatch = Dispatch(
+            round.unansweredSteps(),
+            of: round,
+            by: routing,
+            check: access.denial
+        )
+        guard !dispatch.groups.isEmpty else { return }
+        round.phase = .waiting(batches: dispatch.groups.count)
+        for group in dispatch.groups {
+            let batch = dispatch.batch(
+                of: group,
+                for: access.identity.tenant,
+                version: output.version
+            )
+            front.submit(batch, to: group.owner) { [unowned front, number = client.id] result in
+                front.counters.unavailable += UInt64(round.receive(result, for: group))
+                guard case .waiting(let count) = round.phase else { return }
+                round.phase = count > 1 ? .waiting(batches: count - 1) : .ready
+                if count == 1 { front.sessions[number]?.resume() }
+            }
+        }
+    }
+}

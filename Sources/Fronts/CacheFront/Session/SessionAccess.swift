@@ -1,0 +1,167 @@
+internal import MartletBytes
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletModel
+internal import MartletRESPWire
+internal import MartletSessions
+
+/// Who a connection's client is, and what the current metadata allows it.
+final class SessionAccess {
+    struct Login: Sendable {
+        let identity: Identity
+
+        /// The user record of a login by password, whose deletion ends the connection.
+        var storedUser: String?
+
+        /// When an OIDC token expires, in milliseconds since the Unix epoch.
+        var expiresAt = Int64.max
+    }
+
+    private static let loginRequired = CommandError("NOAUTH Authentication required.")
+
+    let host: String
+    private let front: CacheFront
+    private let listener: CacheListener
+    private(set) var login = Login(identity: .anonymous)
+    private var permissions: Permissions?
+
+    /// Whether checks of keys can be skipped.
+    private(set) var isUnrestricted = false
+
+    /// Why the client may do nothing but log in.
+    private(set) var rejection: CommandError? = SessionAccess.loginRequired
+    private var permit: QuotaPermit?
+    private var checkedVersion: UInt64?
+
+    init(_ front: CacheFront, listener: CacheListener, host: String) {
+        self.front = front
+        self.listener = listener
+        self.host = host
+    }
+
+    var identity: Identity { login.identity }
+
+    /// Whether the session is the admin API's, which is no connection and may use internal commands.
+    var isInternal: Bool { listener.api != .resp }
+
+    func begin(_ new: Login) {
+        if new.identity != identity { permit = nil }
+        login = new
+        checkedVersion = nil
+    }
+
+    /// Follows changes of the metadata, and returns false if the login has been revoked.
+    func refresh(at now: Moment) -> Bool {
+        if now.milliseconds >= login.expiresAt { rejection = Self.loginRequired }
+        let shard = front.context.shard
+        guard checkedVersion != shard.metadataVersion, let image = shard.metadata else {
+            return true
+        }
+        checkedVersion = shard.metadataVersion
+        let permissions = Permissions(of: identity, from: host, in: image.tenancy)
+        (self.permissions, isUnrestricted) = (permissions, permissions.isUnrestricted)
+        let needsLogin = listener.requiresPassword || image.tenancy.requiresAuthentication
+        let lacksLogin = needsLogin && identity.isAnonymous || now.milliseconds >= login.expiresAt
+        rejection = lacksLogin ? Self.loginRequired : nil
+        if let user = login.storedUser, image.users[user] == nil { return false }
+        return image.tenancy[identity.tenant]?.isSuspended == false
+    }
+
+    /// Counts the connection against its quota, once; returns false if that is used up.
+    func admitConnection() -> Bool {
+        guard permit == nil, !isInternal else { return true }
+        permit = front.context.quotas.acquire(.connection, for: identity)
+        return permit != nil
+    }
+
+    /// Checks a command's ACLs on the cache; those of keyspaces are checked when its keys are routed.
+    func denial(of command: Command, _ request: Request) -> CommandError? {
+        guard !isUnrestricted, let permissions else { return nil }
+        let (access, target) = (command.access(for: request), command.signature.target)
+        switch target {
+        case .key: return denial(of: command, access, on: request[1])
+        case .keys, .pairs:
+            for index in stride(from: 1, to: request.count, by: target == .keys ? 1 : 2) {
+                if let denial = denial(of: command, access, on: request[index]) { return denial }
+            }
+            return nil
+        case .partitions where access == .read:
+            let isAllowed = permissions.allows(.describe, onAny: .cacheKey)
+            return isAllowed ? nil : deny(command, "cache", "list keys")
+        case .partitions:
+            let isAllowed = permissions.allows(.alter, .cacheKey(ACLBinding.wildcard))
+            return isAllowed ? nil : deny(command, "cache", "flush the cache")
+        case .partition, .connection: return nil
+        }
+    }
+
+    /// Checks an operation just before it is sent, which for a transaction may be long after it was queued.
+    func denial(of step: Round.Step, on key: ByteSlice?, under rule: PrefixRule?) -> CommandError? {
+        if let key, let denial = denial(of: step.command, step.access, on: key) { return denial }
+        guard let rule else { return nil }
+        guard allows(step.access, .keyspace(rule.keyspace)) else {
+            return deny(step.command, "keyspace \(rule.keyspace)", "access the key's keyspace")
+        }
+        if step.command.isOnHash { return .hashOnBackedKey }
+        if step.command == .keyversion { return .watchOnBackedKey }
+        let mayGrow =
+            step.access.contains(.write)
+            && ![.del, .unlink, .getdel, .delifeq].contains(step.command)
+        guard mayGrow, front.context.quotas.isStorageExceeded(for: identity) else { return nil }
+        front.context.quotas.noteThrottled(identity)
+        return CommandError("OOM the tenant's storage quota is used up")
+    }
+
+    func mayRead(keyspaceOf rule: PrefixRule) -> Bool { allows(.read, .keyspace(rule.keyspace)) }
+
+    /// Whether `SCAN` and `KEYS` show the key.
+    func mayList(_ key: ByteSlice, under rules: TenantRules?) -> Bool {
+        guard !isUnrestricted else { return true }
+        guard let rules, permissions?.allows(.describe, .cacheKey(key)) == true else {
+            return false
+        }
+        return rules.backing(of: key).map { mayRead(keyspaceOf: $0.rule) } ?? true
+    }
+
+    /// Records a denial; `resource` must not name a key, which may be a secret such as a session ID.
+    func audit(_ action: String, _ resource: String, of claimed: Identity? = nil) {
+        front.counters.denied += 1
+        front.context.audit.record(
+            AuditEvent(
+                time: front.context.wallClock.milliseconds,
+                identity: claimed ?? identity,
+                host: host,
+                api: listener.api,
+                action: action,
+                resource: resource,
+                outcome: .denied
+            )
+        )
+    }
+
+    private func denial(
+        of command: Command,
+        _ access: Command.Access,
+        on key: ByteSlice
+    ) -> CommandError? {
+        allows(access, .cacheKey(key)) ? nil : deny(command, "cache key", "access a key")
+    }
+
+    private func allows(
+        _ access: Command.Access,
+        _ resource: @autoclosure () -> ACLResource
+    ) -> Bool {
+        guard !isUnrestricted else { return true }
+        guard let permissions else { return false }
+        let resource = resource()
+        return (!access.contains(.read) || permissions.allows(.read, resource))
+            && (!access.contains(.write) || permissions.allows(.write, resource))
+    }
+
+    private func deny(_ command: Command, _ resource: String, _ attempt: String) -> CommandError {
+        audit((command == .getstring ? "mget" : command.name).uppercased(), resource)
+        return CommandError("NOPERM No permissions to \(attempt)")
+    }
+}

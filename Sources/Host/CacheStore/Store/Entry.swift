@@ -1,0 +1,67 @@
+internal import MartletBytes
+internal import MartletRESPWire
+
+/// A key of the cache with its value, or a field of a hash.
+struct Entry {
+    /// The key and then the value, in one allocation.
+    private var bytes: [UInt8] = []
+
+    /// Nil unless the value is a hash.
+    var fields: EntryTable?
+
+    /// In milliseconds since the Unix epoch; zero if the key does not expire.
+    var expiresAt: Int64 = 0
+
+    /// The reading of `EvictionPolicy`'s clock at the last access.
+    var lastUsed: UInt64 = 0
+    let hash: UInt32
+    private let keyCount: UInt16
+
+    /// A logarithmic count of the accesses, for LFU.
+    var frequency = EvictionPolicy.initialFrequency
+
+    init(_ key: CacheKey, value: ByteSlice) {
+        hash = key.hash
+        keyCount = UInt16(key.bytes.count)
+        bytes.reserveCapacity(key.bytes.count + value.count)
+        bytes.append(slice: key.bytes)
+        bytes.append(slice: value)
+    }
+
+    var key: ByteSlice { ByteSlice(bytes)[0..<Int(keyCount)] }
+
+    var value: ByteSlice { ByteSlice(bytes)[Int(keyCount)..<bytes.count] }
+
+    /// The heap memory that the entry refers to.
+    var heapBytes: Int { bytes.heapBytes + (fields?.byteCount ?? 0) }
+
+    func isExpired(at now: Int64) -> Bool { expiresAt != 0 && now > expiresAt }
+
+    /// Reuses the allocation unless that would waste much of it.
+    mutating func setValue(_ value: ByteSlice) {
+        let needed = Int(keyCount) + value.count
+        if needed <= bytes.capacity, bytes.capacity <= needed + max(32, needed / 8) {
+            bytes.removeLast(bytes.count - Int(keyCount))
+        } else {
+            let key = key
+            bytes = []
+            bytes.reserveCapacity(needed)
+            bytes.append(slice: key)
+        }
+        bytes.append(slice: value)
+    }
+
+    /// Overwrites or extends the value from `offset` on, and fills a gap with zeros.
+    mutating func write(_ part: ByteSlice, at offset: Int) {
+        let start = Int(keyCount) + offset
+        if start > bytes.count { bytes += repeatElement(0, count: start - bytes.count) }
+        bytes.replaceSubrange(start..<min(start + part.count, bytes.count), with: part.array)
+    }
+}
+
+extension Array {
+    /// The size of the allocation: the capacity, the array's header and the allocator's.
+    var heapBytes: Int {
+        capacity == 0 ? 0 : (capacity * MemoryLayout<Element>.stride + 32 + 8 + 15) & ~15
+    }
+}

@@ -1,0 +1,132 @@
+internal import MartletBytes
+
+/// A hash table whose entries lie in one array without gaps, so that they can be sampled and scanned.
+///
+/// A removal moves the last entry into the gap. Entries therefore only move down, and a scan from the
+/// end to the start meets every entry that is present throughout, although some perhaps twice.
+final class EntryTable {
+    private static let objectBytes = 64
+
+    private(set) var entries: [Entry] = []
+
+    /// The index, with linear probing: an entry's hash above its position plus one, or zero.
+    private var slots: [UInt64] = []
+    private var entryBytes = 0
+    private(set) var expiringCount = 0
+
+    var count: Int { entries.count }
+
+    /// All memory that the table holds.
+    var byteCount: Int { Self.objectBytes + entryBytes + entries.heapBytes + slots.heapBytes }
+
+    func position(of key: CacheKey) -> Int? {
+        guard !slots.isEmpty else { return nil }
+        var slot = home(of: key.hash)
+        while case let content = slots[slot], content != 0 {
+            if Self.hash(in: content) == key.hash {
+                let position = Int(UInt32(truncatingIfNeeded: content)) - 1
+                if entries[position].key == key.bytes { return position }
+            }
+            slot = next(slot)
+        }
+        return nil
+    }
+
+    /// Adds an entry whose key is absent, and returns its position.
+    func insert(_ entry: Entry) -> Int {
+        if count == entries.capacity { entries.reserveCapacity(max(2, count + count / 2 + 1)) }
+        if 4 * (count + 1) > 3 * slots.count { resizeIndex(to: max(4, 2 * slots.count)) }
+        place(Self.content(entry.hash, count))
+        account(for: entry, 1)
+        entries.append(entry)
+        return count - 1
+    }
+
+    /// Changes an entry, and accounts for its new size.
+    func update<Result>(at position: Int, _ body: (inout Entry) -> Result) -> Result {
+        account(for: entries[position], -1)
+        defer { account(for: entries[position], 1) }
+        return body(&entries[position])
+    }
+
+    func touch(at position: Int, by policy: inout EvictionPolicy, now: Int64) {
+        policy.noteAccess(to: &entries[position], now: now)
+    }
+
+    func remove(at position: Int) {
+        account(for: entries[position], -1)
+        vacate(slot(of: position))
+        let last = count - 1
+        if position < last {
+            slots[slot(of: last)] = Self.content(entries[last].hash, position)
+            entries.swapAt(position, last)
+        }
+        entries.removeLast()
+        if slots.count > 8, count < slots.count / 8 { resizeIndex(to: slots.count / 2) }
+        guard entries.capacity > 8, count < entries.capacity / 3 else { return }
+        var smaller: [Entry] = []
+        smaller.reserveCapacity(count + count / 2)
+        smaller.append(contentsOf: entries)
+        entries = smaller
+    }
+
+    /// Frees up to `limit` entries of a table that will not be used again.
+    func dismantle(_ limit: Int) {
+        slots = []
+        for _ in 0..<min(limit, count) { account(for: entries.removeLast(), -1) }
+    }
+
+    /// The positions that a scan visits next; the lower bound is the next cursor, and zero is the end.
+    func scanRange(from cursor: UInt64, count limit: Int) -> Range<Int> {
+        let end = cursor == 0 ? count : min(count, Int(clamping: cursor))
+        return max(0, end - limit)..<end
+    }
+
+    private func account(for entry: borrowing Entry, _ sign: Int) {
+        entryBytes += sign * entry.heapBytes
+        if entry.expiresAt != 0 { expiringCount += sign }
+    }
+
+    private static func content(_ hash: UInt32, _ position: Int) -> UInt64 {
+        UInt64(hash) << 32 | UInt64(position + 1)
+    }
+
+    private static func hash(in content: UInt64) -> UInt32 { UInt32(content >> 32) }
+
+    private func home(of hash: UInt32) -> Int { Int(hash) & (slots.count - 1) }
+
+    private func next(_ slot: Int) -> Int { (slot + 1) & (slots.count - 1) }
+
+    private func slot(of position: Int) -> Int {
+        let hash = entries[position].hash
+        var slot = home(of: hash)
+        while slots[slot] != Self.content(hash, position) { slot = next(slot) }
+        return slot
+    }
+
+    private func place(_ content: UInt64) {
+        var slot = home(of: Self.hash(in: content))
+        while slots[slot] != 0 { slot = next(slot) }
+        slots[slot] = content
+    }
+
+    /// Moves later slots back instead of leaving a tombstone (Knuth's algorithm R).
+    private func vacate(_ vacated: Int) {
+        let mask = slots.count - 1
+        var (gap, slot) = (vacated, next(vacated))
+        while case let content = slots[slot], content != 0 {
+            if (slot - home(of: Self.hash(in: content))) & mask >= (slot - gap) & mask {
+                slots[gap] = content
+                gap = slot
+            }
+            slot = next(slot)
+        }
+        slots[gap] = 0
+    }
+
+    private func resizeIndex(to size: Int) {
+        let former = slots
+        slots = Array(repeating: 0, count: size)
+        for content in former where content != 0 { place(content) }
+    }
+}

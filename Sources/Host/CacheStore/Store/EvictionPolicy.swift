@@ -1,0 +1,55 @@
+/// Records accesses, and ranks sampled entries for eviction.
+public struct EvictionPolicy: Sendable {
+    public enum Kind: String, Sendable {
+        case lru, lfu
+    }
+
+    /// A new key outranks keys that have been idle for some minutes.
+    static let initialFrequency: UInt8 = 5
+
+    /// Each step above the initial frequency takes this many more accesses than the one before.
+    private static let frequencyFactor = 10
+    private static let ticksPerMillisecond: UInt64 = 1 << 16
+    private static let ticksPerDecay = 60_000 * ticksPerMillisecond
+
+    private let kind: Kind
+
+    /// Follows the time, and advances with every access so that no two tie.
+    private(set) var clock: UInt64 = 0
+    private var randomState: UInt64
+
+    public init(_ kind: Kind, seed: UInt64) {
+        self.kind = kind
+        randomState = seed
+    }
+
+    mutating func noteAccess(to entry: inout Entry, now: Int64) {
+        clock = max(clock + 1, UInt64(clamping: now) &* Self.ticksPerMillisecond)
+        if kind == .lfu, entry.lastUsed != 0 {
+            let frequency = frequency(of: entry)
+            let steps = max(0, Int(frequency) - Int(Self.initialFrequency))
+            let rises = frequency < .max && random(below: steps * Self.frequencyFactor + 1) == 0
+            entry.frequency = rises ? frequency + 1 : frequency
+        }
+        entry.lastUsed = clock
+    }
+
+    /// The entry with the lowest rank is evicted.
+    func rank(of entry: borrowing Entry) -> (UInt8, UInt64) {
+        (kind == .lfu ? frequency(of: entry) : 0, entry.lastUsed)
+    }
+
+    /// SplitMix64, scaled to the bound.
+    mutating func random(below bound: Int) -> Int {
+        randomState &+= 0x9e37_79b9_7f4a_7c15
+        var mixed = (randomState ^ randomState >> 30) &* 0xbf58_476d_1ce4_e5b9
+        mixed = (mixed ^ mixed >> 27) &* 0x94d0_49bb_1331_11eb
+        return Int((mixed ^ mixed >> 31).multipliedFullWidth(by: UInt64(bound)).high)
+    }
+
+    /// The frequency falls by one for each idle minute.
+    private func frequency(of entry: borrowing Entry) -> UInt8 {
+        let decay = (clock - entry.lastUsed) / Self.ticksPerDecay
+        return entry.frequency - min(entry.frequency, UInt8(clamping: decay))
+    }
+}

@@ -1,0 +1,24 @@
+internal import MartletCacheFront
+internal import MartletCacheStore
+internal import MartletNodeSettings
+internal import MartletSystemEnvironment
+
+extension NodeConfiguration {
+    /// The largest request and the largest reply must fit, while their buffers grow.
+    private static let cacheBufferBytesMin = 192 << 20
+
+    func cacheNode() -> CacheNode {
+        var settings = CacheNode.Settings()
+        settings.holdsPartitions = !listeners(of: .resp).isEmpty
+        settings.memoryBytes = cache.memoryBytes
+        settings.eviction = cache.eviction == .lfu ? .lfu : .lru
+        settings.bufferBytes = max(memory.etcdRequestBytes, Self.cacheBufferBytesMin)
+        settings.transactionOperationsMax = txnOperationsMax
+        settings.transactionBytesMax = requestBytesMax
+        settings.version = Version.number
+        let (clock, wallClock) = (SystemClock(), SystemWallClock())
+        return CacheNode(settings, id: id, seed: SystemRandomSource().next()) {
+            Moment(clock.now, milliseconds: wallClock.milliseconds)
+        }
+    }
+}

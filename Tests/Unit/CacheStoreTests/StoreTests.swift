@@ -1,0 +1,175 @@
+import MartletBytes
+import MartletController
+import MartletModel
+import MartletRESPWire
+import Testing
+
+@testable import MartletCacheStore
+
+extension Store {
+    fileprivate convenience init(kilobytes: Int, _ kind: EvictionPolicy.Kind = .lru) {
+        self.init(limitBytes: kilobytes << 10, policy: EvictionPolicy(kind, seed: 1))
+    }
+
+    @discardableResult
+    fileprivate func run(
+        _ line: String,
+        of tenant: TenantID = .default,
+        now: Int64 = 1_000
+    ) throws -> Reply {
+        let request = Request(line.split(separator: " ").map { ByteSlice(String($0)) })
+        let command = try #require(Command(request))
+        return try Reply(
+            decoding: RESPWriter.encode {
+                execute(
+                    command,
+                    request,
+                    on: CacheKey(request[1]),
+                    of: tenant,
+                    now: now,
+                    reply: &$0
+                )
+            }
+        )
+    }
+
+    fileprivate func fill(_ prefix: String, _ numbers: Range<Int>, of tenant: TenantID = .default) {
+        let value = Value(ByteSlice([UInt8](repeating: 0, count: 1_000)))
+        for number in numbers {
+            put(value, at: CacheKey(ByteSlice("\(prefix)\(number)")), of: tenant, now: 1_000)
+        }
+    }
+
+    fileprivate func count(_ prefix: String, _ numbers: Range<Int>) -> Int {
+        numbers.count { contains(CacheKey(ByteSlice("\(prefix)\($0)")), of: .default, now: 1_000) }
+    }
+}
+
+// The commands' replies are compared with Valkey's in Tests/Conformance/suite/test_cache.py.
+@Suite struct StoreTests {
+    @Test(arguments: UInt64(1)...3)
+    func aTableAgreesWithADictionaryAndAScanMissesNothing(seed: UInt64) {
+        var random = EvictionPolicy(.lru, seed: seed)
+        let table = EntryTable()
+        var model: [ByteSlice: ByteSlice] = [:]
+        var (cursor, unseen) = (UInt64(0), Set<ByteSlice>())
+        for step in 0..<6_000 {
+            let key = CacheKey(ByteSlice("k\(random.random(below: 300))"))
+            let position = table.position(of: key)
+            #expect(position.map { table.entries[$0].value } == model[key.bytes])
+            let value = ByteSlice(
+                [UInt8](repeating: UInt8(step % 256), count: random.random(below: 200))
+            )
+            // The table grows and shrinks in turn.
+            if random.random(below: 10) < (step / 1_500 % 2 == 0 ? 2 : 10) {
+                position.map(table.remove)
+                model[key.bytes] = nil
+                unseen.remove(key.bytes)
+            } else {
+                if let position {
+                    table.update(at: position) { $0.setValue(value) }
+                } else {
+                    _ = table.insert(Entry(key, value: value))
+                }
+                model[key.bytes] = value
+            }
+            if cursor == 0 { unseen = Set(model.keys) }
+            let range = table.scanRange(from: cursor, count: 3)
+            unseen.subtract(table.entries[range].map(\.key))
+            cursor = UInt64(range.lowerBound)
+            #expect(cursor > 0 || unseen.isEmpty)
+        }
+        #expect(table.count == model.count)
+    }
+
+    @Test func everyByteIsAccountedForAndReturned() throws {
+        let store = Store(kilobytes: 4_096)
+        store.fill("k", 0..<500)
+        for field in 0..<200 { try store.run("hset h f\(field) value") }
+        try store.run("setrange k1 50000 x")
+        try store.run("set gone 1 px 5")
+        #expect((560_000..<900_000).contains(store.usedBytes))
+        #expect(store.usedBytes == store.usage(of: .default).bytes)
+        store.maintain(now: 1_006)
+        #expect(store.keyCount == 501 && store.counters.expired == 1)
+        for partition in 0..<CacheOwnership.partitionCount { store.drop(partition: partition) }
+        #expect(store.keyCount == 0 && store.usedBytes > 500_000)
+        store.maintain(now: 1_006)
+        #expect(store.usedBytes == 0)
+    }
+
+    @Test func lruKeepsWhatIsInUse() throws {
+        let store = Store(kilobytes: 1_024)
+        store.fill("hot", 0..<50)
+        for round in 0..<50 {
+            store.fill("cold", round * 100..<round * 100 + 100)
+            for number in 0..<50 { try store.run("touch hot\(number)") }
+            #expect(store.usedBytes <= store.limitBytes)
+        }
+        #expect(store.count("hot", 0..<50) >= 49 && store.count("cold", 0..<1_000) < 10)
+        #expect(store.keyCount > 750)
+    }
+
+    @Test(arguments: [(EvictionPolicy.Kind.lfu, 50...50), (.lru, 0...1)])
+    func onlyLFUKeepsPopularKeysThroughAScan(
+        kind: EvictionPolicy.Kind,
+        kept: ClosedRange<Int>
+    ) throws {
+        let store = Store(kilobytes: 1_024, kind)
+        store.fill("hot", 0..<50)
+        for number in 0..<500 { try store.run("touch hot\(number % 50)") }
+        store.fill("cold", 0..<4_000)
+        #expect(kept.contains(store.count("hot", 0..<50)))
+        #expect(store.count("cold", 3_999..<4_000) == 1)
+    }
+
+    @Test func aTenantLosesNothingBelowItsShare() {
+        let store = Store(kilobytes: 2_048)
+        let (busy, late) = (TenantID(1), TenantID(2))
+        store.fill("k", 0..<200)
+        store.fill("k", 0..<3_000, of: busy)
+        #expect(store.usage(of: busy).bytes > 1_600 << 10)
+        store.fill("k", 0..<3_000, of: late)
+        #expect(store.usage(of: .default).keys == 200)
+        #expect(abs(store.usage(of: busy).bytes - store.usage(of: late).bytes) < 40 << 10)
+    }
+
+    @Test func oneKeyCannotTakeTheWholeStore() throws {
+        let store = Store(kilobytes: 64)
+        let full = Reply.error("OOM the key and its value would be larger than 32768 bytes")
+        try store.run("set k old")
+        #expect(try store.run("setrange k 40000 x") == full)
+        #expect(try store.run("get k") == .bulk("old"))
+        #expect(try (0..<500).map { try store.run("hset h \($0) v") }.last == full)
+    }
+
+    @Test func aWatchedKeyNoticesEveryChange() throws {
+        let store = Store(kilobytes: 64)
+        for (change, now) in [
+            ("set k 2 px 10", Int64(1_000)), ("exists k", 2_000), ("hset k f v", 2_000),
+        ] {
+            let version = try #require(try store.run("keyversion k").integer)
+            try store.run("set other 1")
+            #expect(try store.run("checkversion k \(version)") == .integer(1))
+            try store.run(change, now: now)
+            #expect(try store.run("checkversion k \(version)", now: now) == .integer(0))
+        }
+    }
+
+    /// Nodes of different versions must agree on these.
+    @Test func keysAreSpreadByTheirHashTags() {
+        #expect(
+            ["", "user:1", "{a}x", "y{a}{b}", "a", "{}a"].map(CacheKey.partition) == [
+                0, 119, 16, 16, 16, 12,
+            ]
+        )
+        var counts = [Int](repeating: 0, count: CacheOwnership.partitionCount)
+        for number in 0..<25_600 { counts[CacheKey.partition(of: ByteSlice("key:\(number)"))] += 1 }
+        #expect(counts.allSatisfy { (60...140).contains($0) })
+    }
+
+    @Test func aPatternWithManyStarsIsCheap() {
+        let glob = Glob(ByteSlice(String(repeating: "a*", count: 100) + "b"))
+        #expect(!glob.matches(ByteSlice(String(repeating: "a", count: 2_000))))
+    }
+}
