@@ -489,6 +489,140 @@ paths:
                     items: {$ref: "#/components/schemas/KeyValue", required: [type], properties: {type: {type: string, enum: [put, delete]}}}
         default: {$ref: "#/components/responses/Error"}
 
+  /cache:
+    get:
+      operationId: getCache
+      summary: Lists the nodes that hold the cache, with the tenant's keys and memory on each.
+      tags: [cache]
+      responses:
+        "200":
+          description: No nodes if none has a cache listener.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [nodes]
+                properties:
+                  nodes:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, partitions, keys, bytes]
+                      properties: {name: {type: string}, partitions: {type: integer}, keys: {type: integer}, bytes: {type: integer}}
+        default: {$ref: "#/components/responses/Error"}
+  /cache/keys:
+    get:
+      operationId: listCachedKeys
+      summary: Scans the cached keys. As with SCAN, a page may be empty or exceed `limit`, and a key may repeat.
+      tags: [cache]
+      parameters:
+        - {name: match, in: query, description: "A pattern such as `user:*`.", schema: {type: string}}
+        - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/cursor"}
+      responses:
+        "200":
+          description: A page of keys.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/Bytes"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: flushCache
+      summary: Drops the tenant's cached keys, and changes no keyspace.
+      tags: [cache]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /cache/key:
+    parameters: [{name: key, in: query, required: true, schema: {type: string}}, {$ref: "#/components/parameters/encoding"}]
+    get:
+      operationId: getCachedKey
+      summary: Reads a string or a hash, through to the keyspace if its prefix is backed.
+      tags: [cache]
+      responses:
+        "200":
+          description: The key.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [key, type]
+                properties:
+                  key: {$ref: "#/components/schemas/Bytes"}
+                  type: {enum: [string, hash]}
+                  ttl_ms: {type: integer}
+                  value: {$ref: "#/components/schemas/Bytes"}
+                  fields:
+                    type: array
+                    items: {type: object, required: [name, value], properties: {name: {$ref: "#/components/schemas/Bytes"}, value: {$ref: "#/components/schemas/Bytes"}}}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      operationId: setCachedKey
+      summary: Stores a string.
+      tags: [cache]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [value]
+              properties: {value: {$ref: "#/components/schemas/BytesInput"}, ttl_ms: {type: integer, minimum: 1}}
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteCachedKey
+      summary: Deletes a key, also from the keyspace if its prefix is backed.
+      tags: [cache]
+      responses:
+        "200":
+          description: Whether the key existed, as 1 or 0.
+          content: {application/json: {schema: {type: object, required: [deleted], properties: {deleted: {type: integer}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /cache/prefixes:
+    get:
+      operationId: listCachePrefixes
+      summary: Lists the backed prefixes; all other keys are volatile.
+      tags: [cache]
+      responses:
+        "200":
+          description: All that the caller may describe.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/CachePrefix"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /cache/prefix:
+    parameters: [{name: prefix, in: query, required: true, schema: {type: string, minLength: 1}}]
+    put:
+      operationId: backCachePrefix
+      summary: Backs a prefix with a keyspace, and returns once all nodes do so. It needs a tenant admin.
+      tags: [cache]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [mode, keyspace]
+              properties:
+                mode: {enum: [write-through, write-back]}
+                keyspace: {type: string}
+                delay_ms: {type: integer, minimum: 10, maximum: 60000, description: "For write-back only; 1000 by default."}
+      responses:
+        "200":
+          description: The prefix.
+          content: {application/json: {schema: {$ref: "#/components/schemas/CachePrefix"}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: unbackCachePrefix
+      summary: Makes a backed prefix volatile; its keyspace keeps the keys.
+      tags: [cache]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
   /tenants:
     get:
       operationId: listTenants
@@ -984,6 +1118,14 @@ components:
       additionalProperties: false
       required: [data]
       properties: {data: {type: string}, encoding: {type: string, enum: [utf8, base64], default: utf8}}
+    CachePrefix:
+      type: object
+      required: [prefix, mode, keyspace]
+      properties:
+        prefix: {type: string}
+        mode: {enum: [write-through, write-back]}
+        keyspace: {type: string}
+        delay_ms: {type: integer}
     Cluster:
       type: object
       required: [id, requires_authentication, feature_level, nodes, groups, leaderless, under_replicated, unhealthy, violations]

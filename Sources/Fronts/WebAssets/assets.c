@@ -80,6 +80,12 @@ static const unsigned char pages_access_tenants_js[] = {
 static const unsigned char pages_access_users_js[] = {
 #embed "console/pages/access/users.js"
 };
+static const unsigned char pages_cache_cache_js[] = {
+#embed "console/pages/cache/cache.js"
+};
+static const unsigned char pages_cache_key_js[] = {
+#embed "console/pages/cache/key.js"
+};
 static const unsigned char pages_cluster_diagnostics_js[] = {
 #embed "console/pages/cluster/diagnostics.js"
 };
@@ -248,6 +254,8 @@ static const martlet_asset assets[] = {
     ASSET(pages_access_tenant_js, "console/pages/access/tenant.js"),
     ASSET(pages_access_tenants_js, "console/pages/access/tenants.js"),
     ASSET(pages_access_users_js, "console/pages/access/users.js"),
+    ASSET(pages_cache_cache_js, "console/pages/cache/cache.js"),
+    ASSET(pages_cache_key_js, "console/pages/cache/key.js"),
     ASSET(pages_cluster_diagnostics_js, "console/pages/cluster/diagnostics.js"),
     ASSET(pages_cluster_health_js, "console/pages/cluster/health.js"),
     ASSET(pages_cluster_nodes_js, "console/pages/cluster/nodes.js"),

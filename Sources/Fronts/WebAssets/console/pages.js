@@ -6,6 +6,8 @@ import { auditPage } from "./pages/access/audit.js";
 import { tenantPage } from "./pages/access/tenant.js";
 import { tenantsPage } from "./pages/access/tenants.js";
 import { usersPage } from "./pages/access/users.js";
+import { cachePage } from "./pages/cache/cache.js";
+import { cacheKeyPage } from "./pages/cache/key.js";
 import { diagnosticsPage } from "./pages/cluster/diagnostics.js";
 import { nodesPage } from "./pages/cluster/nodes.js";
 import { overviewPage } from "./pages/cluster/overview.js";
@@ -55,6 +57,8 @@ export const pages = [
   { path: "/keyspaces", render: keyspacesPage, menu: data("Keyspaces", "key") },
   { path: "/keyspaces/:name", render: keyspacePage },
   { path: "/keyspaces/:name/key", render: keyPage },
+  { path: "/cache", render: cachePage, menu: menu("Data", "Cache", "bolt", everyone) },
+  { path: "/cache/key", render: cacheKeyPage },
   { path: "/tenants", render: tenantsPage, menu: menu("Access", "Tenants", "grid", admins) },
   { path: "/tenants/:name", render: tenantPage },
   { path: "/users", render: usersPage, menu: menu("Access", "Users", "user", admins) },

@@ -1,0 +1,137 @@
+import { api } from "../../core/api.js";
+import { h } from "../../core/dom.js";
+import { count, duration, size } from "../../core/format.js";
+import { Resource } from "../../core/resource.js";
+import { href } from "../../core/url.js";
+import { button, deleteButton, iconButton } from "../../ui/buttons.js";
+import { confirmDialog, formDialog } from "../../ui/dialog.js";
+import { field, integerInput, integerValue, select, showField, textInput }
+  from "../../ui/fields.js";
+import { link, pageHeader, section, stats } from "../../ui/layout.js";
+import { pagedList } from "../../ui/list.js";
+import { bind, boundary, emptyState, view } from "../../ui/states.js";
+import { column, controlsColumn, numberColumn, table } from "../../ui/table.js";
+import { preview } from "../../ui/value.js";
+import { keyspaceLink } from "../keys/keyspaces.js";
+
+const REFRESH_MS = 5000;
+
+/** @param {import("../../core/router.js").Context} context */
+export function cachePage({ signal, session }) {
+  const load = (path) =>
+    new Resource({ signal, every: REFRESH_MS, load: (signal) => api.get(path, {}, signal) });
+  const [status, prefixes] = [load("/cache"), load("/cache/prefixes")];
+  const content = boundary(status, ({ nodes }) => !nodes.length
+    ? h("div.card", emptyState("No node holds the cache", "Start the nodes with --resp HOST:PORT."))
+    : [
+      bind(status, usage),
+      prefixSection(prefixes, session.tenant_admin),
+      keySection(signal, status.refresh),
+    ]);
+  return [pageHeader({ title: "Cache" }), content];
+}
+
+function usage({ nodes }) {
+  const total = (name) => nodes.reduce((sum, node) => sum + node[name], 0);
+  return [
+    stats(["Keys", count(total("keys"))], ["Memory", size(total("bytes"))]),
+    table({
+      label: "Nodes",
+      items: nodes,
+      key: ({ name }) => name,
+      columns: [
+        column("Node", ({ name }) => name),
+        numberColumn("Partitions", ({ partitions }) => count(partitions)),
+        numberColumn("Keys", ({ keys }) => count(keys)),
+        numberColumn("Memory", ({ bytes }) => size(bytes)),
+      ],
+    }),
+  ];
+}
+
+function prefixSection(prefixes, isAdmin) {
+  const content = view(prefixes, ({ items }) => table({
+    label: "Backed prefixes",
+    items,
+    key: ({ prefix }) => prefix,
+    columns: [
+      column("Prefix", ({ prefix }) => h("code", prefix)),
+      column("Mode", ({ mode }) => mode),
+      column("Keyspace", ({ keyspace }) => keyspaceLink(keyspace)),
+      numberColumn("Delay", ({ delay_ms }) => delay_ms && duration(delay_ms)),
+      controlsColumn(({ prefix }) => isAdmin &&
+        iconButton("trash", `Make ${prefix} volatile`, () => unback(prefix, prefixes.refresh))),
+    ],
+    empty: emptyState("All keys are volatile", "Back a prefix to keep its keys in a keyspace."),
+  }));
+  const action = isAdmin && button("Back a prefix", () => back(prefixes.refresh), { icon: "plus" });
+  return section("Backed prefixes", content, action);
+}
+
+function back(onChange) {
+  const prefix = textInput({ required: true });
+  const keyspace = textInput({ required: true, value: "default" });
+  const delay = integerInput({ min: 10, max: 60_000, value: 1000 });
+  const isDelayed = () => mode.value === "write-back";
+  const mode = select(["write-through", "write-back"], {
+    onchange: () => showField(delay, isDelayed()),
+  });
+  formDialog({
+    title: "Back a prefix",
+    action: "Save",
+    fields: [
+      field("Prefix", prefix, "The keys that are cached under it are dropped."),
+      field("Mode", mode),
+      field("Keyspace", keyspace, "Users of the prefix need ACLs on this keyspace too."),
+      field("Delay", delay, "In milliseconds. A node that fails loses this much."),
+    ],
+    async submit() {
+      const rule = await api.put("/cache/prefix", {
+        mode: mode.value,
+        keyspace: keyspace.value.trim(),
+        delay_ms: isDelayed() ? integerValue(delay) : undefined,
+      }, { prefix: prefix.value });
+      onChange();
+      return `${rule.prefix} is ${rule.mode}`;
+    },
+  });
+  showField(delay, false);
+}
+
+function unback(prefix, onChange) {
+  confirmDialog({
+    title: "Make the prefix volatile",
+    text: ["The cache drops the keys under ", h("code", prefix), ". The keyspace keeps them."],
+    action: "Make volatile",
+    submit: () =>
+      api.delete("/cache/prefix", { prefix }).then(onChange).then(() => `${prefix} is volatile`),
+  });
+}
+
+function keySection(signal, onChange) {
+  const pattern = (text) => text && `*${text.replace(/[*?[\\]/g, "\\$&")}*`;
+  const keyLink = (key) =>
+    link(href("/cache/key", { key: key.data, encoding: key.encoding }), preview(key));
+  const list = pagedList({
+    signal,
+    label: "Cached keys",
+    every: false,
+    load: ({ search, ...query }, signal) =>
+      api.get("/cache/keys", { ...query, match: pattern(search) }, signal),
+    key: ({ data, encoding }) => `${encoding} ${data}`,
+    columns: [column("Key", keyLink, "wide clipped")],
+    empty: () => emptyState("No keys", "Nothing that you may see is cached.", "key"),
+  });
+  const flush = () => confirmDialog({
+    title: "Flush the cache",
+    text: "All of the tenant's cached keys are dropped. Keyspaces are not changed.",
+    action: "Flush",
+    async submit() {
+      await api.delete("/cache/keys");
+      list.refresh();
+      onChange();
+      return "Flushed the cache";
+    },
+  });
+  return section("Cached keys", list.element, deleteButton("Flush", flush));
+}
