@@ -84,7 +84,7 @@ HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 .PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
-	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
+	bench-data bench-sdk bench-cache cache-faults backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
 	outside-package api-docs
@@ -294,6 +294,9 @@ console-at-scale: setup build ## the web console with 10,000 topics
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
 
+cache-faults: setup build ## the cache under faults, with quotas, limits, its console page and more seeds against Valkey
+	$(PYTHON) -m pytest $(SUITE)/cache_faults.py
+
 tiering-faults: setup build ## tiered storage with damaged objects, unshared stores and pinned topics
 	$(PYTHON) -m pytest $(SUITE)/tiering_faults.py
 
@@ -374,6 +377,9 @@ bench-data: setup build ## benchmark tiered storage, backups and migrations
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tiering.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/backup.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/mirror.py
+
+bench-cache: setup build ## benchmark the cache against Valkey; QUICK=1
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/cache.py $(if $(QUICK),--requests 100000 --megabytes 32 --rounds 1)
 
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py

@@ -1,0 +1,297 @@
+"""The cache under faults, with quotas and limits, and in the console: `make cache-faults`."""
+
+import itertools
+import json
+import os
+import random
+import signal
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+
+import pytest
+import redis
+from playwright.sync_api import expect
+
+from harness import wait_until
+from harness.admin import AdminAPI, console_url
+from harness.cache import (
+    UNAVAILABLE,
+    RawConnection,
+    add_listeners,
+    cache_cli,
+    client,
+    compare,
+    connect,
+    random_commands,
+    settle,
+    valkey,
+    with_cache,
+)
+from harness.console import Console, chromium
+
+SEEDS = int(os.environ.get("SEEDS", "10"))
+
+
+@pytest.fixture(scope="module")
+def tenants(make_module_cluster):
+    flags = ["--shards", "2", "--usage-interval", "500ms"]
+    tenants = with_cache(make_module_cluster(3, secured=True, start=False, flags=flags))
+    cache_cli(tenants.root, "prefix", "set", "through:", "--mode", "write-through")
+    cache_cli(tenants.root, "prefix", "set", "back:", "--mode", "write-back", "--delay", "30ms")
+    return tenants
+
+
+@contextmanager
+def frozen(*nodes):
+    for node in nodes:
+        node.process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for node in nodes:
+            node.process.send_signal(signal.SIGCONT)
+
+
+@pytest.mark.parametrize("seed", range(10, 10 + SEEDS))
+def test_random_commands_get_valkeys_replies(tenants, tmp_path, seed):
+    with (
+        valkey(tmp_path) as server,
+        RawConnection("127.0.0.1", server.port) as theirs,
+        RawConnection.of(tenants.root, tenants.cluster.nodes[seed % 3]) as ours,
+    ):
+        for prefix, count in ((None, 5000), (b"through:%d:" % seed, 500), (b"back:%d:" % seed, 500)):
+            for connection in (ours, theirs):
+                connection.pipeline([["HELLO", 2 + seed % 2], ["FLUSHALL"]])
+            compare(ours, theirs, random_commands(seed, count, prefix), batch=1 + seed * 37 % 300)
+
+
+class History:
+    """Each key has one writer, whose values increase. A read must not return less than was acknowledged."""
+
+    def __init__(self, account):
+        self.account = account
+        self.keys = [f"{prefix}h{number}" for prefix in ("", "through:") for number in range(12)]
+        self.acknowledged = dict.fromkeys(self.keys, 0)
+        self.uncertain = set()
+        self.hits = 0
+        self.is_over = threading.Event()
+
+    def _connections(self):
+        return [client(self.account, node, socket_timeout=8) for node in self.account.cluster.nodes[:3]]
+
+    def write(self, keys):
+        connections = self._connections()
+        for value in itertools.count(1):
+            if self.is_over.wait(0.002):
+                return
+            key = random.choice(keys)
+            self.uncertain.add((key, value))
+            with suppress(*UNAVAILABLE):
+                random.choice(connections).set(key, value)
+                self.uncertain.remove((key, value))
+                self.acknowledged[key] = value
+
+    def read(self, index):
+        connection = self._connections()[index]
+        while not self.is_over.wait(0.01):
+            floor = dict(self.acknowledged)
+            with suppress(*UNAVAILABLE):
+                for key, value in zip(self.keys, connection.mget(self.keys), strict=True):
+                    if value is None:
+                        assert not (floor[key] and key.startswith("through:")), f"{key} was lost"
+                        continue
+                    self.hits += 1
+                    is_current = int(value) >= floor[key] or (key, int(value)) in self.uncertain
+                    assert is_current, f"{key} returned to {value} after {floor[key]}"
+
+
+def test_no_value_comes_back_under_faults(tenants):
+    cluster, history = tenants.cluster, History(tenants.root)
+    with ThreadPoolExecutor(6) as pool:
+        clients = [pool.submit(history.write, history.keys[start::3]) for start in range(3)]
+        clients += [pool.submit(history.read, index) for index in range(3)]
+        try:
+            for fault, node in zip(["freeze", "kill", "stop", "blink"] * 2, itertools.cycle(cluster.nodes)):
+                if fault in ("freeze", "blink"):
+                    with frozen(node):
+                        time.sleep(4 if fault == "freeze" else 1.3)
+                else:
+                    node.kill() if fault == "kill" else node.stop()
+                    time.sleep(random.choice([0, 3]))
+                    node.start()
+                settle(tenants)
+                wanted = history.hits + 500
+                wait_until(
+                    lambda wanted=wanted: history.hits > wanted or any(c.done() for c in clients), "reads"
+                )
+        finally:
+            history.is_over.set()
+        for each in clients:
+            each.result()
+
+
+def test_a_crash_loses_only_unflushed_writes(tenants):
+    account, victim = tenants.create_tenant("crash"), tenants.cluster.nodes[2]
+    cache_cli(account, "prefix", "set", "through:", "--mode", "write-through")
+    cache_cli(account, "prefix", "set", "back:", "--mode", "write-back", "--delay", "1m")
+    cache = client(account)
+    keys = {prefix: [f"{prefix}{number}" for number in range(50)] for prefix in ("", "through:", "back:")}
+    cache.mset(dict.fromkeys(keys["back:"], "flushed"))
+    cache_cli(account, "prefix", "set", "back:", "--mode", "write-back", "--delay", "59s")
+    cache.mset(dict.fromkeys(itertools.chain(*keys.values()), "latest"))
+    victim.kill()
+    found = {p: set(wait_until(lambda p=p: cache.mget(keys[p]), ignore=UNAVAILABLE)) for p in keys}
+    assert found == {"": {b"latest", None}, "through:": {b"latest"}, "back:": {b"latest", b"flushed"}}
+    victim.start()
+    settle(tenants)
+    assert set(cache.mget(keys["back:"])) == found["back:"]
+
+
+def test_a_node_without_a_majority_stops_serving(tenants):
+    first, *others = tenants.cluster.nodes
+    keys = [f"alone{number}" for number in range(30)]
+    with RawConnection.of(tenants.root, first) as connection:
+        connection.pipeline([["SET", key, 1] for key in keys])
+        with frozen(*others):
+            wait_until(lambda: first.metric("martlet_cache_partitions") == 0, "the lease to expire")
+            replies = connection.pipeline([["GET", key] for key in keys])
+            assert all(text.startswith(b"CLUSTERDOWN") for _, text in replies)
+    settle(tenants)
+
+
+def test_a_keyspace_that_goes_away(tenants):
+    account = tenants.create_tenant("gone")
+    account.cli("keyspace", "create", "extra")
+    cache_cli(account, "prefix", "set", "x:", "--mode", "write-through", "--keyspace", "extra")
+    for words, problem in (
+        (("x:y", "--keyspace", "extra"), "overlaps"),
+        (("y:", "--keyspace", "absent"), "absent"),
+        (("y:", "--keyspace", "__martlet_cache"), "can back a prefix"),
+        (("_",), "__martlet_cache_fence"),
+    ):
+        assert (
+            problem in cache_cli(account, "prefix", "set", *words, "--mode", "write-back", check=False).stderr
+        )
+    with RawConnection.of(account) as connection:
+        replies = connection.pipeline(
+            [["SET", "x:{a}big", b"x" * 2_000_000], ["SET", "x:{a}", 1], ["GET", "x:{a}"]]
+        )
+        assert [kind for kind, _ in replies] == ["-", "+", "$"]
+        assert connection.call("MSET", *itertools.chain(*((f"x:{n}", n) for n in range(1000)))) == (
+            "+",
+            b"OK",
+        )
+        too_many = [["MULTI"], *(["SET", f"x:{{a}}{number}", 1] for number in range(200)), ["EXEC"]]
+        assert b"too many operations" in connection.pipeline(too_many)[-1][1][0][1]
+        assert connection.call("SET", "x:brief", 1, "PX", 100) == ("+", b"OK")
+        etcd = account.etcd(keyspace="extra")
+        wait_until(lambda: etcd.get(b"x:brief") is None, "the lease to expire")
+        account.cli("keyspace", "delete", "extra", "--yes")
+        wait_until(lambda: connection.call("GET", "x:{a}")[0] == "-", "the cached value to go")
+        account.cli("keyspace", "create", "extra")
+        wait_until(lambda: connection.call("GET", "x:{a}") == ("$", b"-1"), "the new keyspace")
+
+
+def test_quotas_usage_and_the_audit_log(tenants):
+    account = tenants.create_tenant("limited", "--quota", "request-rate=50", "--quota", "connections=1")
+    with RawConnection.of(account) as connection:
+        assert connection.pipeline([["SET", "a", b"x" * 1000]] * 150) == [("+", b"OK")] * 150
+        with RawConnection.of(account) as second:
+            assert b"max number of clients" in second.call("PING")[1]
+
+    def usage(column):
+        rows = json.loads(tenants.admin.cli("tenant", "usage", "limited", "-o", "json", role="kafka").stdout)
+        return sum(row[column] for row in rows)
+
+    wait_until(lambda: usage("bytes_in") >= 150_000 and usage("throttled_requests") > 0, "the usage")
+    with pytest.raises(redis.exceptions.NoPermissionError):
+        client(tenants.create_user("mallory")).get("secret-session-id")
+    log = wait_until(
+        lambda: (
+            "cache key" in (text := tenants.admin.cli("audit", "list", "-o", "json", role="kafka").stdout)
+            and text
+        ),
+        "the audit record",
+    )
+    assert '"resp"' in log and "secret-session-id" not in log
+
+
+def test_large_and_malformed_input(tenants):
+    cache, value = client(tenants.root), os.urandom(3 << 20)
+    keys = [f"big{number}" for number in range(6)]
+    assert cache.mset(dict.fromkeys(keys, value)) and cache.mget(keys) == [value] * 6
+    with pytest.raises(redis.ResponseError, match="read less"):
+        cache.mget(keys * 6)
+    # redis-py sends a whole pipeline before it reads.
+    pipeline = cache.pipeline(transaction=False)
+    for _ in range(400):
+        pipeline.echo(value[:60_000])
+    assert pipeline.execute() == [value[:60_000]] * 400
+    for sent, reply in (
+        (b"PING\r\n*1\r\n:1\r\n", b"+PONG\r\n-ERR Protocol error"),
+        (b"POST / HTTP/1.1\r\nPING\r\n", b""),
+    ):
+        with RawConnection.of(tenants.root) as connection:
+            connection.socket.sendall(sent)
+            assert connection.file.read().partition(b":")[0] == reply
+    cache.flushdb()
+
+
+def test_members_come_and_go_in_an_open_cluster(make_cluster):
+    """n1 holds no partitions, and n3 is replaced."""
+    cluster = make_cluster(3, start=False, flags=["--admin-api", "anonymous"])
+    for node in cluster.nodes[1:]:
+        add_listeners(node)
+    cluster.start()
+    api, cache = (
+        AdminAPI(f"http://{cluster.nodes[0].http}"),
+        connect("127.0.0.1", cluster.nodes[1].ports["resp"]),
+    )
+
+    def wait_for(*names):
+        wait_until(
+            lambda: tuple(row["name"] for row in api.get("cache")["nodes"]) == names, names, ignore=Exception
+        )
+
+    wait_for("n2", "n3")
+    api.put("cache/prefix", {"mode": "write-back", "keyspace": "default", "delay_ms": 60_000}, prefix="back:")
+    values = {f"back:{number}": b"%d" % number for number in range(100)}
+    cache.mset(values)
+    new = cluster.new_node()
+    add_listeners(new)
+    cluster.replace(cluster.nodes[2], new=new)
+    wait_for("n2", "n4")
+    assert api.get("cache/key", key="back:7")["value"]["data"] == "7"
+    assert cache.mget(list(values)) == list(values.values())
+
+    with RawConnection("127.0.0.1", new.ports["resp"]) as connection:
+        connection.send([["INCR", f"half{number}"] for number in range(20)])
+        connection.socket.shutdown(1)
+        assert connection.file.read() == b":1\r\n" * 20
+    cluster.etcdctl("user", "add", "root:secret")
+    cluster.etcdctl("user", "grant-role", "root", "root")
+    cluster.etcdctl("auth", "enable")
+    with RawConnection("127.0.0.1", new.ports["resp"]) as connection:
+        wait_until(lambda: connection.call("GET", "back:7")[0] == "-", "the keyspace to exclude the cache")
+
+
+def test_the_console(tenants):
+    account = tenants.create_tenant("web")
+    client(account).hset("profile", mapping={"name": "Ada"})
+    with chromium() as browser, Console(browser, console_url(tenants.cluster.nodes[0])) as console:
+        console.open("/cache")
+        console.log_in(account)
+        expect(console.column("Nodes", 1)).to_have_text(["n1", "n2", "n3"])
+        console.click("Back a prefix")
+        console.confirm({"Prefix": "user:", "Mode": "write-back", "Delay": "500"})
+        expect(console.column("Backed prefixes", 2)).to_have_text(["write-back"])
+        assert not console.accessibility_violations()
+        console.click("Make user: volatile")
+        console.confirm()
+        console.follow("profile")
+        expect(console.column("Fields", 2)).to_have_text(["Ada"])
+        console.click("Delete key")
+        console.confirm()
+        expect(console.stat("Keys")).to_have_text("0")

@@ -1,0 +1,266 @@
+"""The cache on three nodes with TLS and authentication, one of them down."""
+
+import json
+import signal
+from concurrent.futures import ThreadPoolExecutor
+
+import django.conf
+import pytest
+import redis
+from django.core.cache.backends.redis import RedisCache
+
+from harness import ROOT, wait_until
+from harness.cache import (
+    UNAVAILABLE,
+    VALKEY_SERVER,
+    RawConnection,
+    cache_cli,
+    client,
+    compare,
+    connect,
+    random_commands,
+    settle,
+    valkey,
+    valkey_cli,
+    with_cache,
+)
+from harness.oidc import SigningKey, key_set, oidc_flags
+from harness.runbook import steps
+
+PAGE = (ROOT / "docs/services/cache.md").read_text()
+needs_valkey = pytest.mark.skipif(not VALKEY_SERVER, reason="Valkey is not installed")
+
+
+@pytest.fixture(scope="module")
+def signing_key(tmp_path_factory):
+    return SigningKey(tmp_path_factory.mktemp("oidc"), "cache", "ES256")
+
+
+@pytest.fixture(scope="module")
+def tenants(make_module_cluster, signing_key):
+    jwks = signing_key.path.with_name("jwks.json")
+    jwks.write_text(key_set(signing_key))
+    flags = [*oidc_flags(jwks), "--cache-memory", "4MiB"]
+    tenants = with_cache(make_module_cluster(3, secured=True, start=False, flags=flags))
+    tenants.cluster.nodes[2].stop()
+    settle(tenants)
+    return tenants
+
+
+@pytest.fixture(scope="module")
+def acme(tenants):
+    """A tenant's admin, with the prefixes `through:` and `back:`, which flushes after a minute."""
+    acme = tenants.create_tenant("acme")
+    cache_cli(acme, "prefix", "set", "through:", "--mode", "write-through")
+    cache_cli(acme, "prefix", "set", "back:", "--mode", "write-back", "--delay", "1m")
+    return acme
+
+
+@needs_valkey
+def test_random_commands_get_valkeys_replies(tenants, acme, tmp_path):
+    with (
+        valkey(tmp_path) as server,
+        RawConnection("127.0.0.1", server.port) as theirs,
+        RawConnection.of(acme) as ours,
+    ):
+        for version, prefix, count in (
+            (2, None, 1500),
+            (3, None, 1500),
+            (2, b"through:r", 150),
+            (3, b"back:r", 150),
+        ):
+            for connection in (ours, theirs):
+                connection.pipeline([["HELLO", version], ["FLUSHALL"]])
+            compare(ours, theirs, random_commands(version, count, prefix))
+
+
+@needs_valkey
+def test_the_manuals_commands(tenants):
+    root = tenants.root
+    for step in steps(PAGE):
+        program, *words = step.command.replace("--endpoints 10.0.0.1:8080", "").split()
+        if program == "valkey-cli":
+            output = valkey_cli(root, "--no-raw", *words[2:])
+        elif program == "etcdctl":
+            output = root.etcdctl(*words).stdout
+        elif words[0] == "cache":
+            output = cache_cli(root, *words[1:]).stdout
+        elif words[0] == "start":
+            continue
+        else:
+            output = root.cli(*words).stdout
+        assert not step.output or step.matches(output), f"{step.command}:\n{output}"
+    listed = PAGE.partition("## Commands")[2].partition("\n\nOther commands")[0].split("`")[1::2]
+    served = valkey_cli(root, "COMMAND", "LIST").upper().split()
+    assert sorted({name.split()[0] for name in listed}) == sorted(served)
+
+
+def test_redis_py_on_any_node(tenants, acme):
+    first, second = (
+        client(acme, node, protocol=2 + index) for index, node in enumerate(tenants.cluster.running)
+    )
+    values = {f"many:{number}".encode(): b"%d" % number for number in range(600)}
+    assert first.mset(values) and second.mget(list(values)) == list(values.values())
+    assert set(second.scan_iter("many:*", count=20)) == set(values)
+    assert first.delete(*values) == len(values)
+    assert first.set("brief", 1, px=50)
+    wait_until(lambda: second.get("brief") is None, "the key to expire")
+
+    def transfer(connection):
+        def move(pipeline):
+            amount = int(pipeline.get("{bank}a") or 0)
+            pipeline.multi()
+            pipeline.set("{bank}a", amount + 1).decr("{bank}b")
+
+        for _ in range(15):
+            connection.transaction(move, "{bank}a")
+            connection.incr("through:count")
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(transfer, [first, second] * 2))
+    assert first.mget("{bank}a", "{bank}b", "through:count") == [b"60", b"-60", b"60"]
+    with pytest.raises(redis.ResponseError, match="same hash tag"):
+        first.transaction(lambda pipeline: (pipeline.multi(), pipeline.set("{other}", 1)), "{bank}a")
+    with pytest.raises(redis.ResponseError, match="unknown command 'LPUSH'"):
+        first.lpush("list", 1)
+
+
+def test_djangos_cache_backend(acme):
+    if not django.conf.settings.configured:
+        django.conf.settings.configure()
+    options = {"username": acme.login, "password": acme.password, "ssl_ca_certs": str(acme.ca.cert)}
+    cache = RedisCache(f"rediss://{acme.address('resp')}", {"OPTIONS": options})
+    cache.set("page", {"html": "<p>"}, timeout=600)
+    assert cache.get("page") == {"html": "<p>"} and not cache.add("page", 1)
+    assert cache.get_or_set("visits", 1) == 1 and cache.incr("visits", 5) == 6 and cache.decr("visits") == 5
+    many = {f"row{number}": [number] for number in range(30)}
+    assert cache.set_many(many, timeout=600) == [] and cache.get_many([*many, "absent"]) == many
+    assert cache.touch("page", None) and cache.touch("visits", 0) and not cache.has_key("visits")
+    cache.delete_many(many)
+    assert cache.get_many(many) == {} and cache.incr_version("page") == 2
+    cache.clear()
+    assert cache.get("page", version=2) is None
+
+
+def test_logins(tenants, acme, signing_key):
+    address = (tenants.cluster.host, acme.port("resp"))
+    with RawConnection(*address, acme.ssl_context()) as connection:
+        assert connection.call("GET", "a") == ("-", b"NOAUTH Authentication required.")
+        replies = [connection.call("AUTH", "acme/nobody", "guess")[1] for _ in range(2)]
+        assert all(reply.startswith(b"WRONGPASS") for reply in replies)
+        wait_until(lambda: b"too many" in connection.call("AUTH", "acme/nobody", "guess")[1], interval=0)
+    client(acme).set("mine", "acme")
+    assert client(tenants.certificate("acme/admin")).get("mine") == b"acme"
+    assert client(tenants.root).get("mine") is None
+    tls = {"ssl": True, "ssl_ca_certs": str(acme.ca.cert)}
+    assert connect(*address, password=signing_key.token("admin", "acme"), **tls).get("mine") == b"acme"
+    with pytest.raises(redis.AuthenticationError):
+        connect(*address, password=signing_key.token("admin", "acme", lifetime=-600), **tls).ping()
+
+
+def test_acls_cover_keys_and_their_keyspace(tenants, acme):
+    bob, admin = tenants.create_user("acme/bob"), client(acme)
+    admin.mset({"team:a": 1, "secret": 2, "through:kept": 3})
+    assert admin.get("through:kept") == b"3"
+    for prefix in ("team:", "through:"):
+        tenants.allow(
+            "acme/bob", "--operation", "read", "--operation", "write", "--cache-key", prefix, "--prefix"
+        )
+    for node in tenants.cluster.running:
+        with RawConnection.of(bob, node) as connection:
+            assert connection.call("KEYS", "*") == ("*", [("$", b"team:a")])
+            for words in (
+                "GET secret",
+                "MSET team:a 5 secret 5",
+                "FLUSHDB",
+                "GET through:kept",
+                "DEL through:kept",
+            ):
+                assert connection.call(*words.split())[1].startswith(b"NOPERM"), words
+            assert connection.call("GET", "team:a") == ("$", b"1")
+    denied = cache_cli(bob, "prefix", "set", "team:", "--mode", "write-through", check=False)
+    assert denied.returncode != 0 and "permission denied" in denied.stderr
+    tenants.allow("acme/bob", "--operation", "read", "--keyspace", "default")
+    with RawConnection.of(bob) as connection:
+        assert connection.call("GET", "through:kept") == ("$", b"3")
+        assert connection.call("SET", "through:kept", 4)[1].startswith(b"NOPERM")
+        tenants.admin.cli("user", "delete", "acme/bob")
+        assert connection.file.read() == b""
+
+
+def test_backed_prefixes_follow_their_keyspace(tenants, acme):
+    etcd, caches = acme.etcd(), [client(acme, node) for node in tenants.cluster.running]
+    for key in (b"through:a", b"back:a"):
+        etcd.put(key, b"stored")
+        assert [cache.get(key) for cache in caches * 2] == [b"stored"] * 4
+        assert caches[0].set(key, "cached") and caches[1].get(key) == b"cached"
+        assert etcd.get(key) == (b"cached" if key == b"through:a" else b"stored")
+        etcd.put(key, b"newer")
+        wait_until(lambda key=key: caches[1].get(key) == b"newer", "the invalidation")
+    assert caches[0].set("through:session", 1, ex=600) and caches[0].flushdb()
+    assert 0 < caches[1].ttl("through:session") <= 600
+    with pytest.raises(redis.ResponseError, match="only strings"):
+        caches[0].hset("through:hash", "f", 1)
+
+    caches[0].set("soon:a", "volatile")
+    cache_cli(acme, "prefix", "set", "soon:", "--mode", "write-back", "--delay", "20ms")
+    assert caches[1].get("soon:a") is None and caches[1].set("soon:a", "delayed")
+    wait_until(lambda: etcd.get(b"soon:a") == b"delayed", "the flush")
+    cache_cli(acme, "prefix", "set", "soon:", "--mode", "volatile")
+    assert caches[0].get("soon:a") is None
+
+
+def test_a_full_cache_evicts_from_the_largest_tenant(tenants, acme):
+    small, large = client(tenants.root), client(acme)
+    small.mset({f"small:{number}": 1 for number in range(50)})
+    for start in range(0, 2000, 100):
+        large.mset({f"large:{number}": b"x" * 8000 for number in range(start, start + 100)})
+    assert small.exists(*(f"small:{number}" for number in range(50))) == 50
+    assert large.exists("large:1999") and large.dbsize() < 1100
+    for node in tenants.cluster.running:
+        assert 3.5 * 2**20 < node.metric("martlet_cache_memory_bytes") <= 4 * 2**20
+    assert (
+        sum(node["keys"] for node in json.loads(cache_cli(acme, "status", "-o", "json").stdout)["nodes"])
+        > 800
+    )
+    large.flushdb()
+
+
+def test_what_each_mode_loses_and_nothing_comes_back(tenants, acme):
+    """A frozen node is the hardest failure, because it returns with its memory."""
+    failing, etcd = tenants.cluster.nodes[2], acme.etcd()
+    failing.start()
+    settle(tenants)
+    cache = client(acme)
+    volatile, through, back = (
+        [f"{prefix}f{number}" for number in range(40)] for prefix in ("", "through:", "back:")
+    )
+    everything = volatile + through + back
+    for key in back:
+        etcd.put(key.encode(), b"flushed")
+    cache.mset(dict.fromkeys(everything, "old"))
+
+    def read(connection, keys):
+        return set(wait_until(lambda: connection.mget(keys), "a read", ignore=UNAVAILABLE))
+
+    with RawConnection.of(acme, failing) as stale:
+        failing.process.send_signal(signal.SIGSTOP)
+        try:
+            assert read(cache, volatile) == {b"old", None}
+            assert read(cache, through) == {b"old"}
+            assert read(cache, back) == {b"old", b"flushed"}
+            wait_until(lambda: cache.mset(dict.fromkeys(everything, "new")), "a write", ignore=UNAVAILABLE)
+            stale.send([["GET", key] for key in everything])
+        finally:
+            failing.process.send_signal(signal.SIGCONT)
+        assert ("$", b"old") not in [stale.read() for _ in everything]
+    settle(tenants)
+    assert read(client(acme, failing), volatile) <= {b"new", None}
+    assert read(client(acme, failing), through + back) == {b"new"}
+    wait_until(lambda: failing.metric("martlet_cache_lost_writes_total") > 0, "the lost writes to be counted")
+
+    # A node that is stopped flushes first.
+    cache.mset(dict.fromkeys(back, "last"))
+    failing.stop()
+    assert read(cache, back) == {b"last"}
+    settle(tenants)
