@@ -93,6 +93,11 @@ extension FuzzTarget {
         guard let parsed = try? RecordBatch(input),
             let resealed = try? parsed.withPayload(parsed.payload, codec: .none)
         else { return }
+        let framed = ProduceRules(keysNeedSchemaID: true, valuesNeedSchemaID: true)
+        _ = try? RecordBatch.produced(resealed.bytes, under: framed).normalized(
+            under: framed,
+            now: 5_000
+        )
         let produced = run.decoding {
             try? RecordBatch.produced(resealed.bytes, under: rules).normalized(
                 under: rules,

@@ -12,6 +12,7 @@ public import ServiceLifecycle
 public final class ServicesClient: Service, Sendable {
     let telemetry: ClientTelemetry
     let logger: Logger
+    let schemaCache = SchemaCache()
 
     private let pool: ServiceConnectionPool
     private let resilience: Resilience

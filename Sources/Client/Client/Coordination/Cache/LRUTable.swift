@@ -1,5 +1,5 @@
 /// A dictionary that evicts its least recently used values to stay within a count and a total cost.
-struct LRUTable<Name: Hashable, Value> {
+package struct LRUTable<Name: Hashable, Value> {
     private struct Node {
         var value: Value
         var cost: Int
@@ -14,7 +14,7 @@ struct LRUTable<Name: Hashable, Value> {
     private var newest: Name?
     private var totalCost = 0
 
-    init(countMax: Int, costMax: Int) {
+    package init(countMax: Int, costMax: Int) {
         self.countMax = countMax
         self.costMax = costMax
     }
@@ -22,14 +22,14 @@ struct LRUTable<Name: Hashable, Value> {
     var count: Int { nodes.count }
 
     /// Returns a value, and makes it the most recently used.
-    mutating func use(_ name: Name) -> Value? {
+    package mutating func use(_ name: Name) -> Value? {
         guard let node = nodes[name] else { return nil }
         if name != newest { insert(node.value, for: name, cost: node.cost) }
         return node.value
     }
 
     /// Replaces a value; one that exceeds the total cost by itself is not kept.
-    mutating func insert(_ value: Value, for name: Name, cost: Int) {
+    package mutating func insert(_ value: Value, for name: Name, cost: Int) {
         remove(name)
         guard cost <= costMax else { return }
         nodes[name] = Node(value: value, cost: cost, older: newest)
