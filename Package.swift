@@ -425,6 +425,16 @@ let modules: [Module] = [
         ],
         hasTests: false
     ),
+    Module(
+        name: "SchemaRegistry",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "Client", "ClientCore", "Controller", "Digests", "EtcdWire", "JSON",
+            "KeyspaceModel", "NodeClient", "Schemas", "Sessions", "SystemKeyspaces",
+        ],
+        packages: [deque, httpTypes, hummingbird],
+        testUses: ["Keyspace"]
+    ),
     Module(name: "WebAssets", layer: .fronts, isC: true, hasTests: false, excluded: ["console"]),
     Module(
         name: "AdminAPI",
@@ -436,6 +446,7 @@ let modules: [Module] = [
             "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient", "Resources",
             "Sessions",
             "Streams", "WebAssets", "YAML",
+            "SchemaRegistry",
         ],
         packages: [httpTypes, hummingbird, nioCore],
         testPackages: [nioPosix],
@@ -493,6 +504,7 @@ let modules: [Module] = [
         testUses: ["Testing"],
         testPackages: [inMemoryTracing]
     ),
+    Module(name: "SchemaDecoding", layer: .client, uses: ["Client", "Schemas"], hasTests: false),
     Module(
         name: "Kubernetes",
         layer: .client,
@@ -534,6 +546,7 @@ let modules: [Module] = [
             "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering",
             "Transport",
             "APIKit", "SystemKeyspaces",
+            "SchemaRegistry",
         ],
         packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
     ),
@@ -584,6 +597,7 @@ let modules: [Module] = [
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
             "ObjectStorage", "S3Storage",
             "AdminClient", "Mirroring", "Node", "Resilience",
+            "SchemaDecoding", "Schemas",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -675,7 +689,7 @@ let fuzzed = [
     "ClusterMetrics", "Diagnostics", "NodeClient", "NodeRuntime", "Sessions",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
-    "EtcdSnapshot", "Tiering", "TraceWire", "Transport",
+    "EtcdSnapshot", "Tiering", "TraceWire", "Transport", "Client",
     "XML",
 ]
 

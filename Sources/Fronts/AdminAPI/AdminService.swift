@@ -2,6 +2,7 @@ public import Hummingbird
 public import MartletAPIKit
 public import MartletBackupService
 public import MartletHTTPFront
+public import MartletSchemaRegistry
 
 /// The admin API under `/api/v1`, as `openapi.yaml` describes it.
 ///
@@ -29,17 +30,20 @@ public struct AdminService: HTTPService {
     private let options: Options
     private let authenticator: Authenticator
     private let backups: BackupJobs?
+    private let schemas: SchemaRegistry?
     private let services: [any APIRoutes]
 
     public init(
         _ authenticator: Authenticator,
         _ options: Options,
         backups: BackupJobs? = nil,
+        schemas: SchemaRegistry? = nil,
         services: [any APIRoutes] = []
     ) {
         self.backups = backups
         self.options = options
         self.authenticator = authenticator
+        self.schemas = schemas
         self.services = services
     }
 
@@ -54,7 +58,7 @@ public struct AdminService: HTTPService {
         ClusterRoutes.add(to: &table)
         MemberRoutes.add(to: &table)
         TopicRoutes.add(to: &table)
-        MessageRoutes.add(to: &table)
+        MessageRoutes.add(to: &table, schemas: schemas)
         GroupRoutes.add(to: &table)
         KeyspaceRoutes.add(to: &table)
         KeyRoutes.add(to: &table)

@@ -233,6 +233,7 @@ paths:
         - {name: offset, in: query, description: Start at this offset in each partition., schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
         - {name: time_ms, in: query, description: Start at this time., schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
         - {name: filter, in: query, description: "Return only records whose key, value or a header contains this text, ignoring ASCII case.", schema: {type: string, maxLength: 256}}
+        - {$ref: "#/components/parameters/decode"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/cursor"}
@@ -277,8 +278,47 @@ paths:
       operationId: getMessage
       summary: Reads one record without truncating it.
       tags: [topics]
+      parameters: [{$ref: "#/components/parameters/decode"}]
       responses:
         "200": {description: The record., content: {application/json: {schema: {$ref: "#/components/schemas/Message"}}}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /subjects:
+    get:
+      operationId: listSubjects
+      summary: Lists the schema registry's subjects by name, including soft-deleted ones.
+      description: Schemas are changed through Confluent's API at the root of the port.
+      tags: [schemas]
+      parameters:
+        - {$ref: "#/components/parameters/search"}
+        - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/cursor"}
+      responses:
+        "200":
+          description: A page of subjects.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/Subject"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{name}:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    get:
+      operationId: getSubject
+      summary: Describes a subject's settings and versions.
+      tags: [schemas]
+      responses:
+        "200": {description: The subject., content: {application/json: {schema: {$ref: "#/components/schemas/Subject"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{name}/versions/{version}:
+    parameters:
+      - {$ref: "#/components/parameters/name"}
+      - {name: version, in: path, required: true, schema: {type: integer, minimum: 1, maximum: 2147483647}}
+    get:
+      operationId: getSubjectVersion
+      summary: Reads one version's schema, with its references and the versions that reference it.
+      tags: [schemas]
+      responses:
+        "200": {description: The version., content: {application/json: {schema: {$ref: "#/components/schemas/SubjectVersion"}}}}
         default: {$ref: "#/components/responses/Error"}
 
   /groups:
@@ -893,6 +933,7 @@ components:
     name: {name: name, in: path, required: true, description: Percent-encoded., schema: {type: string, minLength: 1}}
     tenant: {name: tenant, in: query, description: "A tenant other than the caller's, which only a cluster admin may name.", schema: {type: string, minLength: 1}}
     search: {name: search, in: query, description: "Return only items that contain this text, ignoring ASCII case.", schema: {type: string, maxLength: 256}}
+    decode: {name: decode, in: query, description: "`schema` adds `decoded_key` and `decoded_value`.", schema: {type: string, enum: [raw, schema], default: raw}}
     limit: {name: limit, in: query, description: The most items to return., schema: {type: integer, minimum: 1, maximum: 500, default: 50}}
     cursor: {name: cursor, in: query, description: "The `next_cursor` of the previous page.", schema: {type: string}}
     wait: {name: wait_ms, in: query, description: How long to wait if there is nothing to return., schema: {type: integer, minimum: 0, maximum: 30000, default: 0}}
@@ -1111,10 +1152,42 @@ components:
         time_ms: {type: integer}
         key: {$ref: "#/components/schemas/Bytes"}
         value: {$ref: "#/components/schemas/Bytes"}
+        decoded_key: {$ref: "#/components/schemas/DecodedField"}
+        decoded_value: {$ref: "#/components/schemas/DecodedField"}
         headers:
           type: array
           description: Lists return at most 32 headers.
           items: {type: object, required: [name], properties: {name: {type: string}, value: {$ref: "#/components/schemas/Bytes"}}}
+    DecodedField:
+      type: object
+      description: A key or value that starts with the ID of a registered schema, as JSON text or with the reason why it was not decoded.
+      required: [schema_id]
+      properties: {schema_id: {type: integer}, json: {$ref: "#/components/schemas/Bytes"}, error: {type: string}}
+    Subject:
+      type: object
+      required: [name, compatibility, mode, deleted]
+      properties:
+        name: {type: string}
+        type: {type: string, enum: [AVRO, PROTOBUF, JSON]}
+        latest_version: {type: integer}
+        compatibility: {type: string, description: "The level in effect, such as BACKWARD."}
+        mode: {type: string, enum: [READWRITE, READONLY, READONLY_OVERRIDE, IMPORT]}
+        deleted: {type: boolean, description: Whether all versions are soft-deleted.}
+        versions:
+          type: array
+          description: Oldest first; lists omit it.
+          items: {type: object, required: [version, id, deleted], properties: {version: {type: integer}, id: {type: integer}, deleted: {type: boolean}}}
+    SubjectVersion:
+      type: object
+      required: [version, id, deleted, type, schema, references, referenced_by]
+      properties:
+        version: {type: integer}
+        id: {type: integer}
+        deleted: {type: boolean}
+        type: {type: string, enum: [AVRO, PROTOBUF, JSON]}
+        schema: {type: string}
+        references: {type: array, items: {type: object, required: [name, subject, version], properties: {name: {type: string}, subject: {type: string}, version: {type: integer}}}}
+        referenced_by: {type: array, items: {type: object, required: [subject, version], properties: {subject: {type: string}, version: {type: integer}}}}
     MessagePage:
       type: object
       required: [items, scanned, tail_cursor, unavailable_partitions]

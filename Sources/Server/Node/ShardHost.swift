@@ -10,6 +10,7 @@ internal import MartletNodeRuntime
 internal import MartletNodeSettings
 internal import MartletOIDC
 internal import MartletOTLP
+internal import MartletSchemaRegistry
 internal import MartletSessions
 internal import MartletSystemEnvironment
 internal import MartletTelemetry
@@ -38,6 +39,7 @@ final class ShardHost: Sendable {
     private let watermarks: JournalWatermarks?
     private let exporter: OTLPExporter?
     private let isolation: PeerIsolation?
+    private let schemaIDs = SchemaIDLookup()
     private let watch = LoopWatch()
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
@@ -81,15 +83,17 @@ final class ShardHost: Sendable {
         runtime = NodeRuntime(
             settings,
             shardCount: shards.count,
-            fronts: configuration.fronts(with: diagnostics, tiering: tiering) + [
-                backupMetrics.front
-            ]
+            fronts: configuration.fronts(with: diagnostics, tiering: tiering, schemas: schemaIDs)
+                + [
+                    backupMetrics.front
+                ]
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
         let node = configuration.localNode(home: home, gates: gates)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
         services = NodeServices(configuration, node: node, runtime: runtime, log: log)
+        schemaIDs.attach(services.schemas)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),
             services: configuration.httpServices(services, backups: backups),
@@ -174,6 +178,7 @@ final class ShardHost: Sendable {
     /// A process that is about to exit saves time if it does not free the shards.
     func stop(freesShards: Bool) async {
         await backups.stop()
+        await schemaIDs.stop()
         await services.stop()
         await http.shutdown()
         for shard in shards { await shard.stopTicking() }

@@ -28,7 +28,8 @@ final class Broker {
         settings: KafkaFrontSettings = KafkaFrontSettings(),
         recordMemoryBytes: Int = 256 << 20,
         disk: BrokerDisk? = nil,
-        tokens: (any TokenVerifier)? = nil
+        tokens: (any TokenVerifier)? = nil,
+        schemas: (any SchemaIDVerifier)? = nil
     ) {
         var shardSettings = ShardSettings()
         shardSettings.recordMemoryBytes = recordMemoryBytes
@@ -40,7 +41,7 @@ final class Broker {
             shardCount: ShardCounts.current,
             shardSettings: shardSettings,
             random: CountingRandom(),
-            fronts: [KafkaFront.factory(settings: settings)]
+            fronts: [KafkaFront.factory(settings: settings, schemas: schemas)]
         )
         node.clock.milliseconds = Self.wallTime
         for storage in node.storage { disk?.attach(to: storage) }
@@ -77,7 +78,8 @@ final class Broker {
         isRegistered: Bool = true,
         settings: KafkaFrontSettings = KafkaFrontSettings(),
         recordMemoryBytes: Int = 256 << 20,
-        disk: BrokerDisk? = nil
+        disk: BrokerDisk? = nil,
+        schemas: (any SchemaIDVerifier)? = nil
     ) {
         let id = NodeID(7)
         self.init(
@@ -85,7 +87,8 @@ final class Broker {
             of: [id],
             settings: settings,
             recordMemoryBytes: recordMemoryBytes,
-            disk: disk
+            disk: disk,
+            schemas: schemas
         )
         while shard.status(.control)?.isLeader != true { pass(milliseconds: 50) }
         if isFounded { found() }

@@ -7,12 +7,17 @@ internal import MartletClient
 internal import MartletClientCore
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletSchemaRegistry
 internal import MartletStreams
 
 /// Browsing, following and producing records.
 enum MessageRoutes {
     private enum Order: String, CaseIterable {
         case newest, oldest
+    }
+
+    private enum Decoding: String, CaseIterable {
+        case raw, schema
     }
 
     private struct NewMessage: Codable {
@@ -28,34 +33,51 @@ enum MessageRoutes {
     }
 
     private struct MessagePage: Encodable {
-        let items: [MessageView]
+        var items: [MessageView]
         let scanned: Int
         let nextCursor: String?
         let tailCursor: String
         let unavailablePartitions: [Int32]
     }
 
-    static func add(to table: inout RouteTable) {
+    static func add(to table: inout RouteTable, schemas: SchemaRegistry?) {
         let query = [
             "order", "partition", "offset", "time_ms", "filter", "wait_ms", "limit", "cursor",
+            "decode",
         ]
         table.add(.get, "topics/{name}/messages", query: query) { request, caller in
-            try await caller.client.withKafka { try .json(await list(request, $0)) }
+            let registry = try request.choice("decode") == Decoding.schema ? schemas : nil
+            var page = try await caller.client.withKafka {
+                try await list(request, $0, decodes: registry != nil)
+            }
+            if let registry {
+                var decoder = MessageDecoder(registry, for: caller, limit: Limits.previewBytes)
+                for index in page.items.indices { await page.items[index].decode(with: &decoder) }
+            }
+            return try .json(page)
         }
         table.add(.post, "topics/{name}/messages") { request, caller in
             let (topic, message) = try await (request.topic, request.body(NewMessage.self))
             return try await caller.client.withKafka { try await produce(message, to: topic, $0) }
         }
-        table.add(.get, "topics/{name}/partitions/{partition}/messages/{offset}") {
+        table.add(.get, "topics/{name}/partitions/{partition}/messages/{offset}", query: ["decode"])
+        {
             request,
             caller in
-            try await caller.client.withKafka { try .json(await read(request, $0)) }
+            let registry = try request.choice("decode") == Decoding.schema ? schemas : nil
+            var message = try await caller.client.withKafka { try await read(request, $0) }
+            if let registry {
+                var decoder = MessageDecoder(registry, for: caller, limit: APILimits.bodyBytesMax)
+                await message.decode(with: &decoder)
+            }
+            return try .json(message)
         }
     }
 
     private static func list(
         _ request: APIRequest,
-        _ client: KafkaClient
+        _ client: KafkaClient,
+        decodes: Bool
     ) async throws -> MessagePage {
         let isBackward = try request.choice("order") != Order.oldest
         let partition = try request.integer("partition", in: 0...Int32.max)
@@ -73,7 +95,7 @@ enum MessageRoutes {
             )
             let page = try await browser.read(from: start, limit: limit) { record, partition in
                 guard filter.matches(record) else { return nil as (MessageView, Int)? }
-                let view = MessageView(record, in: partition, isPreview: true)
+                let view = MessageView(record, in: partition, isPreview: true, decodes: decodes)
                 return (view, view.byteCount)
             }
             scanned += page.scannedCount
@@ -122,7 +144,7 @@ enum MessageRoutes {
         guard let record = page.items.first, record.offset.number == offset else {
             throw APIError(.notFound, "there is no committed record at offset \(offset)")
         }
-        return MessageView(record, in: partition, isPreview: false)
+        return MessageView(record, in: partition, isPreview: false, decodes: true)
     }
 
     private static func produce(
@@ -158,6 +180,10 @@ enum MessageRoutes {
 }
 
 private struct MessageView: Encodable {
+    enum CodingKeys: CodingKey {
+        case partition, offset, timeMs, key, value, headers, decodedKey, decodedValue
+    }
+
     struct Header: Encodable {
         let name: String
         let value: BytesField?
@@ -169,8 +195,17 @@ private struct MessageView: Encodable {
     let key: BytesField?
     let value: BytesField?
     let headers: [Header]
+    private var decodedKey: DecodedMessageField?
+    private var decodedValue: DecodedMessageField?
 
-    init(_ record: Record, in partition: Int32, isPreview: Bool) {
+    /// The whole key and value, if they are to be decoded.
+    private var framed: (key: ByteSlice?, value: ByteSlice?)
+
+    init(_ record: Record, in partition: Int32, isPreview: Bool, decodes: Bool) {
+        func kept(_ bytes: ByteSlice?) -> ByteSlice? {
+            decodes && MessageDecoder.isFramed(bytes) ? bytes?.compacted : nil
+        }
+        framed = (kept(record.key), kept(record.value))
         let limit = isPreview ? Limits.previewBytes : .max
         self.partition = partition
         (offset, timeMs) = (record.offset.number, record.timestamp)
@@ -186,10 +221,16 @@ private struct MessageView: Encodable {
         }
     }
 
+    mutating func decode(with decoder: inout MessageDecoder) async {
+        decodedKey = await decoder.decode(framed.key)
+        decodedValue = await decoder.decode(framed.value)
+    }
+
     var byteCount: Int {
         let fields = [key, value] + headers.map(\.value)
         return fields.reduce(0) { $0 + ($1?.data.utf8.count ?? 0) }
             + headers.reduce(0) { $0 + $1.name.utf8.count }
+            + (framed.key?.count ?? 0) + (framed.value?.count ?? 0)
     }
 }
 

@@ -43,9 +43,14 @@ extension NodeConfiguration {
     }
 
     /// The protocols that the node serves.
-    func fronts(with diagnostics: DiagnosticsService, tiering: TieringSettings) -> [FrontFactory] {
+    func fronts(
+        with diagnostics: DiagnosticsService,
+        tiering: TieringSettings,
+        schemas: any SchemaIDVerifier
+    ) -> [FrontFactory] {
         [
-            etcdFront(diagnostics), kafkaFront(tiering: tiering), meteringFront, diagnostics.front,
+            etcdFront(diagnostics), kafkaFront(tiering: tiering, schemas: schemas), meteringFront,
+            diagnostics.front,
             { TunnelFront($0) },
         ]
     }

@@ -37,6 +37,7 @@ extension NodeConfiguration {
                 services.authenticator,
                 options,
                 backups: backups,
+                schemas: services.schemas,
                 services: services.routes
             ),
             WebConsole(),

@@ -5,12 +5,12 @@ internal import MartletTelemetry
 internal import MartletTiering
 
 extension NodeConfiguration {
-    func kafkaFront(tiering: TieringSettings) -> FrontFactory {
+    func kafkaFront(tiering: TieringSettings, schemas: any SchemaIDVerifier) -> FrontFactory {
         var settings = kafkaSettings
         settings.bufferBytesMax = memory.kafkaBufferBytes
         settings.responseBytesMax = memory.kafkaResponseBytes
         settings.pendingBatchBytesMax = min(settings.pendingBatchBytesMax, memory.kafkaBufferBytes)
-        return KafkaFront.factory(settings: settings, tiering: tiering)
+        return KafkaFront.factory(settings: settings, tiering: tiering, schemas: schemas)
     }
 
     /// Does not contact the object store.

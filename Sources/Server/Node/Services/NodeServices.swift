@@ -2,6 +2,7 @@ internal import MartletAPIKit
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletSchemaRegistry
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
 
@@ -9,6 +10,7 @@ internal import MartletTelemetry
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
+    let schemas: SchemaRegistry
     private let keyspaces: SystemKeyspaces
 
     init(_ configuration: NodeConfiguration, node: LocalNode, runtime: NodeRuntime, log: Log) {
@@ -19,7 +21,8 @@ final class NodeServices: Sendable {
             tokens: runtime.settings.tokens
         )
         keyspaces = SystemKeyspaces(on: node)
-        routes = []
+        schemas = SchemaRegistry(keyspaces)
+        routes = [schemas]
     }
 
     func stop() async {

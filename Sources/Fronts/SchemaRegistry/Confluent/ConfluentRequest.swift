@@ -1,0 +1,148 @@
+internal import FoundationEssentials
+internal import MartletAPIKit
+internal import MartletController
+internal import MartletJSON
+internal import MartletSchemas
+
+// The parameters of Confluent's API. Unknown ones are ignored, because every client version sends others.
+extension APIRequest {
+    private static let mediaTypes = [
+        "application/vnd.schemaregistry.v1+json", "application/vnd.schemaregistry+json",
+        "application/json", "application/octet-stream",
+    ]
+
+    var subject: SubjectName {
+        get throws { SubjectName(try path()) }
+    }
+
+    /// The version in the path; nil for `latest` and -1.
+    var version: Int32? {
+        get throws {
+            let text = try path("version")
+            if text.lowercased() == "latest" || text == "-1" { return nil }
+            guard let number = Int32(text), number > 0 else {
+                throw RegistryError(
+                    .invalidVersion,
+                    "The version '\(text)' is not valid: expected 1 to \(Int32.max), or latest"
+                )
+            }
+            return number
+        }
+    }
+
+    var schemaID: Int32 {
+        get throws {
+            let text = try path("id")
+            guard let id = Int32(text) else { throw RegistryError.schemaNotFound(text) }
+            return id
+        }
+    }
+
+    /// `subjectPrefix`, without the wildcard for all contexts that Java clients send.
+    var subjectPrefix: String { String((self["subjectPrefix"] ?? "").trimmingPrefix(":*:")) }
+
+    /// Whether a boolean parameter is set.
+    ///
+    /// A misspelt value is rejected, because `permanent=ture` must not be taken for false.
+    func flag(_ name: String) throws(RegistryError) -> Bool {
+        switch self[name]?.lowercased() {
+        case "true": return true
+        case "false", "", nil: return false
+        default: throw RegistryError(.badRequest, "\(name) must be true or false")
+        }
+    }
+
+    /// The part of a list that `offset` and `limit` select; a limit below 1 is none.
+    func page<Item>(of items: [Item]) throws(APIError) -> [Item] {
+        let offset = try integer("offset", in: 0...Int(Int32.max)) ?? 0
+        let limit = try integer("limit", in: Int(Int32.min)...Int(Int32.max)) ?? -1
+        return Array(items.dropFirst(offset).prefix(limit > 0 ? limit : items.count))
+    }
+
+    func confluentBody<Body: Decodable>(_ type: Body.Type) async throws -> Body {
+        guard Self.mediaTypes.contains(mediaType ?? "") else {
+            throw APIError(
+                .unsupportedMediaType,
+                "send JSON with Content-Type: \(Self.mediaTypes[0])"
+            )
+        }
+        let data = try await bodyBytes(bytesMax: RegistryLimits.bodyBytes)
+        do {
+            return try JSONDecoder().decode(type, from: data)
+        } catch {
+            throw RegistryError(.badRequest, Self.problem(error))
+        }
+    }
+
+    private static func problem(_ error: any Error) -> String {
+        let path: [any CodingKey] =
+            switch error as? DecodingError {
+            case .keyNotFound(let key, let context): context.codingPath + [key]
+            case .typeMismatch(_, let context), .valueNotFound(_, let context),
+                .dataCorrupted(let context):
+                context.codingPath
+            default: []
+            }
+        guard !path.isEmpty else {
+            return "The body is not a JSON object, or has a number that is out of range"
+        }
+        let name = path.map { $0.intValue.map(String.init) ?? $0.stringValue }.joined(
+            separator: "."
+        )
+        return "The field \(name) is missing or has the wrong type"
+    }
+}
+
+/// The body of a request to register, look up or check a schema.
+struct SchemaBody: Decodable {
+    let schema: String?
+    let schemaType: String?
+    let references: [SchemaReference]?
+    let id: Int32?
+    let version: Int32?
+    let metadata: JSONValue?
+    let ruleSet: JSONValue?
+
+    /// Checks the fields, and that the caller may read what the schema references.
+    func submitted(by access: SubjectAccess) throws(RegistryError) -> StoredSchema {
+        // Dropping a rule could leave a field unencrypted.
+        guard ruleSet?.isBlank ?? true else {
+            throw RegistryError(.invalidRuleSet, "Rule sets are not supported")
+        }
+        guard metadata?.isBlank ?? true else { throw .invalidSchema("metadata is not supported") }
+        guard let format = SchemaFormat(rawValue: schemaType ?? "AVRO") else {
+            throw .invalidSchema("schemaType must be AVRO, PROTOBUF or JSON")
+        }
+        guard let schema, !schema.isEmpty else { throw .invalidSchema("the schema is empty") }
+        guard schema.utf8.count <= SchemaLimits.textBytes else {
+            let message = "The schema is larger than \(SchemaLimits.textBytes) bytes"
+            throw RegistryError(.schemaTooLarge, message)
+        }
+        let references = references ?? []
+        guard references.count <= SchemaLimits.references else {
+            throw .invalidSchema("it has more than \(SchemaLimits.references) references")
+        }
+        let names = Set(references.map(\.name))
+        guard names.count == references.count,
+            names.allSatisfy({ (1...RegistryLimits.nameBytes).contains($0.utf8.count) })
+        else {
+            throw .invalidSchema(
+                "each reference needs a name of its own, of 1 to \(RegistryLimits.nameBytes) bytes"
+            )
+        }
+        for reference in references { try access.require(.read, reference.subject) }
+        return StoredSchema(format: format, text: schema, references: references)
+    }
+}
+
+extension JSONValue {
+    /// Whether it holds nothing but nulls, false and empty values, which clients send for unused features.
+    var isBlank: Bool {
+        switch self {
+        case .null, .flag(false), .text(""): true
+        case .list(let items): items.allSatisfy(\.isBlank)
+        case .object(let fields): fields.values.allSatisfy(\.isBlank)
+        default: false
+        }
+    }
+}

@@ -1,0 +1,92 @@
+public import MartletAPIKit
+public import MartletBytes
+internal import MartletController
+public import MartletSchemas
+
+/// A key or value as its schema describes it.
+public struct DecodedMessageField: Encodable, Sendable {
+    let schemaId: Int32
+
+    /// JSON text, unless there is an `error`.
+    var json: BytesField?
+    var error: String?
+}
+
+/// Decodes the keys and values of one response, with the schemas that its caller may read.
+public struct MessageDecoder {
+    private let registry: SchemaRegistry
+    private let access: SubjectAccess
+    private let limit: Int
+
+    /// Read at the first field with a schema ID, and so after the records; nil until then.
+    private var loaded: (snapshot: Result<RegistrySnapshot, APIError>, at: ContinuousClock.Instant)?
+
+    /// Creates a decoder that cuts each result off after `limit` bytes.
+    public init(_ registry: SchemaRegistry, for caller: Caller, limit: Int) {
+        self.registry = registry
+        access = SubjectAccess(caller)
+        self.limit = limit
+    }
+
+    /// Whether the bytes start like a schema ID.
+    public static func isFramed(_ bytes: ByteSlice?) -> Bool {
+        bytes.map { $0.count >= 5 && $0[0] == 0 } ?? false
+    }
+
+    /// Returns nil unless the bytes start with the ID of a schema; other binary data can look like that.
+    public mutating func decode(_ bytes: ByteSlice?) async -> DecodedMessageField? {
+        guard Self.isFramed(bytes), let record = WireRecord(bytes?.array ?? []) else { return nil }
+        var field = DecodedMessageField(schemaId: record.schemaID)
+        do {
+            let (snapshot, start) = try await load()
+            guard try access.isDecodable(record.schemaID, in: snapshot) else { return nil }
+            guard start.duration(to: .now) < RegistryLimits.decodingDuration else {
+                throw APIError(.timeout, "the page took too long to decode")
+            }
+            let value = try snapshot.parsed(record.schemaID).decode(record.payload)
+            field.json = BytesField(ByteSlice(value.text), limit: limit)
+        } catch {
+            field.error =
+                (error as? SchemaError)?.description ?? (error as? RegistryError)?.message
+                ?? APIError(error).message
+        }
+        return field
+    }
+
+    private mutating func load() async throws -> (RegistrySnapshot, ContinuousClock.Instant) {
+        if let loaded { return (try loaded.snapshot.get(), loaded.at) }
+        do {
+            loaded = (.success(try await registry.snapshot(for: access.caller)), .now)
+        } catch {
+            loaded = (.failure(APIError(error)), .now)
+        }
+        return try await load()
+    }
+}
+
+extension SchemaRegistry {
+    /// The schema with which the caller may decode records, or nil if there is none with this ID.
+    public func decodingSchema(id: Int32, for caller: Caller) async throws -> Schema? {
+        let snapshot = try await snapshot(for: caller)
+        guard try SubjectAccess(caller).isDecodable(id, in: snapshot) else { return nil }
+        do throws(RegistryError) {
+            return try snapshot.parsed(id)
+        } catch {
+            throw APIError(registry: error)
+        }
+    }
+}
+
+extension SubjectAccess {
+    /// Whether the schema exists; it throws unless the caller may read it and all that it references.
+    fileprivate func isDecodable(
+        _ id: Int32,
+        in snapshot: RegistrySnapshot
+    ) throws(APIError) -> Bool {
+        guard let stored = snapshot.view.schemas[id]?.schema else { return false }
+        guard mayRead(id: id, in: snapshot.view),
+            snapshot.referencedVersions(of: stored).keys.allSatisfy({ allows(.read, $0.subject) })
+        else { throw APIError(.forbidden, "you may not read schema \(id) or its references") }
+        return true
+    }
+}

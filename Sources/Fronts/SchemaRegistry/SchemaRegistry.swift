@@ -1,0 +1,83 @@
+public import MartletAPIKit
+internal import MartletClientCore
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletNodeClient
+internal import MartletSessions
+public import MartletSystemKeyspaces
+
+/// The schema registry of every tenant, as one node serves it (ADR 49).
+///
+/// No node is the registry's leader. A request reads a linearizable snapshot, plans its change as a pure
+/// function of that, and commits it with a transaction that fails if anything has changed since.
+public final class SchemaRegistry: APIRoutes {
+    private let views: ViewCache<RegistryView>
+    private let parsed = ParsedSchemaCache()
+    private let turns = WriteTurns()
+
+    public init(_ keyspaces: SystemKeyspaces) {
+        views = keyspaces.cache(of: RegistryView.self, in: .schemas)
+    }
+
+    public func add(to table: inout RouteTable) {
+        SubjectRoutes(registry: self).add(to: &table)
+        SchemaRoutes(registry: self).add(to: &table)
+        SettingsRoutes(registry: self).add(to: &table)
+        ConsoleRoutes(registry: self).add(to: &table)
+    }
+
+    /// The caller's registry with every change that completed before the call.
+    func snapshot(for caller: Caller) async throws -> RegistrySnapshot {
+        let view = try await views.current(for: caller).view
+        return RegistrySnapshot(view: view, tenant: caller.identity.tenant, cache: parsed)
+    }
+
+    /// A tenant's registry for the node's own use, or nil if there is no such tenant.
+    ///
+    /// Unless it `isCurrent`, it may lack the latest changes, and then costs no round trip.
+    func snapshot(ofTenant name: String, isCurrent: Bool) async throws -> RegistrySnapshot? {
+        guard let tenant = await views.keyspace.node.metadata()?.tenancy[name: name]?.id else {
+            return nil
+        }
+        let snapshot =
+            try await isCurrent
+            ? views.current(as: .maintenance(in: tenant), from: "") : views.cached(of: tenant)
+        return RegistrySnapshot(view: snapshot.view, tenant: tenant, cache: parsed)
+    }
+
+    /// Plans a change and commits it, and plans it again whenever another change came first.
+    func change<Value>(
+        for caller: Caller,
+        _ plan: (RegistrySnapshot) async throws -> Plan<Value>
+    ) async throws -> Value {
+        // Most registrations find their schema, and need not wait for a turn.
+        var planned = try await plan(snapshot(for: caller))
+        guard planned.change != nil else { return planned.value }
+        let deadline = ContinuousClock.now + RegistryLimits.requestDuration
+        return try await turns.withTurn(of: caller.identity.tenant) {
+            while let change = planned.change {
+                guard ContinuousClock.now < deadline else {
+                    throw RegistryError(.timeout, "The registry is busy with other changes: retry")
+                }
+                if try await commit(change, for: caller) { break }
+                planned = try await plan(snapshot(for: caller))
+            }
+            return planned.value
+        }
+    }
+
+    /// Returns false, and writes nothing, if the registry has changed since the plan was made.
+    private func commit(_ change: RegistryChange, for caller: Caller) async throws -> Bool {
+        do {
+            let response: TxnResponse = try await views.keyspace.write(for: caller) {
+                try await $0.call(.txn, change.transaction)
+            }
+            if response.succeeded { caller.audit(change.action, change.resource, .succeeded) }
+            return response.succeeded
+        } catch {
+            caller.audit(change.action, change.resource, .failed)
+            throw error
+        }
+    }
+}

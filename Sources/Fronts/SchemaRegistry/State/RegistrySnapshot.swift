@@ -1,0 +1,120 @@
+internal import MartletBytes
+internal import MartletClient
+internal import MartletController
+internal import MartletSchemas
+internal import Synchronization
+
+/// A node's parsed schemas, for all tenants.
+final class ParsedSchemaCache: Sendable {
+    /// Identifies a schema's references too: they cannot be permanently deleted before it is.
+    struct Key: Hashable {
+        let tenant: TenantID
+        let revision: Int64
+        let fingerprint: ByteSlice
+    }
+
+    private let table = Mutex(
+        LRUTable<Key, Schema>(
+            countMax: RegistryLimits.parsedSchemas,
+            costMax: RegistryLimits.parsedSchemaBytes
+        )
+    )
+
+    subscript(key: Key) -> Schema? { table.withLock { $0.use(key) } }
+
+    func insert(_ schema: Schema, for key: Key, cost: Int) {
+        table.withLock { $0.insert(schema, for: key, cost: cost) }
+    }
+}
+
+/// A tenant's registry at one revision, whose schemas are parsed when they are needed.
+struct RegistrySnapshot: Sendable {
+    let view: RegistryView
+    let tenant: TenantID
+    let cache: ParsedSchemaCache
+
+    func parsed(_ id: Int32) throws(RegistryError) -> Schema {
+        var visited: [Int32: Schema?] = [:]
+        return try parsed(id, &visited)
+    }
+
+    /// Parses a schema that need not be stored; its references must be.
+    func parse(_ schema: StoredSchema) throws(RegistryError) -> Schema {
+        var visited: [Int32: Schema?] = [:]
+        return try parse(schema, &visited)
+    }
+
+    /// The versions that a schema references, directly or indirectly, with their IDs.
+    func referencedVersions(of schema: StoredSchema) -> [SubjectVersion: Int32] {
+        var found: [SubjectVersion: Int32] = [:]
+        var open = schema.references
+        while let reference = open.popLast() {
+            guard found[reference.target] == nil, let id = try? id(of: reference) else { continue }
+            found[reference.target] = id
+            open += view.schemas[id]?.schema.references ?? []
+        }
+        return found
+    }
+
+    /// `visited` holds nil for a schema that is being parsed.
+    private func parsed(
+        _ id: Int32,
+        _ visited: inout [Int32: Schema?]
+    ) throws(RegistryError) -> Schema {
+        let entry = try view.schema(id)
+        let key = ParsedSchemaCache.Key(
+            tenant: tenant,
+            revision: entry.revision,
+            fingerprint: entry.fingerprint
+        )
+        if let known = (visited[id] ?? nil) ?? cache[key] { return known }
+        // A cycle can only come from direct writes to the keyspace.
+        guard visited.updateValue(nil, forKey: id) == nil,
+            visited.count <= SchemaLimits.references + 1
+        else {
+            throw .invalidSchema(
+                "the references are circular, or reach more than \(SchemaLimits.references) schemas"
+            )
+        }
+        let schema = try parse(entry.schema, &visited)
+        visited[id] = schema
+        // A parsed schema holds its own copy of what it references.
+        let parts = referencedVersions(of: entry.schema).values.compactMap { view.schemas[$0] }
+        let cost = (parts + [entry]).reduce(0) { $0 + $1.schema.text.utf8.count }
+        cache.insert(schema, for: key, cost: cost)
+        return schema
+    }
+
+    private func parse(
+        _ schema: StoredSchema,
+        _ visited: inout [Int32: Schema?]
+    ) throws(RegistryError) -> Schema {
+        var references: [Schema.Reference] = []
+        for reference in schema.references {
+            let other = try parsed(id(of: reference), &visited)
+            references.append(Schema.Reference(name: reference.name, schema: other))
+        }
+        do throws(SchemaError) {
+            return try Schema(schema.text, format: schema.format, references: references)
+        } catch {
+            throw .invalidSchema(error.description)
+        }
+    }
+
+    private func id(of reference: SchemaReference) throws(RegistryError) -> Int32 {
+        let versions = view[reference.subject].versions
+        guard let found = versions.first(where: { $0.version == reference.version }) else {
+            throw .missing(reference)
+        }
+        return found.id
+    }
+}
+
+extension RegistryError {
+    static func missing(_ reference: SchemaReference) -> RegistryError {
+        .invalidSchema(
+            "reference '\(reference.name)' names version \(reference.version) of subject "
+                + "'\(reference.subject)', which does not exist"
+        )
+    }
+}
