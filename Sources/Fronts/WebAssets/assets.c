@@ -125,6 +125,12 @@ static const unsigned char pages_keys_links_js[] = {
 static const unsigned char pages_keys_watch_js[] = {
 #embed "console/pages/keys/watch.js"
 };
+static const unsigned char pages_schemas_subject_js[] = {
+#embed "console/pages/schemas/subject.js"
+};
+static const unsigned char pages_schemas_subjects_js[] = {
+#embed "console/pages/schemas/subjects.js"
+};
 static const unsigned char pages_topics_links_js[] = {
 #embed "console/pages/topics/links.js"
 };
@@ -263,6 +269,8 @@ static const martlet_asset assets[] = {
     ASSET(pages_keys_keyspaces_js, "console/pages/keys/keyspaces.js"),
     ASSET(pages_keys_links_js, "console/pages/keys/links.js"),
     ASSET(pages_keys_watch_js, "console/pages/keys/watch.js"),
+    ASSET(pages_schemas_subject_js, "console/pages/schemas/subject.js"),
+    ASSET(pages_schemas_subjects_js, "console/pages/schemas/subjects.js"),
     ASSET(pages_topics_links_js, "console/pages/topics/links.js"),
     ASSET(pages_topics_message_details_js, "console/pages/topics/message-details.js"),
     ASSET(pages_topics_message_filters_js, "console/pages/topics/message-filters.js"),

@@ -14,6 +14,8 @@ import { groupsPage } from "./pages/groups/groups.js";
 import { keyPage } from "./pages/keys/key.js";
 import { keyspacePage } from "./pages/keys/keyspace.js";
 import { keyspacesPage } from "./pages/keys/keyspaces.js";
+import { subjectPage } from "./pages/schemas/subject.js";
+import { subjectsPage } from "./pages/schemas/subjects.js";
 import { topicPage } from "./pages/topics/topic.js";
 import { topicsPage } from "./pages/topics/topics.js";
 
@@ -52,6 +54,8 @@ export const pages = [
   { path: "/topics/:name", render: topicPage },
   { path: "/groups", render: groupsPage, menu: data("Consumer groups", "fork") },
   { path: "/groups/:name", render: groupPage },
+  { path: "/subjects", render: subjectsPage, menu: data("Schemas", "file") },
+  { path: "/subjects/:name", render: subjectPage },
   { path: "/keyspaces", render: keyspacesPage, menu: data("Keyspaces", "key") },
   { path: "/keyspaces/:name", render: keyspacePage },
   { path: "/keyspaces/:name/key", render: keyPage },

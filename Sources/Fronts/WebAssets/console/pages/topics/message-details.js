@@ -10,6 +10,9 @@ import { keyText, preview, valueViewer } from "../../ui/value.js";
 const MAX_LISTED_HEADERS = 32;
 const MAX_SHOWN_HEADERS = 1000;
 
+/** The query that adds `decoded_key` and `decoded_value` to messages that have schema IDs. */
+export const DECODE = { decode: "schema" };
+
 const HEADER_COLUMNS = [
   column("Header", ({ name }) => h("code.name", name)),
   column("Value", ({ value }) =>
@@ -25,15 +28,20 @@ const HEADER_COLUMNS = [
  */
 export function messageDetails(topic, listed, signal) {
   const { partition, offset, headers } = listed;
-  const values = [listed.key, listed.value, ...headers.map((header) => header.value)];
+  const values = [
+    listed.key, listed.value, listed.decoded_key?.json, listed.decoded_value?.json,
+    ...headers.map((header) => header.value),
+  ];
   const isPartial = values.some((each) => each?.truncated) || headers.length >= MAX_LISTED_HEADERS;
   const permalink = href(path`/topics/${topic}`, { partition, from: "offset", at: offset });
   const element = h("div.stack", { tabindex: -1 });
 
-  function show({ key, value, headers }, more) {
+  function show({ key, value, headers, ...message }, more) {
     const items = headers.slice(0, MAX_SHOWN_HEADERS);
     fill(element,
+      decodedViewer("value", message.decoded_value),
       value ? valueViewer("Value", value) : notice("info", "A tombstone: it has no value."),
+      decodedViewer("key", message.decoded_key),
       key && valueViewer("Key", key),
       items.length > 0 && table({ label: "Headers", columns: HEADER_COLUMNS, items }),
       h("div.actions", more, h("a", { href: permalink }, "Browse from this message")));
@@ -41,10 +49,17 @@ export function messageDetails(topic, listed, signal) {
 
   async function loadWhole() {
     const route = path`/topics/${topic}/partitions/${partition}/messages/${offset}`;
-    show(await api.get(route, {}, signal));
+    show(await api.get(route, DECODE, signal));
     element.focus({ preventScroll: true });
   }
 
   show(listed, isPartial && button("Load the whole message", loadWhole, { icon: "download" }));
   return element;
+}
+
+function decodedViewer(noun, decoded) {
+  if (!decoded) return undefined;
+  const { schema_id: id, json, error } = decoded;
+  if (json) return valueViewer(`Decoded ${noun} (schema ${id})`, json);
+  return notice("warn", `The ${noun} was not decoded with schema ${id}: ${error}.`);
 }

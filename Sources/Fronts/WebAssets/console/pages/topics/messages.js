@@ -15,7 +15,7 @@ import { Pager } from "../../ui/pager.js";
 import { bind, boundary, emptyState, notice } from "../../ui/states.js";
 import { column, numberColumn } from "../../ui/table.js";
 import { preview } from "../../ui/value.js";
-import { messageDetails } from "./message-details.js";
+import { DECODE, messageDetails } from "./message-details.js";
 import { isLive, messageFilters, messageQuery } from "./message-filters.js";
 import { produceDialog } from "./produce.js";
 
@@ -23,8 +23,9 @@ const COLUMNS = [
   column("Time", (message) => timestamp(message.time_ms), "optional"),
   column("Partition", (message) => message.partition, "number optional"),
   numberColumn("Offset", (message) => message.offset),
-  column("Key", (message) => preview(message.key), "clipped"),
-  column("Value", (message) => preview(message.value), "clipped wide"),
+  column("Key", (message) => preview(message.decoded_key?.json ?? message.key), "clipped"),
+  column("Value", (message) => preview(message.decoded_value?.json ?? message.value),
+    "clipped wide"),
   column("Size", (message) => size(message.value?.size), "number optional"),
 ];
 
@@ -40,7 +41,7 @@ export function messageBrowser(topic, signal) {
   const page = new Resource({
     signal,
     load: (signal) =>
-      scan(route, { ...messageQuery(), limit: PAGE_SIZE, cursor: pager.cursor }, signal),
+      scan(route, { ...messageQuery(), ...DECODE, limit: PAGE_SIZE, cursor: pager.cursor }, signal),
   });
   const feed = new Feed({
     label: "Messages",
@@ -98,7 +99,7 @@ function emptyFeed({ next_cursor: nextCursor }) {
 }
 
 function tail(route, cursor, feed, signal) {
-  const query = { ...messageQuery(), limit: MAX_FEED_ROWS };
+  const query = { ...messageQuery(), ...DECODE, limit: MAX_FEED_ROWS };
   async function next() {
     const after = { ...query, order: "oldest", cursor, wait_ms: LONG_POLL_MS };
     const page = await api.get(route, after, signal);
