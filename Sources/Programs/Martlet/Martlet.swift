@@ -71,6 +71,7 @@ struct Martlet: AsyncParsableCommand {
             QuotaCommand.self, Apply.self, Diff.self, Cluster.self, DoctorCommand.self, Top.self,
             DebugCommand.self, Certs.self, Audit.self, BackupCommand.self, Snapshot.self,
             MirrorCommand.self,
+            SchemaCommand.self,
             EncryptionCommand.self, ObjectStoreCommand.self, Bench.self, Plan.self,
             VersionCommand.self,
         ]

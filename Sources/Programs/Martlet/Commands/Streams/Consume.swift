@@ -17,6 +17,7 @@ struct Consume: AsyncParsableCommand {
               martlet consume orders --from -10 --follow          the last ten, then new records
               martlet consume orders --from 15m --format '%T %k %v\\n'
               martlet consume orders --group billing -o json      resume and commit as a group
+              martlet consume orders --decode                     Avro and Protobuf as JSON
 
             --from takes \(RecordPosition.syntax).
             --format expands \(RecordFormat.syntax).
@@ -60,7 +61,11 @@ struct Consume: AsyncParsableCommand {
     @Option(help: "A template for each record.")
     var format: String?
 
+    @Flag(help: "Print keys and values that have a schema ID as JSON, using the schema registry.")
+    var decode = false
+
     @OptionGroup(title: "Connection") var kafka: KafkaOptions
+    @OptionGroup(title: "Connection") var schemas: RegistryOptions
 
     func validate() throws {
         if output != nil, format != nil {
@@ -70,6 +75,9 @@ struct Consume: AsyncParsableCommand {
             throw ValidationError(
                 "--group and --partition cannot be combined: the group assigns the partitions."
             )
+        }
+        if !decode, !schemas.registry.isEmpty {
+            throw ValidationError("--registry requires --decode.")
         }
         if let count, count < 1 {
             throw ValidationError("-n must be at least 1.")
@@ -82,11 +90,14 @@ struct Consume: AsyncParsableCommand {
         // Leaving the group spares its other members the wait for the session timeout.
         let trap = SignalTrap { isFirst in if isFirst { stop.request() } else { Output.endAtOnce() }
         }
-        try await kafka.withClient { client in
+        try await kafka.withConnection { client, connection in
             if output == .table { _ = Output.write(Array(RecordFormat.tableHeader.utf8)) }
             // Records on the terminal show the progress themselves, as may the reader of a pipe.
             try await Progress.during("reading \(topic)", if: Output.isFile) {
-                try await read(with: client, as: format, until: stop)
+                guard decode else { return try await read(with: client, as: format, until: stop) }
+                try await schemas.withDecoder(kafka.shared, beside: connection) {
+                    try await read(with: client, as: format, by: SchemaPrinter($0), until: stop)
+                }
             }
         }
         withExtendedLifetime(trap) {}
@@ -105,6 +116,7 @@ struct Consume: AsyncParsableCommand {
     private func read(
         with client: KafkaClient,
         as format: RecordFormat,
+        by printer: SchemaPrinter? = nil,
         until stop: StopRequest
     ) async throws {
         let starts = try await from.offsets(in: topic, partitions: partition, of: client)
@@ -121,7 +133,8 @@ struct Consume: AsyncParsableCommand {
         configuration.commitPolicy = .manual
         try await client.withConsumer(configuration) { consumer in
             stop.attach(consumer)
-            guard try await printRecords(from: consumer, as: format), group != nil else { return }
+            guard try await printRecords(from: consumer, as: format, by: printer), group != nil
+            else { return }
             // Transaction markers advance a position without a record.
             if consumer.positions.contains(where: { $0.value != firsts[$0.key] ?? 0 }) {
                 try await consumer.commitIfPossible()
@@ -130,15 +143,24 @@ struct Consume: AsyncParsableCommand {
     }
 
     /// Prints and commits records; false if the limit was reached or standard output was closed.
-    private func printRecords(from consumer: Consumer, as format: RecordFormat) async throws -> Bool
-    {
+    private func printRecords(
+        from consumer: Consumer,
+        as format: RecordFormat,
+        by printer: SchemaPrinter?
+    ) async throws -> Bool {
+        var printer = printer
         let limit = count ?? .max
         var printed = 0
         for try await batch in consumer.batches(maxRecords: Self.batchRecords) {
             let wanted = batch.prefix(limit - printed)
             var bytes: [UInt8] = []
             for record in wanted {
-                format.write(record.wireRecord, topic, record.partition, into: &bytes)
+                let (fields, partition) = (record.wireRecord, record.partition)
+                if printer == nil {
+                    format.write(fields, topic, partition, into: &bytes)
+                } else {
+                    try await printer?.write(fields, topic, partition, as: format, into: &bytes)
+                }
             }
             let isOpen = Output.write(bytes)
             printed += wanted.count

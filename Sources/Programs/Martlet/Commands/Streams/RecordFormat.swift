@@ -121,18 +121,22 @@ enum RecordFormat: Equatable {
         }
     }
 
-    private static func object(
+    /// The record as JSON or YAML; `key` and `value` replace the fields for its raw bytes.
+    static func object(
         _ record: Record,
         _ topic: String,
-        _ partition: Int32
+        _ partition: Int32,
+        key: [OutputValue.Field]? = nil,
+        value: [OutputValue.Field]? = nil
     ) -> OutputValue {
         var fields: [OutputValue.Field] = [
             OutputValue.Field(name: "topic", value: .text(topic)),
             OutputValue.Field(name: "partition", value: .number(Int64(partition))),
             OutputValue.Field(name: "offset", value: .number(record.offset.number)),
             OutputValue.Field(name: "timestamp", value: .number(record.timestamp)),
-            RecordText.field("key", record.key), RecordText.field("value", record.value),
         ]
+        fields += key ?? [RecordText.field("key", record.key)]
+        fields += value ?? [RecordText.field("value", record.value)]
         if record.headers.count > 0 {
             let headers = record.headers.map { header in
                 OutputValue.fields([
