@@ -350,6 +350,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-capacity
 	$(MAKE) bench-sdk
 	$(MAKE) bench-data
+	$(MAKE) bench-schemas
 
 bench-targets: setup build ## benchmark latency beside producers, CPU cost and shards; QUICK=1, OLDER=binary
 	$(PYTHON) Tests/Performance/targets.py $(if $(QUICK),--quick) $(if $(OLDER),--older $(OLDER))
@@ -374,6 +375,10 @@ bench-data: setup build ## benchmark tiered storage, backups and migrations
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tiering.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/backup.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/mirror.py
+
+.PHONY: bench-schemas
+bench-schemas: setup build ## benchmark what schema ID validation costs producers; QUICK=1
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/schema_validation.py $(if $(QUICK),--rounds 4 --scale 0.5)
 
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py
