@@ -87,7 +87,7 @@ HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
-	outside-package api-docs
+	outside-package api-docs schema-comparison
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -290,6 +290,9 @@ pipeline-faults: setup build debug-products ## the exactly-once example while no
 
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
+
+schema-comparison: setup build ## 20,000 Avro verdicts against Apache Avro's, and records from fastavro
+	$(PYTHON) -m pytest $(SUITE)/schema_comparison.py
 
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py

@@ -58,7 +58,7 @@ public final class Schema: Sendable {
         try SchemaLimits.checkSize(of: text, "the schema")
         if let other = references.first(where: { $0.schema.format != format }) {
             throw SchemaError(
-                "reference '\(other.name)' is a \(other.schema.format.rawValue) schema, "
+                "reference '\(other.name)' has the type \(other.schema.format.rawValue), "
                     + "not \(format.rawValue)"
             )
         }
@@ -190,11 +190,8 @@ public final class Schema: Sendable {
                 AvroPrinter.text(of: schema, normalized: true)
             )
         case .protobuf:
-            let (schema, canonical) = try ProtobufSchema.compile(text, references: references)
-            return (
-                .protobuf(schema), canonical,
-                ProtobufPrinter.text(of: schema.file, normalized: true)
-            )
+            let compiled = try ProtobufSchema.compile(text, references: references)
+            return (.protobuf(compiled.schema), compiled.canonical, compiled.normalized)
         case .json:
             let schema = try JSONSchema(text, references: references)
             return (.json(schema), schema.document.text, schema.document.withSortedKeys.text)
