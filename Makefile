@@ -47,7 +47,7 @@ COMMA := ,
 # These run nodes in real time, so they do not share the cores with the simulations.
 CLUSTER_TESTS := ^(ClientTests|TestingTests|MartletSnippets)\.
 # These have timeouts, which expire while the simulations occupy all threads of their process.
-TIMED_TESTS := ^(AdminClient|Backup|Kubernetes|ObjectStorage|Resilience|S3Storage)Tests\.
+TIMED_TESTS := ^(AdminClient|Backup|Kubernetes|ObjectStorage|Resilience|S3Storage|SchemaRegistry)Tests\.
 
 # Sizes of a run; those of CI are in .ci/run.
 SECONDS ?= 600

@@ -38,7 +38,7 @@ public final class SchemaIDLookup: SchemaIDVerifier {
         let isStarted = state.withLock { state in
             guard let registry = state.registry else { return false }
             state.lastLookup += 1
-            state.lookups[state.lastLookup] = Task.detached { [id = state.lastLookup] in
+            state.lookups[state.lastLookup] = Task { [id = state.lastLookup] in
                 completion(try? await Self.registered(queries, topic, tenant, in: registry))
                 self.state.withLock { $0.lookups[id] = nil }
             }
