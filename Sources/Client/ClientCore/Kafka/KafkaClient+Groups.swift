@@ -16,8 +16,10 @@ public struct CommittedOffset: Sendable, Equatable {
 
 // Consumer groups for administrators.
 extension KafkaClient {
-    /// The groups of all nodes, by name: each knows of those that it coordinates.
-    public func groups() async throws(KafkaClientError) -> [ListGroupsResponse.Group] {
+    /// The consumer groups, or else the share groups, of all nodes by name.
+    public func groups(
+        areShared: Bool = false
+    ) async throws(KafkaClientError) -> [ListGroupsResponse.Group] {
         try await persist { () async throws(KafkaClientError) in
             var found: [ListGroupsResponse.Group] = []
             for broker in try await metadata(of: []).brokers {
@@ -26,7 +28,9 @@ extension KafkaClient {
                     at: broker.nodeID
                 )
                 try response.errorCode.check(about: "groups of node \(broker.nodeID)")
-                found += response.groups
+                found += response.groups.filter {
+                    ($0.groupType.lowercased() == ShareGroupAdmin.groupType) == areShared
+                }
             }
             return found.sorted { $0.groupID < $1.groupID }
         }

@@ -50,17 +50,7 @@ extension StreamsAdmin {
         try MartletError.validate(name: name, of: "group")
         let found = try await client.perform("describe_group") { try await core.group(name) }
         guard let found else { throw MartletError(.notFound, "there is no group '\(name)'") }
-        let members = found.members.map { member in
-            GroupDescription.Member(
-                id: member.id,
-                instanceID: member.instance,
-                clientID: member.clientID,
-                host: member.clientHost,
-                assignment: member.partitions.flatMap { topic, indices in
-                    indices.map { TopicPartition(topic: topic, partition: $0) }
-                }.sorted()
-            )
-        }
+        let members = found.members.map(GroupDescription.Member.init)
         return GroupDescription(name: name, state: found.state, members: members)
     }
 

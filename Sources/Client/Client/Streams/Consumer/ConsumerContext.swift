@@ -1,11 +1,10 @@
 internal import CoreMetrics
 internal import Logging
 internal import MartletClientCore
-internal import MartletKafkaWire
 internal import MartletResilience
 
 /// What the components of one consumer share.
-final class ConsumerContext: Sendable {
+final class ConsumerContext: RetryContext {
     let configuration: ConsumerConfiguration
     let state: Monitor<ConsumerState>
     let core: KafkaClient
@@ -14,8 +13,7 @@ final class ConsumerContext: Sendable {
     let logger: Logger
     let telemetry: ClientTelemetry
     let metrics: ConsumerMetrics
-    private let client: StreamsClient
-    private let random: RandomSource
+    let client: StreamsClient
 
     init(_ configuration: ConsumerConfiguration, client: StreamsClient) {
         self.configuration = configuration
@@ -23,7 +21,6 @@ final class ConsumerContext: Sendable {
         core = client.core
         self.client = client
         clock = client.resilience.environment.clock
-        random = client.resilience.environment.random
         requestTimeout = client.configuration.timeouts.request
         var logger = client.configuration.logger
         logger[metadataKey: "group"] = configuration.groupID.map { .string($0) }
@@ -32,82 +29,11 @@ final class ConsumerContext: Sendable {
         metrics = ConsumerMetrics(group: configuration.groupID, telemetry)
     }
 
-    /// The jittered pause before a retry, counted from 1.
-    func delay(beforeRetry retry: Int) -> Duration {
-        Backoff.standard.delay(beforeRetry: retry, using: random)
-    }
-
-    /// Asks another broker from time to time, because an isolated one keeps naming stale leaders.
-    func switchBroker(afterFailures failures: Int) async {
-        if failures.isMultiple(of: 3) { await core.switchDefaultBroker() }
-    }
-
     /// Waits until the condition holds or `duration` has passed.
     func wait(
         atMost duration: Duration,
         until isReady: @escaping @Sendable (ConsumerState) -> Bool
     ) async throws {
-        guard !state.read(isReady) else { return }
-        try await withThrowingTaskGroup(of: Void.self) { tasks in
-            tasks.addTask { try await self.state.wait(until: isReady) }
-            tasks.addTask { try await self.clock.sleep(for: duration) }
-            defer { tasks.cancelAll() }
-            try await tasks.next()
-        }
-    }
-
-    /// Rethrows `error` as the SDK reports it, unless it is a transient failure of a request.
-    func requireTransient(_ error: any Error) throws {
-        try Task.checkCancellation()
-        guard let failure = error as? KafkaClientError else { throw error }
-        let reported = MartletError(kafka: failure)
-        guard reported.isRetryable else { throw reported }
-        try client.checkOpen()
-    }
-}
-
-/// Paces the attempts of an operation that keeps failing.
-struct RetrySchedule {
-    /// A failover takes a few attempts, which are not worth a warning.
-    private static let failuresPerWarning = 8
-
-    private let operation: String
-    private let limit: Duration?
-    private let context: ConsumerContext
-    private var failures = 0
-    private var firstFailure: Duration?
-
-    /// `limit` is for how long after the first failure attempts are made; nil for no limit.
-    init(_ operation: String, limit: Duration? = nil, _ context: ConsumerContext) {
-        self.operation = operation
-        self.limit = limit
-        self.context = context
-    }
-
-    mutating func reset() {
-        failures = 0
-        firstFailure = nil
-    }
-
-    /// Waits before the next attempt, or throws `error` if the limit has passed.
-    mutating func pause(after error: any Error) async throws {
-        try Task.checkCancellation()
-        var reported = error
-        if let failure = error as? KafkaClientError { reported = MartletError(kafka: failure) }
-        let now = context.clock.now
-        let first = firstFailure ?? now
-        if let limit, now - first >= limit { throw reported }
-        firstFailure = first
-        failures += 1
-        context.logger.log(
-            level: failures.isMultiple(of: Self.failuresPerWarning) ? .warning : .debug,
-            "consumer request failed and will be retried",
-            metadata: ["operation": "\(operation)", "error": "\(reported)"]
-        )
-        let code = (error as? KafkaClientError)?.code
-        if ![.unstableOffsetCommit, .rebalanceInProgress, .unknownTopicOrPartition].contains(code) {
-            await context.switchBroker(afterFailures: failures)
-        }
-        try await context.clock.sleep(for: context.delay(beforeRetry: failures))
+        try await state.wait(atMost: duration, on: clock, until: isReady)
     }
 }

@@ -1,3 +1,4 @@
+internal import MartletResilience
 internal import Synchronization
 
 /// State behind a lock, with conditions that tasks can wait for.
@@ -61,5 +62,20 @@ final class Monitor<State: Sendable>: Sendable {
             waiter?.continuation.resume()
         }
         try Task.checkCancellation()
+    }
+
+    /// Waits until the condition holds or `duration` has passed.
+    func wait(
+        atMost duration: Duration,
+        on clock: ResilienceClock,
+        until isReady: @escaping @Sendable (State) -> Bool
+    ) async throws {
+        guard !read(isReady) else { return }
+        try await withThrowingTaskGroup(of: Void.self) { tasks in
+            tasks.addTask { try await self.wait(until: isReady) }
+            tasks.addTask { try await clock.sleep(for: duration) }
+            defer { tasks.cancelAll() }
+            try await tasks.next()
+        }
     }
 }
