@@ -417,6 +417,16 @@ let modules: [Module] = [
         ],
         hasTests: false
     ),
+    Module(
+        name: "QueryAPI",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KafkaWire", "KeyspaceModel",
+            "Model", "NodeClient", "Query",
+        ],
+        packages: [httpTypes, hummingbird],
+        hasTests: false
+    ),
     Module(name: "WebAssets", layer: .fronts, isC: true, hasTests: false, excluded: ["console"]),
     Module(
         name: "AdminAPI",
@@ -485,6 +495,17 @@ let modules: [Module] = [
         testUses: ["Testing"],
         testPackages: [inMemoryTracing]
     ),
+    Module(name: "CSQLite", layer: .client, isC: true, hasTests: false),
+    Module(
+        name: "Query",
+        layer: .client,
+        uses: [
+            "Bytes", "CSQLite", "Client", "ClientCore", "Compression", "KafkaWire", "KeyspaceModel",
+            "Model", "Records",
+        ],
+        packages: [nioPosix],
+        libraries: ["sqlite3"]
+    ),
     Module(
         name: "Kubernetes",
         layer: .client,
@@ -526,6 +547,7 @@ let modules: [Module] = [
             "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering",
             "Transport",
             "APIKit", "SystemKeyspaces",
+            "QueryAPI",
         ],
         packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
     ),
@@ -576,6 +598,7 @@ let modules: [Module] = [
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
             "ObjectStorage", "S3Storage",
             "AdminClient", "Mirroring", "Node", "Resilience",
+            "Query",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -638,7 +661,7 @@ for module in modules {
 }
 
 /// The modules that other packages can use, each as a library product.
-let sdk = ["Client", "Resilience", "Testing"]
+let sdk = ["Client", "Query", "Resilience", "Testing"]
 
 /// The programs in Examples, which use only the SDK's public API.
 let examples = ["LeaderElectedJob", "LiveConfiguration", "OrderPipeline"]
@@ -774,7 +797,7 @@ if wanted.contains("Tidy") {
 
 if wanted.contains("Examples") {
     let libraries = [logging, serviceLifecycle]
-    let client = sdk.filter { $0 != "Testing" }.map {
+    let client = ["Client", "Resilience"].map {
         Target.Dependency.target(name: targetName(of: $0))
     }
     targets += [
@@ -786,7 +809,7 @@ if wanted.contains("Examples") {
         ),
         .testTarget(
             name: "MartletSnippets",
-            dependencies: client + libraries + ["MartletTesting"],
+            dependencies: client + libraries + ["MartletQuery", "MartletTesting"],
             path: "Tests/Snippets",
             swiftSettings: plainSettings
         ),

@@ -1,4 +1,5 @@
 internal import Logging
+internal import MartletResilience
 package import MartletClientCore
 package import MartletEtcdWire
 package import MartletKeyspaceModel
@@ -15,6 +16,10 @@ extension CoordinationClient {
         var configuration = ClientConfiguration(endpoints: [])
         configuration.logger.logLevel = .critical
         configuration.timeouts.connect = .seconds(access.timeoutSeconds)
+        configuration.timeouts.request = max(
+            configuration.timeouts.request,
+            configuration.timeouts.connect
+        )
         self.init(
             configuration,
             ConnectionPool.Target(
@@ -39,6 +44,11 @@ extension CoordinationClient {
         try await Self.unwrappingErrors {
             try await channel.attempt(method, request, CallOptions(), isWrite: true).response
         }
+    }
+
+    /// Reads with retries and failover; unlike the other calls here, it throws `MartletError`.
+    package func range(_ request: RangeRequest) async throws -> RangeResponse {
+        try await channel.range(request)
     }
 
     /// Delivers events until the task is cancelled, and skips those that are compacted.
@@ -69,5 +79,13 @@ extension CoordinationClient {
         } catch {
             throw (error as? MartletError)?.cause ?? error
         }
+    }
+}
+
+extension MartletError {
+    /// The error of the last etcd request behind this one.
+    package var etcdError: ClientError? {
+        cause as? ClientError
+            ?? ((cause as? ResilienceError)?.underlying as? MartletError)?.etcdError
     }
 }

@@ -29,7 +29,7 @@ public final class StreamsClient: Service, Sendable {
         var producers: [ObjectIdentifier: ProducerEngine] = [:]
     }
 
-    let core: KafkaClient
+    package let core: KafkaClient
     let configuration: ClientConfiguration
     let telemetry: ClientTelemetry
     let resilience: Resilience

@@ -1,4 +1,4 @@
-internal import MartletClientCore
+package import MartletClientCore
 internal import MartletKafkaWire
 
 extension MartletError.Code {
@@ -35,7 +35,7 @@ extension MartletError {
     private static let nameBytesMax = Int(Int16.max)
 
     /// Converts the error of a Kafka request, which remains available as `cause`.
-    init(kafka error: KafkaClientError) {
+    package init(kafka error: KafkaClientError) {
         switch error {
         case .connectionFailed(let failures): self.init(connectionFailures: failures)
         case .loginRequired: self.init(.unauthenticated, "the broker requires credentials")

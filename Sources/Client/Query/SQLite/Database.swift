@@ -1,0 +1,139 @@
+internal import MartletCSQLite
+
+/// An error that SQLite reported.
+struct SQLiteError: Error, Equatable {
+    let code: Int32
+    let message: String
+}
+
+/// An empty in-memory SQLite connection, which one thread uses.
+final class Database {
+    let handle: OpaquePointer
+
+    /// The error of a callback, of which SQLite passes on only that there was one.
+    var callbackError: (any Error)?
+
+    /// What SQLite has pointers to; it is released after the connection has closed.
+    private var callbacks: [AnyObject] = []
+
+    init() throws {
+        var opened: OpaquePointer?
+        let flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_MEMORY | SQLITE_OPEN_NOMUTEX
+        let code = sqlite3_open_v2(":memory:", &opened, flags, nil)
+        guard code == SQLITE_OK, let opened else {
+            sqlite3_close(opened)
+            throw SQLiteError(code: code, message: String(cString: sqlite3_errstr(code)))
+        }
+        handle = opened
+        try check(martlet_sqlite_restrict(handle))
+    }
+
+    deinit { sqlite3_close(handle) }
+
+    /// Throws the error behind a result code, unless it is `SQLITE_OK`.
+    func check(_ code: Int32) throws {
+        guard code != SQLITE_OK else { return }
+        throw callbackError.take()
+            ?? SQLiteError(code: code, message: String(cString: sqlite3_errmsg(handle)))
+    }
+
+    func execute(_ sql: String) throws { try check(sqlite3_exec(handle, sql, nil, nil, nil)) }
+
+    /// Lowers one of SQLite's `SQLITE_LIMIT_` values.
+    func limit(_ category: Int32, to value: Int) {
+        sqlite3_limit(handle, category, Int32(clamping: value))
+    }
+
+    /// Returns a pointer for the context argument of a callback, valid until the connection closes.
+    func context(for object: AnyObject) -> UnsafeMutableRawPointer {
+        callbacks.append(object)
+        return Unmanaged.passUnretained(object).toOpaque()
+    }
+
+    /// Runs the body of a callback, and returns its result code.
+    func resultCode(of body: () throws -> Void) -> Int32 {
+        do {
+            try body()
+            return SQLITE_OK
+        } catch {
+            callbackError = error
+            return SQLITE_ERROR
+        }
+    }
+
+    /// Lets later statements only select, and call any function but the denied ones.
+    func allowOnlyReading(deniedFunctions: Set<String>) {
+        limit(SQLITE_LIMIT_ATTACHED, to: 0)
+        let isAllowed = Callback<(action: Int32, names: [String]), Bool> { action, names in
+            switch action {
+            case SQLITE_SELECT, SQLITE_READ, SQLITE_RECURSIVE: true
+            case SQLITE_FUNCTION: !deniedFunctions.contains(names[1].lowercased())
+            // Declaring a virtual table compiles an update of the schema that never runs.
+            case SQLITE_UPDATE: names[0] == "sqlite_master"
+            default: false
+            }
+        }
+        sqlite3_set_authorizer(
+            handle,
+            { context, action, first, second, _, _ in
+                let names = [first, second].map { $0.map { String(cString: $0) } ?? "" }
+                let callback = Callback<(action: Int32, names: [String]), Bool>.at(context)
+                return callback.call((action, names)) ? SQLITE_OK : SQLITE_DENY
+            },
+            context(for: isAllowed)
+        )
+    }
+
+    /// Interrupts a running statement once `check` throws.
+    func poll(everyInstructions count: Int32, _ check: @escaping () throws -> Void) {
+        let callback = Callback<Void, Int32> { [unowned self] in resultCode(of: check) }
+        sqlite3_progress_handler(
+            handle,
+            count,
+            { Callback<Void, Int32>.at($0).call(()) },
+            context(for: callback)
+        )
+    }
+
+    /// Defines a deterministic scalar function, or replaces a built-in one.
+    func defineFunction(
+        _ name: String,
+        argumentCount: Int32,
+        _ body: @escaping ([SQLValue]) throws -> SQLValue
+    ) throws {
+        let callback = Callback<(OpaquePointer?, [SQLValue]), Void> { [unowned self] call, values in
+            let code = resultCode { try body(values).setAsResult(of: call) }
+            if code != SQLITE_OK { sqlite3_result_error_code(call, code) }
+        }
+        let code = sqlite3_create_function(
+            handle,
+            name,
+            argumentCount,
+            SQLITE_UTF8 | SQLITE_DETERMINISTIC,
+            context(for: callback),
+            { call, count, arguments in
+                let values = (0..<Int(count)).map { SQLValue(arguments?[$0]) }
+                Callback<(OpaquePointer?, [SQLValue]), Void>.at(sqlite3_user_data(call))
+                    .call((call, values))
+            },
+            nil,
+            nil
+        )
+        try check(code)
+    }
+}
+
+/// A closure that a C callback finds through its context argument.
+private final class Callback<Input, Output> {
+    let call: (Input) -> Output
+
+    init(_ call: @escaping (Input) -> Output) { self.call = call }
+
+    static func at(_ context: UnsafeRawPointer?) -> Callback { object(at: context) }
+}
+
+/// Returns the object behind a pointer that was given to SQLite.
+func object<Object: AnyObject>(at pointer: UnsafeRawPointer?) -> Object {
+    guard let pointer else { preconditionFailure("SQLite passed no context to a callback") }
+    return Unmanaged<Object>.fromOpaque(pointer).takeUnretainedValue()
+}

@@ -1,0 +1,158 @@
+internal import MartletCSQLite
+
+/// Makes a `VirtualTable` available to SQLite as an eponymous virtual table.
+final class TableModule {
+    /// The size that the planner assumes for a table, so that it prefers narrowed scans.
+    private static let assumedRows = 1e6
+
+    /// What starting a scan costs, in rows: it is a round trip.
+    private static let startCost = 100.0
+
+    private static let operators: [Int32: Constraint.Operator] = [
+        SQLITE_INDEX_CONSTRAINT_EQ: .equal, SQLITE_INDEX_CONSTRAINT_LT: .less,
+        SQLITE_INDEX_CONSTRAINT_LE: .lessOrEqual, SQLITE_INDEX_CONSTRAINT_GT: .greater,
+        SQLITE_INDEX_CONSTRAINT_GE: .greaterOrEqual, SQLITE_INDEX_CONSTRAINT_LIKE: .like,
+        SQLITE_INDEX_CONSTRAINT_GLOB: .glob,
+    ]
+
+    private let table: any VirtualTable
+    private unowned let database: Database
+    private let methods = UnsafeMutablePointer<sqlite3_module>.allocate(capacity: 1)
+
+    /// The plans that were offered to SQLite, which refers to them by index.
+    private var plans: [ScanPlan] = []
+
+    private init(_ table: any VirtualTable, _ database: Database) {
+        self.table = table
+        self.database = database
+        var module = sqlite3_module()
+        Self.addTableMethods(to: &module)
+        Self.addCursorMethods(to: &module)
+        methods.initialize(to: module)
+    }
+
+    deinit { methods.deallocate() }
+
+    static func register(_ table: any VirtualTable, as name: String, in database: Database) throws {
+        let module = TableModule(table, database)
+        let context = database.context(for: module)
+        try database.check(sqlite3_create_module(database.handle, name, module.methods, context))
+    }
+
+    /// Without a rowid, SQLite uses the primary key to drop the duplicates of an `OR`'s scans.
+    private var declaration: String {
+        let columns = table.columns.map {
+            "\"\($0.name)\" \($0.type)\($0.isHidden ? " HIDDEN" : "")"
+        }
+        let key = ([0] + table.sortColumns).map { "\"\(table.columns[$0].name)\"" }
+        return "CREATE TABLE x(\(columns.joined(separator: ", ")), "
+            + "PRIMARY KEY(\(key.joined(separator: ", ")))) WITHOUT ROWID"
+    }
+
+    private func choosePlan(_ pointer: UnsafeMutablePointer<sqlite3_index_info>) -> Int32 {
+        let request = pointer.pointee
+        let argument = Constraint(column: 0, comparison: .equal)
+        var plan = ScanPlan(usedColumns: request.colUsed)
+        var rows = Self.assumedRows
+        var awaitsArgument = false
+        for index in 0..<Int(request.nConstraint) {
+            let offered = request.aConstraint[index]
+            guard let comparison = Self.operators[Int32(offered.op)] else { continue }
+            let constraint = Constraint(column: Int(offered.iColumn), comparison: comparison)
+            let isArgument = table.takesArgument && constraint == argument
+            if isArgument { awaitsArgument = true }
+            let collation = sqlite3_vtab_collation(pointer, Int32(index))
+            guard offered.usable != 0, sqlite3_stricmp(collation, "BINARY") == 0,
+                let selectivity = isArgument ? 1 : table.selectivity(of: constraint)
+            else { continue }
+            plan.constraints.append(constraint)
+            request.aConstraintUsage[index].argvIndex = Int32(plan.constraints.count)
+            rows *= selectivity
+        }
+        if table.takesArgument, !plan.constraints.contains(argument) {
+            guard !awaitsArgument else { return SQLITE_CONSTRAINT }
+            // The cursor reports the missing argument, if SQLite finds no better plan.
+            rows = Self.assumedRows * Self.assumedRows
+        }
+        let order = (0..<Int(request.nOrderBy)).map { request.aOrderBy[$0] }
+        let isSorted = table.sortColumns.starts(with: order) { $0 == $1.iColumn && $1.desc == 0 }
+        if !plans.contains(plan) { plans.append(plan) }
+        let summary = plan.constraints.map {
+            table.columns[$0.column].name + $0.comparison.rawValue
+        }
+        pointer.pointee.idxNum = Int32(plans.firstIndex(of: plan) ?? 0)
+        pointer.pointee.idxStr = martlet_sqlite_copy(summary.joined(separator: ","))
+        pointer.pointee.needToFreeIdxStr = 1
+        pointer.pointee.orderByConsumed = isSorted ? 1 : 0
+        pointer.pointee.estimatedRows = Int64(max(1, rows))
+        pointer.pointee.estimatedCost = Self.startCost + rows
+        return SQLITE_OK
+    }
+
+    private static func addTableMethods(to methods: inout sqlite3_module) {
+        methods.xConnect = { handle, context, _, _, result, _ in
+            let module: TableModule = object(at: context)
+            let code = sqlite3_declare_vtab(handle, module.declaration)
+            guard code == SQLITE_OK, let context else { return code }
+            let table = UnsafeMutablePointer<martlet_sqlite_table>.allocate(capacity: 1)
+            table.initialize(to: martlet_sqlite_table(base: sqlite3_vtab(), object: context))
+            result?.pointee = table.pointer(to: \.base)
+            return SQLITE_OK
+        }
+        methods.xDisconnect = { table in
+            table?.deallocate()
+            return SQLITE_OK
+        }
+        methods.xBestIndex = { table, request in
+            request.map(TableModule.owner(of: table).choosePlan) ?? SQLITE_MISUSE
+        }
+    }
+
+    private static func addCursorMethods(to methods: inout sqlite3_module) {
+        methods.xOpen = { table, result in
+            let scan = Unmanaged.passRetained(Scan(TableModule.owner(of: table))).toOpaque()
+            let cursor = UnsafeMutablePointer<martlet_sqlite_cursor>.allocate(capacity: 1)
+            cursor.initialize(to: martlet_sqlite_cursor(base: sqlite3_vtab_cursor(), object: scan))
+            result?.pointee = cursor.pointer(to: \.base)
+            return SQLITE_OK
+        }
+        methods.xClose = { cursor in
+            Unmanaged.passUnretained(Scan.at(cursor)).release()
+            cursor?.deallocate()
+            return SQLITE_OK
+        }
+        methods.xFilter = { cursor, plan, _, count, arguments in
+            let scan = Scan.at(cursor)
+            let values = (0..<Int(count)).map { SQLValue(arguments?[$0]) }
+            return scan.run { try $0.start(scan.module.plans[Int(plan)], values: values) }
+        }
+        methods.xNext = { Scan.at($0).run { try $0.advance() } }
+        methods.xEof = { Scan.at($0).cursor.isAtEnd ? 1 : 0 }
+        methods.xColumn = { cursor, context, column in
+            Scan.at(cursor).run { try $0.value(ofColumn: Int(column)).setAsResult(of: context) }
+        }
+    }
+
+    private static func owner(of table: UnsafeRawPointer?) -> TableModule {
+        object(at: table?.load(as: martlet_sqlite_table.self).object)
+    }
+
+    /// An open cursor.
+    private final class Scan {
+        let module: TableModule
+        let cursor: any TableCursor
+
+        init(_ module: TableModule) {
+            self.module = module
+            cursor = module.table.makeCursor()
+        }
+
+        static func at(_ cursor: UnsafeRawPointer?) -> Scan {
+            object(at: cursor?.load(as: martlet_sqlite_cursor.self).object)
+        }
+
+        func run(_ body: (any TableCursor) throws -> Void) -> Int32 {
+            module.database.resultCode { try body(cursor) }
+        }
+    }
+}

@@ -1,0 +1,82 @@
+internal import MartletBytes
+
+/// A comparison of a column with a value in a query's `WHERE` or `ON` clause.
+struct Constraint: Hashable {
+    enum Operator: String {
+        case equal = "="
+        case less = "<"
+        case lessOrEqual = "<="
+        case greater = ">"
+        case greaterOrEqual = ">="
+        case like = " LIKE"
+        case glob = " GLOB"
+    }
+
+    let column: Int
+    let comparison: Operator
+}
+
+/// How a query reads a table.
+struct ScanPlan: Hashable {
+    /// The constraints whose values the cursor gets.
+    var constraints: [Constraint] = []
+
+    /// A bit for each column that the query uses.
+    var usedColumns: UInt64
+
+    func uses(column: Int) -> Bool { usedColumns & 1 << UInt64(column) != 0 }
+
+    /// Returns the argument of a table-valued function, such as `topic('orders')`.
+    func argument(of function: String, in values: [SQLValue]) throws -> String {
+        guard let index = constraints.firstIndex(where: { $0.column == 0 }),
+            case .text(let name) = values[index]
+        else {
+            throw QueryError(
+                .invalidQuery,
+                "\(function)() needs a name",
+                hint: "write \(function)('NAME')"
+            )
+        }
+        return name.text
+    }
+}
+
+/// The definition of a column of a virtual table.
+struct ColumnDefinition {
+    let name: String
+    let type: String
+
+    /// Whether `SELECT *` omits the column.
+    var isHidden = false
+}
+
+/// A read-only table whose rows come from Swift.
+///
+/// SQLite checks every constraint again, so a cursor may return more rows than match, but never fewer.
+protocol VirtualTable: AnyObject {
+    /// The columns; the first is hidden and names the topic or keyspace.
+    var columns: [ColumnDefinition] { get }
+
+    /// The columns that identify a row within one topic or keyspace, and by which rows are sorted.
+    var sortColumns: [Int] { get }
+
+    /// Whether the first column needs a value, which is the argument in `topic('orders')`.
+    var takesArgument: Bool { get }
+
+    /// Estimates the fraction of the rows that remain; nil if the constraint cannot narrow a scan.
+    func selectivity(of constraint: Constraint) -> Double?
+
+    func makeCursor() -> any TableCursor
+}
+
+/// A position in a virtual table.
+protocol TableCursor: AnyObject {
+    /// Starts a scan, given a value for each of the plan's constraints; a join starts many.
+    func start(_ plan: ScanPlan, values: [SQLValue]) throws
+
+    func advance() throws
+
+    var isAtEnd: Bool { get }
+
+    func value(ofColumn column: Int) throws -> SQLValue
+}

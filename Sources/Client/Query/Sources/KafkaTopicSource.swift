@@ -1,0 +1,63 @@
+package import MartletClientCore
+internal import MartletBytes
+internal import MartletKafkaWire
+
+/// Reads topics through a Kafka client, and follows their leaders.
+package struct KafkaTopicSource: TopicSource {
+    /// The client retries only within its timeout, which one request to a frozen leader uses up.
+    private static let attemptsMax = 3
+
+    private let client: KafkaClient
+
+    package init(_ client: KafkaClient) { self.client = client }
+
+    package func names() async throws -> [String] {
+        // A query starts with this request, so a wrong address fails at once.
+        try await client.metadata(of: nil).topics.compactMap(\.name?.text)
+    }
+
+    package func offsets(of query: OffsetQuery, in topic: String) async throws -> [Int32: Int64] {
+        try await retrying { try await client.offsets(of: query, in: topic) }
+    }
+
+    package func fetch(
+        _ partition: TopicPartition,
+        from offset: Int64,
+        bytesMax: Int
+    ) async throws -> RecordPage? {
+        let answer = try await retrying {
+            try await client.fetchBatches(
+                of: partition,
+                from: offset,
+                committedOnly: true,
+                bytesMax: Int32(clamping: bytesMax)
+            )
+        }
+        guard let answer else { return nil }
+        let fetched = try FetchedBatches(answer, from: offset)
+        guard fetched.nextOffset > offset else {
+            throw KafkaClientError.invalidResponse("Fetch returned no complete batch")
+        }
+        return RecordPage(
+            batches: fetched.batches,
+            nextOffset: fetched.nextOffset,
+            byteCount: answer.records?.count ?? 0
+        )
+    }
+
+    private func retrying<Value>(_ request: () async throws -> Value) async throws -> Value {
+        var attempts = 1
+        while true {
+            do {
+                return try await request()
+            } catch {
+                try Task.checkCancellation()
+                guard let failure = error as? KafkaClientError, failure.isRetriable,
+                    attempts < Self.attemptsMax
+                else { throw error }
+            }
+            attempts += 1
+            await client.switchDefaultBroker()
+        }
+    }
+}

@@ -1,0 +1,117 @@
+internal import MartletBytes
+
+/// A topic as a table, with a row for each committed record.
+final class TopicTable: VirtualTable {
+    enum Column: Int, CaseIterable {
+        case topic, partition, offset, time, key, value, headers
+        case timestamp, schemaID, keyBytes, valueBytes
+
+        var definition: ColumnDefinition {
+            switch self {
+            case .topic: .init(name: "topic", type: "TEXT", isHidden: true)
+            case .partition: .init(name: "partition", type: "INTEGER")
+            case .offset: .init(name: "offset", type: "INTEGER")
+            case .time: .init(name: "time", type: "TEXT")
+            case .key: .init(name: "key", type: "TEXT")
+            case .value: .init(name: "value", type: "TEXT")
+            case .headers: .init(name: "headers", type: "TEXT")
+            case .timestamp: .init(name: "timestamp", type: "INTEGER", isHidden: true)
+            case .schemaID: .init(name: "schema_id", type: "INTEGER", isHidden: true)
+            case .keyBytes: .init(name: "raw_key", type: "BLOB", isHidden: true)
+            case .valueBytes: .init(name: "raw_value", type: "BLOB", isHidden: true)
+            }
+        }
+    }
+
+    let columns = Column.allCases.map(\.definition)
+    let sortColumns = [Column.partition.rawValue, Column.offset.rawValue]
+
+    private let name: String?
+    private let session: QuerySession
+
+    /// Creates the table of one topic, or for nil the function `topic('NAME')`.
+    init(name: String?, _ session: QuerySession) {
+        self.name = name
+        self.session = session
+    }
+
+    var takesArgument: Bool { name == nil }
+
+    func selectivity(of constraint: Constraint) -> Double? {
+        switch (Column(rawValue: constraint.column), constraint.comparison) {
+        case (_, .like), (_, .glob): nil
+        case (.offset, .equal): 1e-5
+        case (.partition, _), (.offset, _): 0.2
+        case (.time, _), (.timestamp, _): 0.5
+        default: nil
+        }
+    }
+
+    func makeCursor() -> any TableCursor { TopicCursor(topic: name, session) }
+}
+
+/// The partitions, offsets and times that a scan's constraints leave.
+struct TopicBounds {
+    private(set) var partitions = IntegerBounds()
+    private(set) var offsets = IntegerBounds()
+    private(set) var times = IntegerBounds()
+
+    init(_ plan: ScanPlan, _ values: [SQLValue]) throws {
+        for (constraint, value) in zip(plan.constraints, values) {
+            switch TopicTable.Column(rawValue: constraint.column) {
+            case .partition: partitions.narrow(constraint.comparison, value)
+            case .offset: offsets.narrow(constraint.comparison, value)
+            case .timestamp: try narrowTimestamp(constraint.comparison, value)
+            case .time: try narrowTime(constraint.comparison, value)
+            default: continue
+            }
+        }
+    }
+
+    var isEmpty: Bool { partitions.isEmpty || offsets.isEmpty || times.isEmpty }
+
+    /// SQLite would accept the mistakes that these two reject, and return the wrong rows.
+    private mutating func narrowTimestamp(
+        _ comparison: Constraint.Operator,
+        _ value: SQLValue
+    )
+        throws
+    {
+        if case .text(let text) = value, Double(text.text) == nil {
+            throw QueryError(
+                .invalidQuery,
+                "timestamp is a number of milliseconds, but is compared with text",
+                hint: "use the column time, as in: time >= '2026-12-30 09:00'"
+            )
+        }
+        times.narrow(comparison, value)
+    }
+
+    private mutating func narrowTime(_ comparison: Constraint.Operator, _ value: SQLValue) throws {
+        guard value != .null else { return times.narrow(comparison, value) }
+        guard case .text(let text) = value, Self.isPrefixOfTime(text) else {
+            throw QueryError(
+                .invalidQuery,
+                "time is text such as '2026-12-30 09:15:00.250', but is compared with another format",
+                hint: "convert it with datetime('2026-12-30T09:15:00+01:00'), or compare "
+                    + "milliseconds with the column timestamp"
+            )
+        }
+        var format = TimeText()
+        times.narrow(
+            comparison,
+            firstNotBelow: format.firstTime { $0 >= text },
+            firstAbove: format.firstTime { $0 > text }
+        )
+    }
+
+    /// The last character may be any, because SQLite makes the bounds of a `LIKE` by incrementing it.
+    private static func isPrefixOfTime(_ text: ByteSlice) -> Bool {
+        let shape = "0000-00-00 00:00:00.000".utf8
+        let digits = UInt8(ascii: "0")...UInt8(ascii: "9")
+        return text.count <= shape.count
+            && zip(text.array.dropLast(), shape).allSatisfy {
+                $1 == digits.lowerBound ? digits.contains($0) : $0 == $1
+            }
+    }
+}
