@@ -22,7 +22,7 @@ RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(RELE
 	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked \
 	-Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
 BUILT := .build-release/release
-STATIC_LIBRARIES := expat lz4 snappy yaml z zstd
+STATIC_LIBRARIES := expat lz4 snappy sqlite3 yaml z zstd
 # The scratch copy to which Tools/mutants applies Tests/Mutants.
 MUTATED := --package-path .build-mutants/package
 
@@ -294,6 +294,13 @@ console-at-scale: setup build ## the web console with 10,000 topics
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
 
+.PHONY: query-faults bench-queries
+query-faults: setup build ## queries with a frozen leader, a sort that spills, and the console's time limit
+	$(PYTHON) -m pytest $(SUITE)/query_faults.py
+
+bench-queries: setup build ## benchmark the memory and speed of martlet query at ten times the data
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/queries.py
+
 tiering-faults: setup build ## tiered storage with damaged objects, unshared stores and pinned topics
 	$(PYTHON) -m pytest $(SUITE)/tiering_faults.py
 
@@ -350,6 +357,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-capacity
 	$(MAKE) bench-sdk
 	$(MAKE) bench-data
+	$(MAKE) bench-queries
 
 bench-targets: setup build ## benchmark latency beside producers, CPU cost and shards; QUICK=1, OLDER=binary
 	$(PYTHON) Tests/Performance/targets.py $(if $(QUICK),--quick) $(if $(OLDER),--older $(OLDER))

@@ -56,6 +56,7 @@ public struct AdminService: HTTPService {
         TopicRoutes.add(to: &table)
         MessageRoutes.add(to: &table)
         GroupRoutes.add(to: &table)
+        QueueRoutes.add(to: &table)
         KeyspaceRoutes.add(to: &table)
         KeyRoutes.add(to: &table)
         TenantRoutes.add(to: &table)

@@ -320,6 +320,73 @@ paths:
       operationId: resetOffsets
       summary: Resets the offsets of a group that has no members; positions are clamped to each partition's range.
       tags: [groups]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/OffsetReset"}}}}
+      responses:
+        "200": {description: The offsets before and after., content: {application/json: {schema: {$ref: "#/components/schemas/MovedOffsets"}}}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /queues:
+    get:
+      operationId: listQueues
+      summary: Lists share groups by name, with their total lag.
+      tags: [queues]
+      parameters: [{$ref: "#/components/parameters/search"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
+      responses:
+        "200":
+          description: A page of share groups.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/QueueSummary"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{name}:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    get:
+      operationId: getQueue
+      summary: Describes a share group's members, and its start offset and lag in each partition.
+      tags: [queues]
+      responses:
+        "200": {description: The share group., content: {application/json: {schema: {$ref: "#/components/schemas/Queue"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteQueue
+      summary: Deletes a share group that has no members, with its progress.
+      tags: [queues]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{name}/offsets:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    post:
+      operationId: resetQueue
+      summary: Sets the start offsets of a share group that has no members, and creates it if necessary.
+      tags: [queues]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/OffsetReset"}}}}
+      responses:
+        "200": {description: The offsets before and after., content: {application/json: {schema: {$ref: "#/components/schemas/MovedOffsets"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{name}/settings:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    get:
+      operationId: getQueueSettings
+      summary: Lists a share group's settings; the group need not exist.
+      tags: [queues]
+      responses:
+        "200":
+          description: The settings by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items]
+                properties:
+                  items:
+                    type: array
+                    items: {type: object, required: [name, is_default], properties: {name: {type: string}, value: {type: string}, is_default: {type: boolean}, description: {type: string}}}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: changeQueueSettings
+      summary: Changes some of a share group's settings atomically.
+      tags: [queues]
       requestBody:
         required: true
         content:
@@ -327,25 +394,54 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [topic, to]
+              required: [settings]
               properties:
-                topic: {type: string}
-                partitions: {type: array, description: All if omitted., minItems: 1, items: {type: integer, minimum: 0, maximum: 2147483647}}
-                to: {type: string, enum: [start, end, offset, time]}
-                value: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The offset or the time, if `to` needs one."}
-                dry_run: {type: boolean}
+                settings:
+                  type: array
+                  items: {type: object, additionalProperties: false, required: [name], properties: {name: {type: string, minLength: 1, maxLength: 250}, value: {type: string, maxLength: 1000, description: Omitted to restore the default.}}}
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /query:
+    post:
+      operationId: runQuery
+      summary: Runs a SELECT statement over the caller's topics and keyspaces, within the node's limits.
+      tags: [query]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [sql]
+              properties:
+                sql: {type: string}
+                keyspace: {type: string, description: "The keyspace of the table `keys`."}
+                max_lateness_ms: {type: integer, minimum: 0, maximum: 9007199254740991, description: "How far out of time order records can be; with it, an upper bound on the time ends a scan."}
       responses:
         "200":
-          description: The offsets before and after.
+          description: The first 1,000 rows, or about 4 MiB of them.
           content:
             application/json:
               schema:
                 type: object
-                required: [partitions]
+                required: [columns, rows, truncated, records_read, keys_read, bytes_read, duration_ms]
                 properties:
-                  partitions:
+                  columns: {type: array, items: {type: string}}
+                  rows:
                     type: array
-                    items: {type: object, required: [partition, offset], properties: {partition: {type: integer}, before: {type: integer}, offset: {type: integer}}}
+                    items:
+                      type: array
+                      items:
+                        description: "A blob is an object with `base64`. A number that JavaScript would round, or that is infinite, is a string."
+                        type: [number, string, object, "null"]
+                  truncated: {type: boolean}
+                  records_read: {type: integer}
+                  keys_read: {type: integer}
+                  bytes_read: {type: integer}
+                  duration_ms: {type: integer}
         default: {$ref: "#/components/responses/Error"}
 
   /keyspaces:
@@ -1155,6 +1251,46 @@ components:
               end: {type: integer}
               lag: {type: integer}
               member: {type: string}
+    OffsetReset:
+      type: object
+      additionalProperties: false
+      required: [topic, to]
+      properties:
+        topic: {type: string}
+        partitions: {type: array, description: All if omitted., minItems: 1, items: {type: integer, minimum: 0, maximum: 2147483647}}
+        to: {type: string, enum: [start, end, offset, time]}
+        value: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The offset or the time, if `to` needs one."}
+        dry_run: {type: boolean}
+    MovedOffsets:
+      type: object
+      required: [partitions]
+      properties:
+        partitions:
+          type: array
+          items: {type: object, required: [partition, offset], properties: {partition: {type: integer}, before: {type: integer}, offset: {type: integer}}}
+    QueueSummary:
+      type: object
+      required: [name, state]
+      properties:
+        name: {type: string}
+        state: {type: string}
+        members: {type: integer}
+        topics: {type: array, items: {type: string}}
+        lag: {type: integer, description: Omitted unless it is known for every partition.}
+    Queue:
+      type: object
+      required: [name, state, topics, members, partitions]
+      properties:
+        name: {type: string}
+        state: {type: string}
+        topics: {type: array, items: {type: string}}
+        lag: {type: integer, description: "The records that are waiting or being processed; omitted unless it is known for every partition."}
+        members:
+          type: array
+          items: {type: object, required: [id, client, host, partitions], properties: {id: {type: string}, client: {type: string}, host: {type: string}, partitions: {type: integer}}}
+        partitions:
+          type: array
+          items: {type: object, required: [topic, partition], properties: {topic: {type: string}, partition: {type: integer}, start_offset: {type: integer}, lag: {type: integer}}}
     Keyspace:
       type: object
       required: [name, revision, bytes, nodes]

@@ -125,6 +125,18 @@ static const unsigned char pages_keys_links_js[] = {
 static const unsigned char pages_keys_watch_js[] = {
 #embed "console/pages/keys/watch.js"
 };
+static const unsigned char pages_query_query_js[] = {
+#embed "console/pages/query/query.js"
+};
+static const unsigned char pages_queues_queue_js[] = {
+#embed "console/pages/queues/queue.js"
+};
+static const unsigned char pages_queues_queues_js[] = {
+#embed "console/pages/queues/queues.js"
+};
+static const unsigned char pages_queues_settings_js[] = {
+#embed "console/pages/queues/settings.js"
+};
 static const unsigned char pages_topics_links_js[] = {
 #embed "console/pages/topics/links.js"
 };
@@ -263,6 +275,10 @@ static const martlet_asset assets[] = {
     ASSET(pages_keys_keyspaces_js, "console/pages/keys/keyspaces.js"),
     ASSET(pages_keys_links_js, "console/pages/keys/links.js"),
     ASSET(pages_keys_watch_js, "console/pages/keys/watch.js"),
+    ASSET(pages_query_query_js, "console/pages/query/query.js"),
+    ASSET(pages_queues_queue_js, "console/pages/queues/queue.js"),
+    ASSET(pages_queues_queues_js, "console/pages/queues/queues.js"),
+    ASSET(pages_queues_settings_js, "console/pages/queues/settings.js"),
     ASSET(pages_topics_links_js, "console/pages/topics/links.js"),
     ASSET(pages_topics_message_details_js, "console/pages/topics/message-details.js"),
     ASSET(pages_topics_message_filters_js, "console/pages/topics/message-filters.js"),

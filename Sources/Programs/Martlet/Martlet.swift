@@ -67,7 +67,9 @@ struct Martlet: AsyncParsableCommand {
         version: Version.text,
         subcommands: [
             Start.self, Config.self, Demo.self, Contexts.self, KV.self, Keyspaces.self, Topics.self,
-            Produce.self, Consume.self, ConsumerGroups.self, Users.self, Tenants.self, ACLs.self,
+            Produce.self, Consume.self, ConsumerGroups.self,
+            Queues.self, QueryCommand.self,
+            Users.self, Tenants.self, ACLs.self,
             QuotaCommand.self, Apply.self, Diff.self, Cluster.self, DoctorCommand.self, Top.self,
             DebugCommand.self, Certs.self, Audit.self, BackupCommand.self, Snapshot.self,
             MirrorCommand.self,

@@ -10,7 +10,7 @@ internal import MartletSessions
 
 /// Consumer groups, their lag and their offsets.
 enum GroupRoutes {
-    private struct Reset: Codable {
+    struct Reset: Codable {
         enum Target: String, Codable {
             case start, end, offset, time
         }
@@ -42,7 +42,7 @@ enum GroupRoutes {
         }
     }
 
-    private struct Moved: Encodable {
+    struct Moved: Encodable {
         let partition: Int32
         let before: Int64?
         let offset: Int64

@@ -14,6 +14,9 @@ import { groupsPage } from "./pages/groups/groups.js";
 import { keyPage } from "./pages/keys/key.js";
 import { keyspacePage } from "./pages/keys/keyspace.js";
 import { keyspacesPage } from "./pages/keys/keyspaces.js";
+import { queryPage } from "./pages/query/query.js";
+import { queuePage } from "./pages/queues/queue.js";
+import { queuesPage } from "./pages/queues/queues.js";
 import { topicPage } from "./pages/topics/topic.js";
 import { topicsPage } from "./pages/topics/topics.js";
 
@@ -52,9 +55,12 @@ export const pages = [
   { path: "/topics/:name", render: topicPage },
   { path: "/groups", render: groupsPage, menu: data("Consumer groups", "fork") },
   { path: "/groups/:name", render: groupPage },
+  { path: "/queues", render: queuesPage, menu: data("Queues", "inbox") },
+  { path: "/queues/:name", render: queuePage },
   { path: "/keyspaces", render: keyspacesPage, menu: data("Keyspaces", "key") },
   { path: "/keyspaces/:name", render: keyspacePage },
   { path: "/keyspaces/:name/key", render: keyPage },
+  { path: "/query", render: queryPage, menu: menu("Data", "Query", "search", everyone) },
   { path: "/tenants", render: tenantsPage, menu: menu("Access", "Tenants", "grid", admins) },
   { path: "/tenants/:name", render: tenantPage },
   { path: "/users", render: usersPage, menu: menu("Access", "Users", "user", admins) },

@@ -2,6 +2,7 @@ internal import MartletAPIKit
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletQueryAPI
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
 
@@ -19,7 +20,9 @@ final class NodeServices: Sendable {
             tokens: runtime.settings.tokens
         )
         keyspaces = SystemKeyspaces(on: node)
-        routes = []
+        routes = [
+            QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in nil }
+        ]
     }
 
     func stop() async {

@@ -40,7 +40,7 @@ struct KafkaOptions: ParsableArguments {
     }
 
     /// Suggests a similar topic name.
-    private static func unknownTopic(
+    static func unknownTopic(
         _ message: String,
         _ client: KafkaClient
     ) async -> CommandFailure {

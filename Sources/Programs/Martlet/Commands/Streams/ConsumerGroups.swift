@@ -146,30 +146,8 @@ struct ConsumerGroups: AsyncParsableCommand {
                     let before = present.first { $0.partition == partition }?.offset
                     return (partition, before, offset)
                 }
-                show(rows)
-            }
-        }
-
-        private func show(_ rows: [(partition: Int32, before: Int64?, offset: Int64)]) {
-            let value: OutputValue = [
-                "group": .text(name), "topic": .text(topic), "changed": .flag(!dryRun),
-                "partitions": .list(
-                    rows.map { row in
-                        [
-                            "partition": .number(Int64(row.partition)),
-                            "before": row.before.map { .number($0) } ?? .null,
-                            "offset": .number(row.offset),
-                        ]
-                    }
-                ),
-            ]
-            value.show(as: output.format) {
-                Table.show(
-                    [["PARTITION", "BEFORE", dryRun ? "WOULD BE" : "NOW"]]
-                        + rows.map {
-                            ["\($0.partition)", $0.before.map { "\($0)" } ?? "-", "\($0.offset)"]
-                        }
-                )
+                ResetReport(owner: ("group", name), topic: topic, isDryRun: dryRun, rows: rows)
+                    .show(as: output.format)
             }
         }
     }

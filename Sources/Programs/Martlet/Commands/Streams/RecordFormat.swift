@@ -121,7 +121,7 @@ enum RecordFormat: Equatable {
         }
     }
 
-    private static func object(
+    static func object(
         _ record: Record,
         _ topic: String,
         _ partition: Int32

@@ -33,7 +33,7 @@ export function groupList(signal, topic) {
     columns: [
       column("Name", ({ name }) => link(href(path`/groups/${name}`), name)),
       column("State", (group) => stateBadge(group.state)),
-      column("Topics", topics),
+      column("Topics", topicLinks),
       numberColumn("Members", (group) => count(group.members)),
       numberColumn("Total lag", (group) => count(group.lag)),
     ],
@@ -42,7 +42,8 @@ export function groupList(signal, topic) {
   }).element;
 }
 
-function topics({ topics = [] }) {
+/** @type {(group: {topics?: string[]}) => HTMLElement | undefined} */
+export function topicLinks({ topics = [] }) {
   if (!topics.length) return undefined;
   const hidden = topics.length - MAX_LISTED_TOPICS;
   return h("span.chips.spaced",

@@ -18,8 +18,9 @@ const TARGETS = [["start", "Start"], ["end", "End"], ["offset", "An offset"], ["
  * Resets a group's offsets in two steps: a preview, and then the same request for real.
  * @param {{name: string, topics: string[], members: object[]}} group
  * @param {() => void} onReset
+ * @param {string} [route] The API's route, if the group is not a consumer group.
  */
-export function resetOffsetsDialog(group, onReset) {
+export function resetOffsetsDialog(group, onReset, route = path`/groups/${group.name}/offsets`) {
   const topic = group.topics.length ? select(group.topics) : textInput({ required: true });
   const partitions = textInput({ placeholder: "All" });
   const target = select(TARGETS);
@@ -53,7 +54,6 @@ export function resetOffsetsDialog(group, onReset) {
   });
 
   async function submit() {
-    const route = path`/groups/${group.name}/offsets`;
     const request = readRequest();
     // Compared as a whole, because the form can change while a preview is loading.
     if (JSON.stringify(request) !== previewed) {

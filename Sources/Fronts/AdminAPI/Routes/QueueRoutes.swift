@@ -1,0 +1,175 @@
+internal import HTTPTypes
+internal import Hummingbird
+internal import MartletAPIKit
+internal import MartletClientCore
+internal import MartletNodeClient
+
+/// Share groups, their lag, start offsets and settings.
+enum QueueRoutes {
+    /// Keeps each name and value within the 32 KiB of a string in the Kafka protocol.
+    private static let settingsBytesMax = 16 << 10
+
+    private struct SettingChanges: Codable {
+        struct Change: Codable {
+            let name: String
+            let value: String?
+        }
+
+        let settings: [Change]
+    }
+
+    private struct SettingView: Encodable {
+        let name: String
+        let value: String?
+        let isDefault: Bool
+        let description: String?
+    }
+
+    static func add(to table: inout RouteTable) {
+        table.add(.get, "queues", query: PageRequest.parameters) { request, caller in
+            let paging = try PageRequest(request)
+            return try await caller.client.withKafka {
+                try .json(await list(paging, ShareGroupAdmin($0)))
+            }
+        }
+        table.add(.get, "queues/{name}") { request, caller in
+            let name = try request.path()
+            return try await caller.client.withKafka {
+                try .json(QueueView(name, await ShareGroupAdmin($0).describe(name)))
+            }
+        }
+        table.add(.delete, "queues/{name}") { request, caller in
+            try await caller.client.withKafka {
+                try await ShareGroupAdmin($0).delete(request.path())
+            }
+            return .done
+        }
+        table.add(.post, "queues/{name}/offsets") { request, caller in
+            let (name, body) = try await (request.path(), request.body(GroupRoutes.Reset.self))
+            let moved = try await caller.client.withKafka { try await reset(name, body, $0) }
+            return try .json(["partitions": moved])
+        }
+        addSettings(to: &table)
+    }
+
+    private static func addSettings(to table: inout RouteTable) {
+        table.add(.get, "queues/{name}/settings") { request, caller in
+            let settings = try await caller.client.withKafka {
+                try await ShareGroupAdmin($0).settings(of: request.path())
+            }
+            let views = settings.map {
+                SettingView(
+                    name: $0.name,
+                    value: $0.value,
+                    isDefault: $0.isDefault,
+                    description: $0.documentation
+                )
+            }
+            return try .json(Page(items: views))
+        }
+        table.add(.patch, "queues/{name}/settings") { request, caller in
+            let body = try await request.body(SettingChanges.self, bytesMax: settingsBytesMax)
+            let changes = Dictionary(body.settings.map { ($0.name, $0.value) }) { $1 }
+            try await caller.client.withKafka {
+                try await ShareGroupAdmin($0).changeSettings(of: request.path(), changes)
+            }
+            return .done
+        }
+    }
+
+    /// Describes the page's groups concurrently; one whose coordinator does not answer has no details.
+    private static func list(
+        _ paging: PageRequest,
+        _ admin: ShareGroupAdmin
+    ) async throws -> Page<QueueRow> {
+        let (groups, page) = paging.select(try await admin.list()) { $0.name }
+        var rows = groups.map { QueueRow(name: $0.name, state: $0.state) }
+        await withTaskGroup(of: (Int, DescribedShareGroup?).self) { tasks in
+            for (index, group) in groups.enumerated() {
+                tasks.addTask { (index, try? await admin.describe(group.name)) }
+            }
+            for await (index, group) in tasks {
+                rows[index].members = group?.members.count
+                rows[index].topics = group?.topics
+                rows[index].lag = group?.lag
+            }
+        }
+        return page.with(rows)
+    }
+
+    private static func reset(
+        _ name: String,
+        _ reset: GroupRoutes.Reset,
+        _ client: KafkaClient
+    ) async throws -> [GroupRoutes.Moved] {
+        let position = try reset.position()
+        let admin = ShareGroupAdmin(client)
+        let group = try await admin.find(name)
+        let wanted = try await position.offsets(
+            in: reset.topic,
+            partitions: reset.partitions ?? [],
+            of: client
+        )
+        .sorted { $0.key < $1.key }
+        if reset.dryRun != true {
+            let offsets = wanted.map {
+                CommittedOffset(topic: reset.topic, partition: $0.key, offset: $0.value)
+            }
+            try await admin.reset(name, to: offsets)
+        }
+        let before = group?.startOffsets(in: reset.topic) ?? [:]
+        return wanted.map { .init(partition: $0.key, before: before[$0.key], offset: $0.value) }
+    }
+}
+
+private struct QueueRow: Encodable, Sendable {
+    let name: String
+    let state: String
+    var members: Int?
+    var topics: [String]?
+    var lag: Int64?
+}
+
+private struct QueueView: Encodable {
+    struct Member: Encodable {
+        let id: String
+        let client: String
+        let host: String
+        let partitions: Int
+    }
+
+    struct Partition: Encodable {
+        let topic: String
+        let partition: Int32
+        let startOffset: Int64?
+        let lag: Int64?
+    }
+
+    let name: String
+    let state: String
+    let topics: [String]
+    let lag: Int64?
+    let members: [Member]
+    let partitions: [Partition]
+
+    init(_ name: String, _ group: DescribedShareGroup) {
+        self.name = name
+        (state, topics, lag) = (group.state, group.topics, group.lag)
+        members = group.members.map {
+            Member(
+                id: $0.id,
+                client: $0.clientID,
+                host: $0.clientHost,
+                partitions: $0.partitions.values.joined().count
+            )
+        }
+        partitions = group.partitions.map {
+            Partition(
+                topic: $0.topic,
+                partition: $0.partition,
+                startOffset: $0.startOffset,
+                lag: $0.lag
+            )
+        }
+    }
+}

@@ -1,0 +1,125 @@
+"""Queues through `martlet queue`, the SDK and the console, on three secured nodes of which one is down."""
+
+import json
+import signal
+
+import pytest
+from playwright.sync_api import expect
+
+from harness import Process, create_topic, produce, wait_until
+from harness.admin import AdminAPI, console_url, with_admin_api
+from harness.console import Console, chromium
+from harness.sdk import run_swift_tests
+
+
+@pytest.fixture(scope="module")
+def cluster(make_module_cluster):
+    """The first test kills a node under a consumer; `acme` kills it if that test did not run."""
+    tenants = with_admin_api(make_module_cluster(3, secured=True, start=False))
+    tenants.acme = tenants.create_tenant("acme")
+    return tenants
+
+
+@pytest.fixture(scope="module")
+def acme(cluster):
+    return cluster.degrade().acme
+
+
+def queue(account, *words, **options):
+    return account.cli("queue", *words, role="kafka", **options)
+
+
+def describe(account, name):
+    return json.loads(queue(account, "describe", name, "-o", "json").stdout)
+
+
+def fill(account, name, count, partitions=1):
+    """Create a topic of numbers and a queue that starts at its beginning, both called `name`."""
+    create_topic(account, name, partitions)
+    produce(account, name, [(f"{number}", f"{number}") for number in range(count)])
+    queue(account, "reset", name, "--topic", name, "--to", "start")
+
+
+def take(account, name, count, *words):
+    done = queue(account, "consume", name, name, "--follow", "-n", count, "-o", "json", *words)
+    return [
+        (record["value"], record["delivery_count"]) for record in map(json.loads, done.stdout.splitlines())
+    ]
+
+
+def test_a_consumer_carries_on_when_a_node_dies(cluster, name):
+    acme = cluster.acme
+    fill(acme, name, 60, partitions=6)
+    command = [
+        acme.cluster.binary,
+        "queue",
+        "consume",
+        name,
+        name,
+        "--follow",
+        *acme.connection_flags("kafka"),
+    ]
+    with Process(command, acme.folder / "consumer.log", acme.env) as consumer:
+        wait_until(lambda: describe(acme, name)["lag"] == 0, "the first records")
+        assert "has 1 member" in queue(acme, "delete", name, check=False).stderr
+        cluster.degrade()
+        produce(acme, name, [(f"{number}", f"{number}") for number in range(60, 120)])
+        wait_until(lambda: describe(acme, name)["lag"] == 0, "the other records")
+        consumer.stop(signal.SIGINT)
+    # An acknowledgement whose response died with the node makes the command fail at the end.
+    assert sorted(int(line) for line in consumer.log.splitlines() if line.isdigit()) == list(range(120))
+
+
+def test_the_commands(acme, name):
+    fill(acme, name, 4)
+    assert take(acme, name, 2, "--ack", "release") == [("0", 1), ("1", 1)]
+    assert take(acme, name, 1) == [("0", 2)]
+    assert take(acme, name, 1, "--ack", "reject") == [("1", 2)]
+    assert describe(acme, name)["partitions"] == [
+        {"topic": name, "partition": 0, "start_offset": 2, "lag": 2}
+    ]
+    assert queue(acme, "consume", name, name).stdout.split() == ["2", "3"]
+
+    queue(acme, "settings", name, "share.delivery.count.limit=3")
+    changed = {"name": "share.delivery.count.limit", "value": "3", "source": "queue"}
+    wait_until(lambda: changed in json.loads(queue(acme, "settings", name, "-o", "json").stdout))
+    assert queue(acme, "settings", name, "share.delivery.count.limit=x", check=False).returncode == 1
+
+    assert name in queue(acme, "list").stdout and name not in acme.cli("group", "list").stdout
+    queue(acme, "delete", name)
+    assert "there is no share group" in queue(acme, "describe", name, check=False).stderr
+
+
+def test_a_consumer_group_is_not_a_queue(acme, name):
+    create_topic(acme, name)
+    acme.cli("group", "reset", name, "--topic", name, "--to", "start")
+    for words in (["delete", name], ["consume", name, name], ["reset", name, "--topic", name, "--to", "end"]):
+        assert queue(acme, *words, check=False).returncode == 1
+    assert AdminAPI.of(acme).status("DELETE", f"queues/{name}") == 404
+    assert name in acme.cli("group", "list").stdout
+
+
+def test_the_sdk(acme):
+    run_swift_tests("ShareConsumerTests", acme)
+
+
+def test_the_console(acme, name):
+    fill(acme, name, 5)
+    with chromium() as browser, Console(browser, console_url(acme.cluster.running[0])) as console:
+        console.page.goto(f"{console.url}/#/queues")
+        console.log_in(acme)
+        console.row("Queues", name).get_by_role("link").first.click()
+        expect(console.stat("Total lag")).to_have_text("5")
+        console.click("Reset offsets")
+        console.submit({"Reset to": "End"})
+        expect(console.rows("Preview")).to_contain_text("Skips 5")
+        console.confirm()
+        expect(console.stat("Total lag")).to_have_text("0")
+        console.follow("Settings")
+        console.click("Change share.delivery.count.limit")
+        console.confirm({"Value": "4"})
+        expect(console.row("Settings", "share.delivery.count.limit")).to_contain_text("4Queue")
+        assert not console.accessibility_violations()
+        console.click("Delete queue")
+        console.confirm()
+    assert AdminAPI.of(acme).status("GET", f"queues/{name}") == 404
