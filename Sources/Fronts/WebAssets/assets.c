@@ -137,6 +137,12 @@ static const unsigned char pages_queues_queues_js[] = {
 static const unsigned char pages_queues_settings_js[] = {
 #embed "console/pages/queues/settings.js"
 };
+static const unsigned char pages_services_service_js[] = {
+#embed "console/pages/services/service.js"
+};
+static const unsigned char pages_services_services_js[] = {
+#embed "console/pages/services/services.js"
+};
 static const unsigned char pages_topics_links_js[] = {
 #embed "console/pages/topics/links.js"
 };
@@ -279,6 +285,8 @@ static const martlet_asset assets[] = {
     ASSET(pages_queues_queue_js, "console/pages/queues/queue.js"),
     ASSET(pages_queues_queues_js, "console/pages/queues/queues.js"),
     ASSET(pages_queues_settings_js, "console/pages/queues/settings.js"),
+    ASSET(pages_services_service_js, "console/pages/services/service.js"),
+    ASSET(pages_services_services_js, "console/pages/services/services.js"),
     ASSET(pages_topics_links_js, "console/pages/topics/links.js"),
     ASSET(pages_topics_message_details_js, "console/pages/topics/message-details.js"),
     ASSET(pages_topics_message_filters_js, "console/pages/topics/message-filters.js"),

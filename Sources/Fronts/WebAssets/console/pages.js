@@ -17,6 +17,8 @@ import { keyspacesPage } from "./pages/keys/keyspaces.js";
 import { queryPage } from "./pages/query/query.js";
 import { queuePage } from "./pages/queues/queue.js";
 import { queuesPage } from "./pages/queues/queues.js";
+import { servicePage } from "./pages/services/service.js";
+import { servicesPage } from "./pages/services/services.js";
 import { topicPage } from "./pages/topics/topic.js";
 import { topicsPage } from "./pages/topics/topics.js";
 
@@ -61,6 +63,8 @@ export const pages = [
   { path: "/keyspaces/:name", render: keyspacePage },
   { path: "/keyspaces/:name/key", render: keyPage },
   { path: "/query", render: queryPage, menu: menu("Data", "Query", "search", everyone) },
+  { path: "/services", render: servicesPage, menu: data("Services", "server") },
+  { path: "/services/:name", render: servicePage },
   { path: "/tenants", render: tenantsPage, menu: menu("Access", "Tenants", "grid", admins) },
   { path: "/tenants/:name", render: tenantPage },
   { path: "/users", render: usersPage, menu: menu("Access", "Users", "user", admins) },

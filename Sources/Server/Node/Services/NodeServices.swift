@@ -1,8 +1,8 @@
 internal import MartletAPIKit
+internal import MartletDiscovery
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
-internal import MartletQueryAPI
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
 
@@ -10,6 +10,7 @@ internal import MartletTelemetry
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
+    let discovery: DiscoveryService
     private let keyspaces: SystemKeyspaces
 
     init(_ configuration: NodeConfiguration, node: LocalNode, runtime: NodeRuntime, log: Log) {
@@ -20,12 +21,12 @@ final class NodeServices: Sendable {
             tokens: runtime.settings.tokens
         )
         keyspaces = SystemKeyspaces(on: node)
-        routes = [
-            QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in nil }
-        ]
+        discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
+        routes = [discovery.routes]
     }
 
     func stop() async {
+        await discovery.dns.stop()
         await keyspaces.stop()
     }
 }
