@@ -3,6 +3,7 @@ internal import MartletDiscovery
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletQueryAPI
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
 
@@ -22,7 +23,10 @@ final class NodeServices: Sendable {
         )
         keyspaces = SystemKeyspaces(on: node)
         discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
-        routes = [discovery.routes]
+        let queries = QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in
+            nil
+        }
+        routes = [discovery.routes, queries]
     }
 
     func stop() async {
