@@ -22,7 +22,7 @@ RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(RELE
 	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked \
 	-Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
 BUILT := .build-release/release
-STATIC_LIBRARIES := expat lz4 pcre2-8 protobuf snappy yaml z zstd
+STATIC_LIBRARIES := expat lz4 pcre2-8 protobuf snappy sqlite3 yaml z zstd
 # The scratch copy to which Tools/mutants applies Tests/Mutants.
 MUTATED := --package-path .build-mutants/package
 
@@ -83,7 +83,7 @@ HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 
 .PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
-	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
+	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-discovery bench-capacity robustness failover \
 	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
@@ -264,8 +264,8 @@ audit: ## check that each seed gives the same trace in four builds: AUDIT_SEEDS=
 
 conformance: conformance-scripts conformance-suite ## third-party clients against real nodes
 
-conformance-scripts: setup build ## only the conformance scripts, many of which compare with etcd
-	$(PYTHON) Tests/Conformance/run.py --jobs 3 --operations $(if $(FULL_TESTS),3000,1000)
+conformance-scripts: setup build ## only the conformance scripts, many of which compare with etcd; FULL_TESTS=1 for all
+	$(PYTHON) Tests/Conformance/run.py --jobs 3 $(if $(FULL_TESTS),--operations 3000,--operations 1000 --short)
 
 conformance-suite: setup build debug-products ## only the pytest suite; FILTER=main_job selects tests, JOBS=0 runs one file at a time
 	$(PYTHON) -m pytest $(SUITE) -n $(JOBS) --dist loadfile --durations 10 -k '$(FILTER)'
@@ -296,6 +296,13 @@ schema-comparison: setup build ## 20,000 Avro verdicts against Apache Avro's, an
 
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
+
+.PHONY: query-faults bench-queries
+query-faults: setup build ## queries with a frozen leader, a sort that spills, and the console's time limit
+	$(PYTHON) -m pytest $(SUITE)/query_faults.py
+
+bench-queries: setup build ## benchmark the memory and speed of martlet query at ten times the data
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/queries.py
 
 tiering-faults: setup build ## tiered storage with damaged objects, unshared stores and pinned topics
 	$(PYTHON) -m pytest $(SUITE)/tiering_faults.py
@@ -350,9 +357,11 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-placement
 	$(MAKE) bench-tenants
 	$(MAKE) bench-observability
+	$(MAKE) bench-discovery
 	$(MAKE) bench-capacity
 	$(MAKE) bench-sdk
 	$(MAKE) bench-data
+	$(MAKE) bench-queries
 	$(MAKE) bench-schemas
 
 bench-targets: setup build ## benchmark latency beside producers, CPU cost and shards; QUICK=1, OLDER=binary
@@ -386,6 +395,9 @@ bench-schemas: setup build ## benchmark what schema ID validation costs producer
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tracing.py
+
+bench-discovery: setup build ## benchmark how fast endpoint changes and expiry reach subscribers
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/discovery.py
 
 bench-capacity: setup build ## compare the predictions of martlet plan with measured loads
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/capacity.py

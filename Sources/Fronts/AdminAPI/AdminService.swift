@@ -60,6 +60,7 @@ public struct AdminService: HTTPService {
         TopicRoutes.add(to: &table)
         MessageRoutes.add(to: &table, schemas: schemas)
         GroupRoutes.add(to: &table)
+        QueueRoutes.add(to: &table)
         KeyspaceRoutes.add(to: &table)
         KeyRoutes.add(to: &table)
         TenantRoutes.add(to: &table)

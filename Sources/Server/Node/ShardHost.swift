@@ -1,5 +1,6 @@
 internal import MartletBackupService
 internal import MartletDiagnostics
+internal import MartletDiscovery
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletHTTPFront
@@ -74,6 +75,7 @@ final class ShardHost: Sendable {
             log: log
         )
         let backupMetrics = BackupMetrics()
+        let serviceMetrics = ServiceMetrics()
         let diagnostics = configuration.diagnostics(
             timeline: timeline,
             certificates: certificates,
@@ -84,15 +86,14 @@ final class ShardHost: Sendable {
             settings,
             shardCount: shards.count,
             fronts: configuration.fronts(with: diagnostics, tiering: tiering, schemas: schemaIDs)
-                + [
-                    backupMetrics.front
-                ]
+                + [backupMetrics.front, serviceMetrics.front]
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
         let node = configuration.localNode(home: home, gates: gates)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
         services = NodeServices(configuration, node: node, runtime: runtime, log: log)
+        serviceMetrics.add(services.discovery.writeMetrics)
         schemaIDs.attach(services.schemas)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),

@@ -1,7 +1,9 @@
 internal import MartletAPIKit
+internal import MartletDiscovery
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletQueryAPI
 internal import MartletSchemaRegistry
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
@@ -10,6 +12,7 @@ internal import MartletTelemetry
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
+    let discovery: DiscoveryService
     let schemas: SchemaRegistry
     private let keyspaces: SystemKeyspaces
 
@@ -22,10 +25,15 @@ final class NodeServices: Sendable {
         )
         keyspaces = SystemKeyspaces(on: node)
         schemas = SchemaRegistry(keyspaces)
-        routes = [schemas]
+        discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
+        let queries = QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in
+            nil
+        }
+        routes = [discovery.routes, queries, schemas]
     }
 
     func stop() async {
+        await discovery.dns.stop()
         await keyspaces.stop()
     }
 }
