@@ -22,6 +22,7 @@ public final class KafkaFront: ProtocolFront {
     // These serve the connections of this shard.
     let login: LoginHandler
     let fetches: FetchHandler
+    let shareRequests: ShareRequestHandler
 
     // These serve the partitions of this shard, for connections on any shard.
     let appender: PartitionAppender
@@ -35,6 +36,7 @@ public final class KafkaFront: ProtocolFront {
         context = HandlerContext(environment, shared: shared)
         login = LoginHandler(context: context)
         fetches = FetchHandler(context: context)
+        shareRequests = ShareRequestHandler(context: context)
         appender = PartitionAppender(context: context)
         reader = PartitionReader(context: context)
         retention = RetentionScheduler(context: context)
@@ -57,6 +59,8 @@ public final class KafkaFront: ProtocolFront {
     public func advance(to now: Instant) {
         context.advance(to: now)
         fetches.tick()
+        shareRequests.fetcher.tick()
+        context.shares.tick()
         if context.isHome {
             context.coordinators.tick()
             endpointRecovery.tick()
@@ -75,10 +79,19 @@ public final class KafkaFront: ProtocolFront {
         for note in effects.notes where FrontNoteKind(of: note.bytes) == .commitBarrier {
             context.coordinators.barrier.receive(note.bytes, from: note.node)
         }
+        for note in effects.notes where FrontNoteKind(of: note.bytes) == .shareGroups {
+            SharePeers(context: context).receive(note)
+        }
         for completion in effects.streamCompletions { context.complete(completion) }
         reader.notifySubscribers(of: effects.advancedGroups, dropped: effects.droppedGroups)
-        fetches.wake(effects.advancedGroups)
+        wakeFetches(of: effects.advancedGroups)
         flush()
+    }
+
+    /// Wakes this shard's fetches that wait for partitions, of any shard, that have advanced.
+    func wakeFetches(of groups: [GroupID]) {
+        fetches.wake(groups)
+        shareRequests.fetcher.wake(groups)
     }
 
     public func flush() {
@@ -90,6 +103,7 @@ public final class KafkaFront: ProtocolFront {
         guard !context.admission.isShuttingDown else { return }
         context.beginShutdown()
         fetches.expireAll()
+        shareRequests.fetcher.cancelAll()
         for session in context.sessions.all { session.closeAfterResponses() }
         flush()
     }
@@ -121,6 +135,7 @@ public final class KafkaFront: ProtocolFront {
         page.write(.recordReads, shard.counters.recordReads)
         page.write(.recordReadBytes, shard.counters.recordBytesRead)
         context.tiering?.writeMetrics(into: &page)
+        context.shareCounters.write(sessionCount: shareRequests.sessionCount, into: &page)
         context.apiCounters.write(into: &page)
     }
 

@@ -114,6 +114,7 @@ public struct Scrape: Sendable {
             endOffsets: history.endOffsets,
             builder: builder
         ).write()
+        ShareGroupSection(sample: sample, builder: builder).write()
         builder[.staleEndOffsets].add("", count: staleCount)
         builder[.namesMax].add("", count: settings.namesMax)
         builder[.namesHidden].add("", isTrue: hidesNames)

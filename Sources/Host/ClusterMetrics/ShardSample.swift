@@ -1,3 +1,4 @@
+internal import MartletBytes
 public import MartletController
 internal import MartletCoordinators
 public import MartletGroups
@@ -22,6 +23,9 @@ struct ReplicaSample: Sendable {
     var startOffset: Int64 = 0
     var endOffset: Int64 = 0
 
+    /// Empty unless this node leads the partition.
+    var shareGroups: [(id: ByteSlice, counts: ShareGroupSection.Counts)] = []
+
     /// Zero unless the group is a keyspace.
     var keyCount: UInt64 = 0
     var isImporting = false
@@ -39,6 +43,9 @@ extension ReplicaSample {
             sizeBytes = UInt64(clamping: shard.recordBytes(of: group))
             startOffset = partition.logStartOffset.number
             endOffset = partition.highWatermark.number
+            if isLeader, partition.hasShareGroups {
+                shareGroups = ShareGroupSection.counts(in: partition)
+            }
         } else if let machine = shard.keyspace(group) {
             sizeBytes = UInt64(clamping: machine.keyspace.byteCount)
             keyCount = UInt64(machine.keyspace.keyCount)

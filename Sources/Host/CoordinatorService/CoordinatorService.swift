@@ -17,6 +17,7 @@ public final class CoordinatorService {
         let term: Term
         let groups: GroupCoordinatorRuntime
         let transactions: TransactionCoordinatorRuntime
+        let shares: ShareCoordinatorRuntime
         let endFence: EndTransactionFence
     }
 
@@ -84,6 +85,7 @@ public final class CoordinatorService {
             guard let coordinator = activate(id) else { continue }
             coordinator.transactions.tick()
             coordinator.groups.tick()
+            coordinator.shares.tick()
         }
         peerRequests.tick()
     }
@@ -111,6 +113,20 @@ public final class CoordinatorService {
         }
         coordinator.groups.submit(request, state: state, completion: completion)
         return nil
+    }
+
+    /// The share coordinators that this node serves.
+    public var shareCoordinators: [ShareCoordinatorRuntime] {
+        coordinators.compactMap { activate($0)?.shares }
+    }
+
+    /// The coordinator of a share group; it throws if this node cannot serve the group.
+    public func shareCoordinator(
+        for group: ByteSlice
+    ) throws(CoordinatorError) -> ShareCoordinatorRuntime {
+        guard let id = coordinator(for: group) else { throw .coordinatorNotAvailable }
+        guard let coordinator = activate(id) else { throw log(id).unavailability }
+        return coordinator.shares
     }
 
     /// Submits a producer's request, whose outcome is linearizable.
@@ -200,6 +216,7 @@ public final class CoordinatorService {
                 settings: settings,
                 markers: MarkerSender(log, term: term, service: self)
             ),
+            shares: ShareCoordinatorRuntime(log, term: term),
             endFence: EndTransactionFence(nextConnection: host.nextConnectionID)
         )
         return active[id]

@@ -18,6 +18,12 @@ enum Limits {
     /// The delay before markers that were not written are sent again.
     static let markerRetryNanoseconds: UInt64 = 100_000_000
 
+    /// The time between two checks for expired members of share groups.
+    static let shareSessionCheckMilliseconds: Int64 = 1_000
+
+    /// Bytes of a share group's stored ID in a peer message.
+    static let shareGroupIDBytesMax = 2_048
+
     /// The size of each coordinator's range of producer IDs.
     static let producersPerCoordinator: Int64 = 1 << 40
 }

@@ -16,7 +16,7 @@ struct RequestCost {
         case .produce:
             priority = request.count > Limits.bulkRequestBytes ? .bulk : .interactive
             transfer = .write(byteCount: request.count)
-        case .fetch: (priority, transfer) = (.bulk, .read)
+        case .fetch, .shareFetch: (priority, transfer) = (.bulk, .read)
         case .listOffsets, .offsetForLeaderEpoch, .describeProducers, .initProducerID,
             .addPartitionsToTxn, .addOffsetsToTxn:
             (priority, transfer) = (.interactive, .none)

@@ -79,6 +79,8 @@ extension IncrementalAlterConfigsRequest: PerResourceRequest {}
 extension OffsetFetchRequest: PerResourceRequest {}
 extension DescribeGroupsRequest: PerResourceRequest {}
 extension ConsumerGroupDescribeRequest: PerResourceRequest {}
+extension ShareGroupDescribeRequest: PerResourceRequest {}
+extension DescribeShareGroupOffsetsRequest: PerResourceRequest {}
 extension ListGroupsRequest: PerResourceRequest {}
 extension DeleteGroupsRequest: PerResourceRequest {}
 extension InitProducerIDRequest: PerResourceRequest {}
@@ -124,6 +126,41 @@ extension ConsumerGroupHeartbeatRequest: PolicedRequest {
         return .all([(.read, .group(groupID))] + topics) {
             ConsumerGroupHeartbeatResponse(errorCode: $0)
         }
+    }
+}
+
+extension ShareGroupHeartbeatRequest: PolicedRequest {
+    func policy(version: Int16) -> RequestPolicy {
+        let topics = (subscribedTopicNames ?? []).map {
+            (ACLOperation.describe, ACLResource.topic($0))
+        }
+        return .all([(.read, .group(groupID))] + topics) {
+            ShareGroupHeartbeatResponse(errorCode: $0)
+        }
+    }
+}
+
+extension ShareFetchRequest: PolicedRequest {
+    func policy(version: Int16) -> RequestPolicy {
+        .one(.read, .group(groupID ?? .empty)) { ShareFetchResponse(errorCode: $0) }
+    }
+}
+
+extension ShareAcknowledgeRequest: PolicedRequest {
+    func policy(version: Int16) -> RequestPolicy {
+        .one(.read, .group(groupID ?? .empty)) { ShareAcknowledgeResponse(errorCode: $0) }
+    }
+}
+
+extension AlterShareGroupOffsetsRequest: PolicedRequest {
+    func policy(version: Int16) -> RequestPolicy {
+        .one(.read, .group(groupID)) { AlterShareGroupOffsetsResponse(errorCode: $0) }
+    }
+}
+
+extension DeleteShareGroupOffsetsRequest: PolicedRequest {
+    func policy(version: Int16) -> RequestPolicy {
+        .one(.delete, .group(groupID)) { DeleteShareGroupOffsetsResponse(errorCode: $0) }
     }
 }
 

@@ -150,7 +150,8 @@ private enum FixedBrokerSettings {
 
     private static var ofGroups: [ConfigEntry] {
         let defaults = GroupSettings()
-        return GroupSetting.allCases.map { ConfigEntry($0.brokerName, $0.kind, $0.defaultValue) }
+        return GroupSetting.definitions.filter { $0.brokerName != $0.rawValue }
+            .map { ConfigEntry($0.brokerName, $0.kind, $0.defaultValue) }
             + [
                 ConfigEntry(
                     "group.initial.rebalance.delay.ms",

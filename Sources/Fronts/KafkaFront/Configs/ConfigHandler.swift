@@ -74,7 +74,7 @@ struct ConfigHandler: RequestHandler {
             do throws(AdminError) {
                 let group = call.scope.storedID(try GroupSetting.groupID(wanted.resourceName))
                 let overrides = shard.metadata?.settings(ofGroup: group) ?? []
-                answer.configs = GroupSetting.allCases.filter { wanted.includes($0.rawValue) }
+                answer.configs = GroupSetting.definitions.filter { wanted.includes($0.rawValue) }
                     .map { describe($0, overrides).response(to: request) }
             } catch {
                 answer.errorCode = error.code
@@ -92,7 +92,7 @@ struct ConfigHandler: RequestHandler {
         "unsupported resource type: expected topic (2), broker (4) or group (32)"
     )
 
-    private func describe(_ setting: GroupSetting, _ overrides: [TopicSetting]) -> ConfigEntry {
+    private func describe(_ setting: any GroupSettingDefinition, _ overrides: [TopicSetting]) -> ConfigEntry {
         var synonyms = overrides.filter { $0.name == setting.rawValue }.map {
             ConfigEntry.Synonym(name: $0.name, value: $0.value, source: .group)
         }
@@ -224,7 +224,7 @@ struct ConfigHandler: RequestHandler {
         switch type {
         case .topic: return try topicRecord(for: alteration, call)
         case .broker: return try BrokerConfigs(context: context).record(for: alteration)
-        case .group: return try GroupSetting.record(for: alteration, in: call.scope)
+        case .group: return try GroupSetting.record(for: alteration, by: authorizer(call))
         case .brokerLogger, .clientMetrics, nil: throw Self.unsupportedResource
         }
     }

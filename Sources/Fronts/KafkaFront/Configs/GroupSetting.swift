@@ -4,13 +4,30 @@ internal import MartletCoordinators
 internal import MartletKafkaWire
 
 /// A setting of a GROUP config resource.
+protocol GroupSettingDefinition: Sendable {
+    var rawValue: String { get }
+
+    /// The name of the broker setting that gives the default.
+    var brokerName: String { get }
+    var kind: TopicSettingDefinition.Kind { get }
+    var defaultValue: String { get }
+    var documentation: String { get }
+
+    /// Validates a value and returns the form in which it is stored.
+    func canonical(_ value: String) throws(AdminError) -> String
+}
+
+/// A consumer group's setting.
 ///
 /// Kafka's broker setting of the same meaning has the prefix `group.`.
-enum GroupSetting: String, CaseIterable {
+enum GroupSetting: String, CaseIterable, GroupSettingDefinition {
     case assignmentInterval = "consumer.assignment.interval.ms"
     case assignorOffload = "consumer.assignor.offload.enable"
     case heartbeatInterval = "consumer.heartbeat.interval.ms"
     case sessionTimeout = "consumer.session.timeout.ms"
+
+    /// The settings of all types of groups, sorted by name.
+    static let definitions: [any GroupSettingDefinition] = allCases + ShareSetting.allCases
 
     var brokerName: String { "group." + rawValue }
 
@@ -83,14 +100,14 @@ enum GroupSetting: String, CaseIterable {
     /// Validates an alteration and returns the control record that applies it.
     static func record(
         for alteration: ConfigAlteration,
-        in scope: CallerScope
+        by authorizer: Authorizer
     ) throws(AdminError) -> ClusterRecord {
-        let group = scope.storedID(try groupID(alteration.resource.name))
+        let group = authorizer.call.scope.storedID(try groupID(alteration.resource.name))
         var config = GroupConfig(group: group, settings: [])
-        var removed = alteration.replacesAll ? allCases.map(\.rawValue) : []
+        var removed = alteration.replacesAll ? definitions.map(\.rawValue) : []
         for (name, operation) in try alteration.operations() {
-            guard let setting = GroupSetting(rawValue: name) else {
-                let known = allCases.map(\.rawValue).joined(separator: ", ")
+            guard let setting = definitions.first(where: { $0.rawValue == name }) else {
+                let known = definitions.map(\.rawValue).joined(separator: ", ")
                 throw AdminError(.invalidConfig, "unknown group setting '\(name)': use \(known)")
             }
             if let value = try operation.scalarValue(of: name) {
@@ -101,10 +118,11 @@ enum GroupSetting: String, CaseIterable {
                 removed.append(name)
             }
         }
+        try ShareSetting.authorize(config.settings, authorizer)
         return .groupConfigured(config, removed: removed)
     }
 
-    private func canonical(_ value: String) throws(AdminError) -> String {
+    func canonical(_ value: String) throws(AdminError) -> String {
         let text = value.split(whereSeparator: \.isWhitespace).joined(separator: " ").lowercased()
         guard let range else {
             if Bool(text) != nil { return text }

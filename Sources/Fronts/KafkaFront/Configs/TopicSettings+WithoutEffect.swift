@@ -2,7 +2,7 @@
 // definitions can be copied from Kafka.
 extension TopicSettingDefinition {
     static let withoutEffect =
-        ofFiles + ofTieredStorage + ofMessageFormats + ofDurability + ofThrottles
+        ofFiles + ofTieredStorage + ofMessageFormats + ofDurability + ofThrottles + ofShareGroups
 
     private init(
         withoutEffect name: String,
@@ -50,6 +50,16 @@ extension TopicSettingDefinition {
             .init(withoutEffect: "segment.jitter.ms", .long, "0", reason, number(0...Int64.max)),
         ]
     }()
+
+    private static let ofShareGroups: [TopicSettingDefinition] = [
+        .init(
+            withoutEffect: "errors.deadletterqueue.group.enable",
+            .boolean,
+            "false",
+            "any topic that is not compacted can be a dead-letter topic.",
+            oneOf("false", "true")
+        )
+    ]
 
     private static let ofTieredStorage = [("bytes", "-1"), ("ms", "0")].map { unit, initial in
         TopicSettingDefinition(

@@ -26,13 +26,20 @@ final class HandlerContext {
     private let catalogs = VisibleCatalogs()
     var counters = KafkaCounters()
     var apiCounters = APICounters()
+    var shareCounters = ShareCounters()
     var traffic = TrafficTable()
+
+    /// The bytes of disk reads that this shard's share groups keep.
+    var shareCacheBytes = 0
     private(set) var admission = Admission()
 
     /// The time of the latest tick.
     private(set) var now: Instant
 
     private lazy var coordinatorService = CoordinatorService(shard: shard, host: self)
+
+    /// Serves share groups in this shard's partitions.
+    private(set) lazy var shares = SharePartitionLeader(context: self)
 
     /// Nil on a node without an object store.
     private(set) lazy var tiering = makeTieringService()

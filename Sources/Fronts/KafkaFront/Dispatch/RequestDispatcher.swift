@@ -153,6 +153,24 @@ struct RequestDispatcher {
             try home(incoming) { TransactionAdminHandler(context: $0).describeTransactions($1, $2) }
         case .listTransactions:
             try home(incoming) { TransactionAdminHandler(context: $0).listTransactions($1, $2) }
+        default: try routeToShareGroups(incoming)
+        }
+    }
+
+    private func routeToShareGroups(_ incoming: Incoming) throws(Rejection) {
+        switch incoming.api {
+        case .shareFetch: try local(incoming, timeout: { $0.maxWaitMs }, front.shareRequests.fetch)
+        case .shareAcknowledge: try local(incoming, front.shareRequests.acknowledge)
+        case .shareGroupHeartbeat:
+            try home(incoming) { ShareGroupHandler(context: $0).heartbeat($1, $2) }
+        case .shareGroupDescribe:
+            try home(incoming) { ShareGroupHandler(context: $0).describeGroups($1, $2) }
+        case .describeShareGroupOffsets:
+            try admin(incoming) { ShareOffsetHandler(context: $0).describeOffsets($1, $2) }
+        case .alterShareGroupOffsets:
+            try admin(incoming) { ShareOffsetHandler(context: $0).alterOffsets($1, $2) }
+        case .deleteShareGroupOffsets:
+            try admin(incoming) { ShareOffsetHandler(context: $0).deleteOffsets($1, $2) }
         default: try routeToControlPlane(incoming)
         }
     }
@@ -272,7 +290,7 @@ struct RequestDispatcher {
         let milliseconds = timeout(request)
         var call = try admit(incoming, version: version, timeout: milliseconds)
         call.trace = trace(request) ?? context.environment.tracer.begin(at: arrivedAt)
-        if incoming.api == .fetch {
+        if incoming.api == .fetch || incoming.api == .shareFetch {
             call.expectedWaitNanoseconds = UInt64(max(0, milliseconds ?? 0)) * 1_000_000
         }
         return (request, call)

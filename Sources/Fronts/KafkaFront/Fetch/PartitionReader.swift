@@ -114,6 +114,11 @@ final class PartitionReader: RequestHandler {
         }
     }
 
+    /// Notifies a shard once when the partition next advances; this shard needs no subscription.
+    func subscribe(_ subscriber: ShardID, to group: GroupID) {
+        if subscriber != context.router.shard { subscriptions[subscriber.number].insert(group) }
+    }
+
     /// Sends each other shard those of the groups that it has subscribed to.
     func notifySubscribers(of advanced: [GroupID], dropped: [GroupID]) {
         guard !advanced.isEmpty || !dropped.isEmpty else { return }
@@ -121,7 +126,7 @@ final class PartitionReader: RequestHandler {
             subscriptions[number].subtract(dropped)
             let groups = advanced.filter { subscriptions[number].remove($0) != nil }
             guard !groups.isEmpty else { continue }
-            context.router.send(to: ShardID(number)) { $0.fetches.wake(groups) }
+            context.router.send(to: ShardID(number)) { $0.wakeFetches(of: groups) }
         }
     }
 
@@ -141,8 +146,7 @@ final class PartitionReader: RequestHandler {
             let partition = shard.partition(group)
         else { throw PartitionError(.notLeaderOrFollower) }
         try PartitionError.check(fetch.wanted.currentLeaderEpoch, in: standing.term)
-        let subscriber = options.call.client.shard
-        if subscriber != context.router.shard { subscriptions[subscriber.number].insert(group) }
+        subscribe(options.call.client.shard, to: group)
         // A leader may have been replaced without noticing, and the consumer may have read from the new one.
         let isAhead = Offset(fetch.wanted.fetchOffset) > partition.highWatermark
         if standing != .serves(standing.term) || isAhead {
@@ -240,7 +244,7 @@ extension FetchResponse.AbortedTransaction {
 
 extension RecordsFound {
     /// The batches for a fetch, with their aborted transactions if they come from the object store.
-    fileprivate var fetched: (FileBytes, Range<Offset>, [AbortedTransaction]?)? {
+    var fetched: (FileBytes, Range<Offset>, [AbortedTransaction]?)? {
         switch self {
         case .batches(let bytes, let offsets): (bytes, offsets, nil)
         case .remoteBatches(let bytes, let offsets, let aborted):

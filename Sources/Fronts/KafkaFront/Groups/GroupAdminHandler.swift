@@ -62,19 +62,19 @@ struct GroupAdminHandler: RequestHandler {
         var response = ListGroupsResponse()
         let scope = call.scope
         let seesAll = scope.permissions.allows(.describe, .cluster)
+        let name = { (stored: ByteSlice) in
+            seesAll ? scope.tenant.id.localID(of: stored) : scope.visibleID(stored, as: .group)
+        }
         for coordinator in coordinators.coordinators {
             let error = coordinators.submit(.list, to: coordinator) { answer in
                 guard case .list(let groups) = answer else { return }
                 response.groups += groups.compactMap { group in
-                    let name =
-                        seesAll
-                        ? scope.tenant.id.localID(of: group.group)
-                        : scope.visibleID(group.group, as: .group)
-                    return name.map { ListGroupsResponse.Group(group, named: $0) }
+                    name(group.group).map { ListGroupsResponse.Group(group, named: $0) }
                 }
             }
             if error == .coordinatorLoadInProgress { response.errorCode = error.code }
         }
+        response.groups += ShareGroupHandler(context: context).list(name)
         let (states, types) = (request.statesFilter.lowercased, request.typesFilter.lowercased)
         response.groups.removeAll { group in
             !(states.isEmpty || states.contains(group.groupState.lowercased()))
@@ -96,6 +96,10 @@ struct GroupAdminHandler: RequestHandler {
                 continue
             }
             let group = call.scope.storedID(name)
+            if case let shares = ShareOffsetHandler(context: context), shares.isShareGroup(group) {
+                shares.deleteGroup(name, call) { collector.set($0, at: slot) }
+                continue
+            }
             let error = coordinators.submit(.deleteGroups([group]), forGroup: group) { answer in
                 guard case .deleteGroups(let results) = answer else { return }
                 let code = results.first?.error.code ?? .none

@@ -35,9 +35,10 @@ struct VersionsHandler: RequestHandler {
     /// The features by which clients choose among protocols.
     ///
     /// With `transaction.version` 2 a producer's epoch rises with each transaction, and partitions join
-    /// one by being written to (KIP-890). `group.version` 1 is the consumer protocol (KIP-848).
+    /// one by being written to (KIP-890). `group.version` 1 is the consumer protocol (KIP-848), and
+    /// `share.version` 1 is share groups (KIP-932).
     private static let features: [(name: String, level: Int16)] = [
-        ("transaction.version", 2), ("group.version", 1),
+        ("transaction.version", 2), ("group.version", 1), ("share.version", 1),
     ]
 
     /// The advertised APIs, each of which ``RequestDispatcher`` must route.
@@ -56,7 +57,9 @@ struct VersionsHandler: RequestHandler {
         .electLeaders, .describeQuorum,
         .consumerGroupHeartbeat, .consumerGroupDescribe, .describeTopicPartitions, .describeLogDirs,
         .listConfigResources, .describeACLs, .createACLs, .deleteACLs, .describeClientQuotas,
-        .alterClientQuotas,
+        .alterClientQuotas, .shareGroupHeartbeat, .shareGroupDescribe, .shareFetch,
+        .shareAcknowledge, .describeShareGroupOffsets, .alterShareGroupOffsets,
+        .deleteShareGroupOffsets,
     ]
 
     private static let versions: [APIVersionsResponse.APIVersion] = served.map { api in

@@ -104,6 +104,7 @@ final class RetentionScheduler: RequestHandler {
     private func check(_ group: GroupID, of entry: TopicIndex.Entry, _ wallTime: Int64) {
         shard.setRollPolicy(entry.settings.rollPolicy, of: group)
         shard.maintainRecords(of: group, now: wallTime)
+        context.shares.adopt(group)
         let cleanup = cleanup(of: group, entry.settings, wallTime)
         if !cleanup.commands.isEmpty { dueCleanups[group] = entry.topic.id }
         if cleanup.needsScan { enqueue((group, entry.topic.id)) }
@@ -115,8 +116,10 @@ final class RetentionScheduler: RequestHandler {
     {
         var cleanup = Cleanup()
         guard shard.servingTerm(group) != nil else { return cleanup }
+        // A record stays until it has been copied to its dead-letter topic.
+        let kept = context.shares.firstDeadLetter(in: group) ?? Offset(.max)
         if settings.isCompacted,
-            let end = shard.compactionEnd(of: group, settings.compaction, now: wallTime)
+            let end = shard.compactionEnd(of: group, settings.compaction, now: wallTime), end <= kept
         {
             let milliseconds = settings.compaction.tombstoneMilliseconds
             cleanup.commands.append(.compact(before: end, tombstoneMilliseconds: milliseconds))
@@ -127,6 +130,11 @@ final class RetentionScheduler: RequestHandler {
             bytesMax: settings.retentionBytes.map { Int(clamping: $0) }
         )
         let decision = shard.retention(of: group, rules)
+        if let start = decision.logStart, start > kept {
+            let isUseful = kept > shard.partition(group)?.logStartOffset ?? kept
+            if isUseful { cleanup.commands.append(.deleteRecords(before: kept)) }
+            return cleanup
+        }
         if let start = decision.logStart { cleanup.commands.append(.deleteRecords(before: start)) }
         cleanup.needsScan = decision.needsScan
         cleanup.advancesLogStart = decision.logStart != nil

@@ -335,6 +335,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         guard let client else { return }
         front.fetches.cancel(client)
         context.sessions.remove(client)
+        front.shareRequests.didClose(client)
         gate.releaseConnection()
         self.client = nil
         channel = nil

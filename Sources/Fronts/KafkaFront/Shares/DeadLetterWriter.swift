@@ -1,0 +1,142 @@
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletEnvironment
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
+
+/// Moves one share group's dead letters from one partition to the group's dead-letter topic (KIP-1191).
+///
+/// A letter is archived only after its copy is synced on a majority, so a failure in between repeats the copy
+/// and never loses it. While the topic cannot be written, the letters wait.
+final class DeadLetterWriter: RequestHandler {
+    /// A partition of the dead-letter topic, and the tenant that pays for it.
+    private typealias Destination = (partition: GroupID, tenant: Identity)
+
+    private let proposer: ShareProposer
+    private(set) var isRunning = false
+    private var nextAttempt = Instant.zero
+
+    init(_ proposer: ShareProposer) { self.proposer = proposer }
+
+    var context: HandlerContext { proposer.context }
+
+    /// Starts a round of one batch, unless one is under way or there is nothing to write.
+    func run() {
+        guard !isRunning, now >= nextAttempt, !pendingLetters.isEmpty else { return }
+        isRunning = true
+        // A node whose metadata is behind could discard letters for which a topic has been set.
+        context.syncMetadata { [self] isCurrent in
+            if isCurrent { start() } else { finish(isWritten: false) }
+        }
+    }
+
+    private var pendingLetters: [ShareRange] {
+        proposer.partition?.share(of: proposer.group)?.ranges.filter { $0.deadLetterCause != nil }
+            ?? []
+    }
+
+    private func start() {
+        let letters = pendingLetters
+        guard !letters.isEmpty, let image = shard.metadata,
+            let (record, index) = image.partition(of: proposer.partitionID),
+            let source = allTopics[record.id], let tenant = image.tenancy.owner(of: record.name)
+        else { return finish(isWritten: letters.isEmpty) }
+        let settings = ShareGroupSettings(of: proposer.group, on: shard)
+        // A group that rejects the records of its own dead-letter topic would never finish them.
+        guard let name = settings.deadLetterTopic, name != source.name else {
+            return archive(letters.map(\.offsets), areWritten: false)
+        }
+        let payer = Identity(tenant: tenant.id, user: nil)
+        guard let topic = allTopics[ByteSlice(source.tenantPrefix.array + name.array)],
+            !topic.settings.isCompacted, topic.settings.importSource == nil,
+            let target = topic.groupID(of: Int32(index % max(1, topic.topic.partitions.count))),
+            !context.quotas.isStorageExceeded(for: payer)
+        else { return finish(isWritten: false) }
+        let batch = DeadLetterBatch(
+            topic: source.name,
+            partition: index,
+            group: tenant.id.localID(of: proposer.group) ?? proposer.group,
+            timestamp: context.wallTime,
+            ranges: letters
+        )
+        guard settings.copiesDeadLetters else { return write(batch, to: (target, payer)) }
+        addRecords(to: batch) { [self] batch in
+            if let batch { write(batch, to: (target, payer)) } else { finish(isWritten: false) }
+        }
+    }
+
+    /// Adds the records of the first letters, as far as one read has them.
+    private func addRecords(
+        to letters: DeadLetterBatch,
+        completion: @escaping (DeadLetterBatch?) -> Void
+    ) {
+        guard let partition = proposer.partition, let first = letters.ranges.first?.offsets.lowerBound
+        else { return completion(nil) }
+        if first < partition.logStartOffset {
+            var deleted = letters
+            deleted.end = partition.logStartOffset
+            return completion(deleted)
+        }
+        if partition.batchInMemory(from: first) != nil {
+            return completion(Self.collect(letters, from: partition.batchInMemory))
+        }
+        StoredRecords.read(from: first, of: proposer.partitionID, under: .readUncommitted, context) {
+            completion($0.map { Self.collect(letters, from: $0.batch) })
+        }
+    }
+
+    private static func collect(
+        _ letters: DeadLetterBatch,
+        from source: (Offset) -> StoredBatch?
+    ) -> DeadLetterBatch {
+        var (letters, byteCount) = (letters, 0)
+        letters.end = .zero
+        for range in letters.ranges {
+            while case let next = max(letters.end, range.offsets.lowerBound),
+                next < range.offsets.upperBound
+            {
+                guard byteCount < Limits.shareReadBytes, let batch = source(next) else {
+                    return letters
+                }
+                letters.sources.append(batch)
+                letters.end = batch.lastOffset.next
+                byteCount += batch.byteCount
+            }
+        }
+        return letters
+    }
+
+    private func write(_ letters: DeadLetterBatch, to destination: Destination) {
+        let isAccepted = context.router.offload(to: context.environment.codecWorkers) {
+            letters.build()
+        } completion: { [self] built in
+            let request = SharePeerRequest(destination.partition, .append(built.batch))
+            SharePeers(context: context).send(request, of: proposer.group) { [self] result in
+                guard result.code == .none else { return finish(isWritten: false) }
+                context.quotas.charge(destination.tenant, .bulk, .write(byteCount: built.batch.count))
+                archive(built.offsets, areWritten: true)
+            }
+        }
+        if !isAccepted { finish(isWritten: false) }
+    }
+
+    private func archive(_ offsets: [Range<Offset>], areWritten: Bool) {
+        proposer.propose(.archive(offsets)) { [self] result in
+            guard case .success = result else { return finish(isWritten: false) }
+            let count = areWritten ? offsets.reduce(0) { $0 + $1.length } : 0
+            context.shareCounters.add(count, to: .deadLettered)
+            finish(isWritten: true)
+        }
+    }
+
+    private func finish(isWritten: Bool) {
+        isRunning = false
+        guard !isWritten else { return run() }
+        context.shareCounters.deadLetterFailures &+= 1
+        nextAttempt = now + Limits.shareRetryNanoseconds
+    }
+}

@@ -1,0 +1,162 @@
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+
+/// Serves ShareGroupHeartbeat and ShareGroupDescribe on the home shard.
+struct ShareGroupHandler: RequestHandler {
+    /// Kafka's name for the group type and for the protocol.
+    private static let typeName = "share"
+
+    unowned let context: HandlerContext
+
+    func heartbeat(_ request: ShareGroupHeartbeatRequest, _ call: Call) {
+        let fail = { (error: ShareError) in
+            reply(
+                ShareGroupHeartbeatResponse(errorCode: error.code, errorMessage: error.message),
+                to: call
+            )
+        }
+        let group = call.scope.storedID(request.groupID)
+        let coordinator: ShareCoordinatorRuntime
+        do throws(ShareError) {
+            try ShareError.checkIDs(group: request.groupID, member: request.memberID)
+            guard context.supportsShareGroups else { throw .olderNodes }
+            coordinator = try context.shareCoordinator(for: group)
+        } catch {
+            return fail(error)
+        }
+        var beat = ShareHeartbeat(group: group, member: request.memberID, epoch: request.memberEpoch)
+        beat.subscription = request.subscribedTopicNames
+        beat.rack = request.rackID.map { ByteSlice($0) }
+        (beat.clientID, beat.clientHost) = (call.clientID ?? .empty, call.client.host)
+        let timing = ShareGroupSettings(of: group, on: shard).timing
+        let catalog = coordinators.catalog(of: call.scope.tenant.name)
+        coordinator.heartbeat(beat, catalog: catalog, timing: timing) { result in
+            switch result {
+            case .failure(let error): fail(ShareError(error))
+            case .success(let answer):
+                var response = ShareGroupHeartbeatResponse(
+                    memberID: request.memberID,
+                    memberEpoch: answer.epoch,
+                    heartbeatIntervalMs: timing.heartbeatInterval
+                )
+                response.assignment = answer.assignment.map { topics in
+                    .init(topicPartitions: topics.map { .init(topicID: $0.uuid, partitions: $0.indexes) })
+                }
+                reply(response, to: call)
+            }
+        }
+    }
+
+    func describeGroups(_ request: ShareGroupDescribeRequest, _ call: Call) {
+        let groups = request.groupIDs.once.map { name -> ShareGroupDescribeResponse.Group in
+            do throws(ShareError) {
+                var group = try describe(name, call)
+                if request.includeAuthorizedOperations {
+                    group.authorizedOperations = call.scope.authorizedOperations(on: .group(name))
+                }
+                return group
+            } catch {
+                return .init(errorCode: error.code, errorMessage: error.message, groupID: name)
+            }
+        }
+        reply(ShareGroupDescribeResponse(groups: groups), to: call)
+    }
+
+    /// The share groups that this node coordinates, of those for which `name` returns the caller's name.
+    func list(_ name: (ByteSlice) -> ByteSlice?) -> [ListGroupsResponse.Group] {
+        coordinators.shareCoordinators.flatMap { coordinator in
+            coordinator.groupIDs.compactMap { id -> ListGroupsResponse.Group? in
+                guard let name = name(id), let record = coordinator.group(id) else { return nil }
+                return ListGroupsResponse.Group(
+                    groupID: name,
+                    protocolType: ByteSlice(Self.typeName),
+                    groupState: record.phase.rawValue,
+                    groupType: Self.typeName
+                )
+            }
+        }
+    }
+
+    private func describe(
+        _ name: ByteSlice,
+        _ call: Call
+    ) throws(ShareError) -> ShareGroupDescribeResponse.Group {
+        let (authorizer, id) = (authorizer(call), call.scope.storedID(name))
+        guard authorizer.authorize(.describe, .group(name)) else {
+            throw ShareError(.groupAuthorizationFailed)
+        }
+        guard let record = try context.shareCoordinator(for: id).group(id) else {
+            throw ShareError(CoordinatorError.groupIDNotFound)
+        }
+        let subscribed = record.members.flatMap(\.subscription).once
+        guard subscribed.allSatisfy({ authorizer.authorize(.describe, .topic($0)) }) else {
+            throw ShareError(
+                .topicAuthorizationFailed,
+                "the group reads topics that the caller may not describe"
+            )
+        }
+        let members = record.members.map { member in
+            let assigned = record.assignment(of: member).map {
+                ShareGroupDescribeResponse.TopicPartitions(
+                    topicID: $0.uuid,
+                    name: $0.name,
+                    partitions: $0.indexes
+                )
+            }
+            return ShareGroupDescribeResponse.Member(
+                memberID: member.id,
+                rackID: member.rack?.text,
+                memberEpoch: record.epoch,
+                clientID: member.clientID,
+                clientHost: member.clientHost.text,
+                subscribedTopicNames: member.subscription,
+                assignment: .init(topicPartitions: assigned)
+            )
+        }
+        return ShareGroupDescribeResponse.Group(
+            groupID: name,
+            groupState: record.phase.rawValue,
+            groupEpoch: record.epoch,
+            assignmentEpoch: record.epoch,
+            assignorName: "simple",
+            members: members
+        )
+    }
+}
+
+extension CatalogTopic {
+    var uuid: KafkaUUID { KafkaUUID(TopicID(catalogID: id)) }
+
+    var indexes: [Int32] { Array(0..<partitionCount) }
+}
+
+extension HandlerContext {
+    /// The coordinator of a share group, by its stored ID, if this node serves it.
+    func shareCoordinator(for group: ByteSlice) throws(ShareError) -> ShareCoordinatorRuntime {
+        do throws(CoordinatorError) {
+            return try coordinators.shareCoordinator(for: group)
+        } catch {
+            throw ShareError(error)
+        }
+    }
+}
+
+extension ShareError {
+    init(_ error: CoordinatorError) {
+        let advice: String? =
+            switch error {
+            case .groupIDNotFound: "the group does not exist or is not a share group"
+            case .nonEmptyGroup: "the share group has members: stop them first"
+            case .groupMaxSizeReached: "the group has reached its limit of members or topics"
+            case .policyViolation: "the limit on the number of groups is reached: delete unused groups"
+            case .invalidRequest: "a member must join with its topics, and within the size limits"
+            default: nil
+            }
+        self.init(error.code, advice)
+    }
+}

@@ -1,0 +1,180 @@
+internal import MartletBytes
+internal import MartletController
+internal import MartletCoordinatorService
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletKafkaWire
+internal import MartletModel
+internal import MartletSessions
+internal import MartletStreams
+internal import MartletTelemetry
+
+/// Both sides of the requests between share coordinators and partition leaders, which go via home shards.
+struct SharePeers: RequestHandler {
+    unowned let context: HandlerContext
+
+    /// Sends one request, once, from any shard.
+    func send(
+        _ request: SharePeerRequest,
+        of group: ByteSlice,
+        completion: @escaping (SharePeerResult) -> Void
+    ) {
+        context.router.call(
+            .home,
+            { front, completion in
+                SharePeers(context: front.context).send([request], of: group, attempts: 1) {
+                    completion($0[0])
+                }
+            },
+            completion: completion
+        )
+    }
+
+    /// Sends requests from the home shard, and repeats those that found no leader; results are in order.
+    func send(
+        _ requests: [SharePeerRequest],
+        of group: ByteSlice,
+        attempts: Int = Limits.shareAdminAttemptsMax,
+        completion: @escaping ([SharePeerResult]) -> Void
+    ) {
+        let collector = ResultCollector<SharePeerResult>(count: requests.count) { results in
+            let failed = results.indices.filter { results[$0].mayBeRetried }
+            guard attempts > 1, !failed.isEmpty else { return completion(results) }
+            context.deferred.run(when: { false }, by: now + Limits.shareRetryNanoseconds) {
+                send(failed.map { requests[$0] }, of: group, attempts: attempts - 1) { retried in
+                    var merged = results
+                    for (slot, result) in zip(failed, retried) { merged[slot] = result }
+                    completion(merged)
+                }
+            }
+        }
+        var slotsByNode: [NodeID: [Int]] = [:]
+        for (slot, request) in requests.enumerated() {
+            let leader =
+                request.operation == .admit
+                ? coordinators.leader(for: group) : shard.leader(of: request.partition)?.node
+            guard let leader else {
+                collector.set(SharePeerResult(.leaderNotAvailable), at: slot)
+                continue
+            }
+            slotsByNode[leader, default: []].append(slot)
+        }
+        for leader in slotsByNode.keys.sorted() {
+            let slots = slotsByNode[leader] ?? []
+            send(slots.map { requests[$0] }, of: group, to: leader) { results in
+                for (slot, result) in zip(slots, results) { collector.set(result, at: slot) }
+            }
+        }
+    }
+
+    /// Takes a request or a response from another node.
+    func receive(_ note: PeerNote) {
+        switch try? ShareMessage(decoding: note.bytes) {
+        case .request(let id, let group, let requests):
+            serve(requests, of: group) {
+                coordinators.peerRequests.post(ShareMessage.response(id: id, $0).bytes, to: note.node)
+            }
+        case .response(let id, let results): coordinators.peerRequests.receive(results, to: id)
+        case nil: context.counters.badRequests &+= 1
+        }
+    }
+
+    private func send(
+        _ requests: [SharePeerRequest],
+        of group: ByteSlice,
+        to leader: NodeID,
+        completion: @escaping ([SharePeerResult]) -> Void
+    ) {
+        guard context.supportsShareGroups else {
+            return completion(requests.map { _ in SharePeerResult(.unsupportedVersion) })
+        }
+        guard leader != node else { return serve(requests, of: group, completion: completion) }
+        coordinators.peerRequests.send(
+            to: leader,
+            encode: { ShareMessage.request(id: $0, group: group, requests).bytes },
+            isValid: { (results: [SharePeerResult]) in results.count == requests.count },
+            completion: { completion($0 ?? requests.map { _ in SharePeerResult(.requestTimedOut) }) }
+        )
+    }
+
+    private func serve(
+        _ requests: [SharePeerRequest],
+        of group: ByteSlice,
+        completion: @escaping ([SharePeerResult]) -> Void
+    ) {
+        // An item without a Raft group stays on this shard, where the coordinators run.
+        let items = requests.map {
+            RequestedPartition(fields: $0, group: $0.operation == .admit ? nil : $0.partition)
+        }
+        context.router.scatter(
+            items,
+            { front, items, completion in
+                let results = ResultCollector(count: items.count, completion: completion)
+                for (slot, item) in items.enumerated() {
+                    SharePeers(context: front.context).execute(item.fields, of: group) {
+                        results.set($0, at: slot)
+                    }
+                }
+            },
+            completion: completion
+        )
+    }
+
+    private func execute(
+        _ request: SharePeerRequest,
+        of group: ByteSlice,
+        completion: @escaping (SharePeerResult) -> Void
+    ) {
+        let (id, finish) = (request.partition, { completion(SharePeerResult($0)) })
+        switch request.operation {
+        case .admit: completion(admit(group, to: id))
+        case .describe: completion(context.shares.describe(group, in: id))
+        case .reset(let offset, let stamp):
+            context.shares.administer(.reset(offset, stamp: stamp), of: group, in: id, completion: finish)
+        case .delete(let stamp):
+            context.shares.administer(.delete(stamp: stamp), of: group, in: id, completion: finish)
+        case .append(let batch): append(batch, to: id, completion: finish)
+        }
+    }
+
+    private func admit(_ group: ByteSlice, to partition: GroupID) -> SharePeerResult {
+        guard let coordinator = try? coordinators.shareCoordinator(for: group),
+            let id = shard.metadata?.partition(of: partition)?.topic.id, let topic = allTopics[id]
+        else { return SharePeerResult(.coordinatorNotAvailable) }
+        guard let record = coordinator.group(group), !record.isEmpty,
+            record.topic(topic.name)?.id == id.catalogID
+        else { return SharePeerResult(.groupIDNotFound) }
+        var result = SharePeerResult(.none)
+        result.stamp = record.stamp
+        return result
+    }
+
+    /// Waits for the sync even on a topic with `durability=replicated`, because the original is archived next.
+    private func append(
+        _ batch: ByteSlice,
+        to partition: GroupID,
+        completion: @escaping (KafkaErrorCode) -> Void
+    ) {
+        guard shard.servingTerm(partition) != nil else { return completion(.notLeaderOrFollower) }
+        guard shard.nodeLackingDiskSpace(for: partition) == nil, !shard.isRecordMemoryFull else {
+            return completion(.kafkaStorageError)
+        }
+        let waiter = context.waiter { result in
+            guard case .success(.appended(let appended)) = result.partitionResponse else {
+                return completion(.kafkaStorageError)
+            }
+            context.traffic.update(partition) {
+                $0.writes &+= UInt64(clamping: appended.lastOffset - appended.baseOffset + 1)
+                $0.bytesIn &+= UInt64(batch.count)
+            }
+            completion(.none)
+        }
+        shard.propose(.append, body: batch, to: partition, for: waiter)
+    }
+}
+
+extension SharePeerResult {
+    fileprivate var mayBeRetried: Bool {
+        code == .notLeaderOrFollower || code == .leaderNotAvailable || code == .requestTimedOut
+    }
+}

@@ -1,0 +1,153 @@
+public import MartletBytes
+public import MartletKafkaWire
+public import MartletModel
+internal import MartletSessions
+internal import MartletStreams
+
+/// A request of a share group to a partition's leader or to the group's coordinator.
+public struct SharePeerRequest: Sendable, Equatable {
+    public enum Operation: Sendable, Equatable {
+        /// Asks the coordinator whether the group may start to consume the partition.
+        case admit
+
+        case describe
+        case reset(Offset, stamp: UInt64)
+        case delete(stamp: UInt64)
+
+        /// Appends a record batch to a partition of the dead-letter topic.
+        case append(ByteSlice)
+    }
+
+    /// The partition's Raft group.
+    public let partition: GroupID
+    public let operation: Operation
+
+    public init(_ partition: GroupID, _ operation: Operation) {
+        self.partition = partition
+        self.operation = operation
+    }
+}
+
+/// The response to a `SharePeerRequest`.
+public struct SharePeerResult: Sendable, Equatable {
+    public var code: KafkaErrorCode
+
+    /// For `describe`; -1 if the group has no progress in the partition.
+    public var startOffset: Int64 = -1
+    public var lag: Int64 = -1
+    public var leaderEpoch: Int32 = -1
+
+    /// For `admit`, the group's stamp.
+    public var stamp: UInt64 = 0
+
+    public init(_ code: KafkaErrorCode) { self.code = code }
+}
+
+/// A peer note with one share group's requests, or with their results in the same order.
+public enum ShareMessage: Sendable, Equatable {
+    case request(id: UInt64, group: ByteSlice, [SharePeerRequest])
+    case response(id: UInt64, [SharePeerResult])
+
+    private enum Kind: UInt8 {
+        case request = 1
+        case response = 2
+    }
+
+    private enum OperationKind: UInt8 {
+        case admit = 1
+        case describe = 2
+        case reset = 3
+        case delete = 4
+        case append = 5
+    }
+
+    public var bytes: ByteSlice {
+        var writer = ByteWriter()
+        writer.byte(FrontNoteKind.shareGroups.rawValue)
+        switch self {
+        case .request(let id, let group, let requests):
+            writer.byte(Kind.request.rawValue)
+            writer.integer(id)
+            writer.lengthPrefixed(group)
+            for request in requests { Self.write(request, into: &writer) }
+        case .response(let id, let results):
+            writer.byte(Kind.response.rawValue)
+            writer.integer(id)
+            for result in results {
+                writer.integer(result.code.rawValue)
+                writer.integer(result.startOffset)
+                writer.integer(result.lag)
+                writer.integer(result.leaderEpoch)
+                writer.integer(result.stamp)
+            }
+        }
+        return writer.slice
+    }
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        var reader = ByteReader(bytes)
+        guard try reader.byte() == FrontNoteKind.shareGroups.rawValue,
+            let kind = Kind(rawValue: try reader.byte())
+        else { throw .malformed("unknown share group message") }
+        let id = try reader.integer(UInt64.self)
+        switch kind {
+        case .request:
+            let group = try reader.lengthPrefixed(limit: Limits.shareGroupIDBytesMax)
+            var requests: [SharePeerRequest] = []
+            while !reader.isAtEnd { requests.append(try Self.request(from: &reader)) }
+            self = .request(id: id, group: group, requests)
+        case .response:
+            var results: [SharePeerResult] = []
+            while !reader.isAtEnd {
+                var result = SharePeerResult(KafkaErrorCode(rawValue: try reader.integer()))
+                result.startOffset = try reader.integer()
+                result.lag = try reader.integer()
+                result.leaderEpoch = try reader.integer()
+                result.stamp = try reader.integer()
+                results.append(result)
+            }
+            self = .response(id: id, results)
+        }
+    }
+
+    private static func write(_ request: SharePeerRequest, into writer: inout ByteWriter) {
+        writer.integer(request.partition.number)
+        switch request.operation {
+        case .admit: writer.byte(OperationKind.admit.rawValue)
+        case .describe: writer.byte(OperationKind.describe.rawValue)
+        case .reset(let offset, let stamp):
+            writer.byte(OperationKind.reset.rawValue)
+            writer.integer(offset.number)
+            writer.integer(stamp)
+        case .delete(let stamp):
+            writer.byte(OperationKind.delete.rawValue)
+            writer.integer(stamp)
+        case .append(let batch):
+            writer.byte(OperationKind.append.rawValue)
+            writer.lengthPrefixed(batch)
+        }
+    }
+
+    private static func request(from reader: inout ByteReader) throws(DecodeError)
+        -> SharePeerRequest
+    {
+        let partition = GroupID(try reader.integer())
+        guard let kind = OperationKind(rawValue: try reader.byte()) else {
+            throw .malformed("unknown share group request")
+        }
+        switch kind {
+        case .admit: return SharePeerRequest(partition, .admit)
+        case .describe: return SharePeerRequest(partition, .describe)
+        case .reset:
+            let offset = try reader.integer(Int64.self)
+            guard (0...RecordLimits.offsetMax).contains(offset) else {
+                throw .malformed("invalid offset \(offset)")
+            }
+            return SharePeerRequest(partition, .reset(Offset(offset), stamp: try reader.integer()))
+        case .delete: return SharePeerRequest(partition, .delete(stamp: try reader.integer()))
+        case .append:
+            let batch = try reader.lengthPrefixed(limit: RecordLimits.batchBytesMax)
+            return SharePeerRequest(partition, .append(batch))
+        }
+    }
+}
