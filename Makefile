@@ -84,7 +84,7 @@ HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 .PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-capacity robustness failover \
-	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
+	bench-data bench-sdk bench-queues backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
 	outside-package api-docs
@@ -200,16 +200,16 @@ format: ## format every Swift file in place
 scenarios: ## run only the text scenarios; REWRITE=1 accepts their current output
 	SCENARIOS_REWRITE=$(REWRITE) swift test --filter Scenario
 
-simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, TIERING=1, LEASES=1, REPLACEMENTS=1, COMBINED=1, PLACEMENT=1
+simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, TIERING=1, QUEUES=1, LEASES=1, REPLACEMENTS=1, COMBINED=1, PLACEMENT=1
 	swift build $(RELEASE) --product Simulator
 	$(BUILT)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) \
-		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) $(if $(PLACEMENT),--placement) $(if $(TIERING),--tiering) \
+		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) $(if $(PLACEMENT),--placement) $(if $(TIERING),--tiering) $(if $(QUEUES),--queues) \
 		$(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(FROM) --seeds $(SEEDS) --twice $(TWICE))
 
 probes: libraries ## report which coverage probes the simulation reaches: PROBE_SEEDS=1500 per mode (FROM=1)
 	swift build $(RELEASE) --product Simulator
-	@for kind in seeds streams access membership leases replacements combined placement tiering; do \
+	@for kind in seeds streams access membership leases replacements combined placement tiering queues; do \
 		[ $$kind = seeds ] && flag= || flag=--$$kind; \
 		$(BUILT)/Simulator $$flag --seed $(FROM) --seeds $(PROBE_SEEDS) --once >$(BUILT)/probes-$$kind.txt \
 			|| { cat $(BUILT)/probes-$$kind.txt; exit 1; }; \
@@ -217,7 +217,8 @@ probes: libraries ## report which coverage probes the simulation reaches: PROBE_
 	done
 	@Tools/probes $(BUILT)/probes-seeds.txt $(BUILT)/probes-streams.txt $(BUILT)/probes-access.txt \
 		$(BUILT)/probes-membership.txt $(BUILT)/probes-leases.txt $(BUILT)/probes-replacements.txt \
-		$(BUILT)/probes-combined.txt $(BUILT)/probes-placement.txt $(BUILT)/probes-tiering.txt
+		$(BUILT)/probes-combined.txt $(BUILT)/probes-placement.txt $(BUILT)/probes-tiering.txt \
+		$(BUILT)/probes-queues.txt
 
 mutants: ## plant each known bug and report the first seed that finds it
 	Tools/mutants apply
@@ -360,6 +361,10 @@ bench-kv: setup build ## benchmark keys against etcd 3.5.1; QUICK=1, LONG=1
 bench-streams: setup build ## benchmark topics against NATS JetStream and RabbitMQ; QUICK=1, LONG=1, ROUNDS=1
 	@Tools/setup-streams $(VENV)-streams
 	$(PYTHON) Tests/Performance/streams.py $(if $(QUICK),--quick) $(if $(LONG),--long) $(if $(filter file,$(origin ROUNDS)),,--rounds $(ROUNDS))
+
+bench-queues: setup build ## benchmark share groups against RabbitMQ's quorum queues; QUICK=1
+	@Tools/setup-streams $(VENV)-streams
+	$(PYTHON) Tests/Performance/queues.py $(if $(QUICK),--quick)
 
 bench-placement: setup build ## benchmark the placement planner, and client latency during a rebalance
 	swift build $(RELEASE) --product Simulator

@@ -49,8 +49,11 @@ class Rabbit(Peer):
         secret.write_text("bench")
         secret.chmod(0o400)
 
+    def amqp_listener(self, node):
+        return "listeners.tcp = none"
+
     def command(self, node):
-        config = ["listeners.tcp = none", f"stream.listeners.tcp.1 = {node.etcd}"]
+        config = [self.amqp_listener(node), f"stream.listeners.tcp.1 = {node.etcd}"]
         if len(self.nodes) > 1:
             config += ["cluster_formation.peer_discovery_backend = classic_config",
                        "cluster_formation.discovery_retry_interval = 100"]

@@ -128,7 +128,9 @@ public enum ShareMessage: Sendable, Equatable {
         }
     }
 
-    private static func request(from reader: inout ByteReader) throws(DecodeError)
+    private static func request(
+        from reader: inout ByteReader
+    ) throws(DecodeError)
         -> SharePeerRequest
     {
         let partition = GroupID(try reader.integer())

@@ -41,6 +41,9 @@ struct Simulator: AsyncParsableCommand {
     @Flag(help: "With topics that are tiered to a faulty object store.")
     var tiering = false
 
+    @Flag(help: "With a share group and its dead-letter topic.")
+    var queues = false
+
     @Flag(help: "With users of a keyspace, whose clients must log in.")
     var access = false
 
@@ -92,6 +95,7 @@ struct Simulator: AsyncParsableCommand {
         if core { campaign.options = { SimulationOptions(coreSeed: $0) } }
         if membership { campaign.options = { SimulationOptions(membershipSeed: $0) } }
         if streams { campaign.options = { SimulationOptions(streamsSeed: $0) } }
+        if queues { campaign.options = { SimulationOptions(queuesSeed: $0) } }
         if tiering { campaign.options = { SimulationOptions(tieringSeed: $0) } }
         if access { campaign.options = { SimulationOptions(accessSeed: $0) } }
         if leases { campaign.options = { SimulationOptions(leaseSeed: $0) } }

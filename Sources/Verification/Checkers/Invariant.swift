@@ -132,6 +132,12 @@ public enum Invariant: String, Sendable, CaseIterable {
     /// A committed offset stays until a later commit, and whoever lost a partition commits no more.
     case offsetDurability = "C2"
 
+    /// A share group finishes a record only if a member accepted it, or its dead-letter topic has it.
+    case shareDurability = "Q1"
+
+    /// A share group never delivers a record again after its acknowledgement was confirmed, or beyond its limit.
+    case shareRedelivery = "Q2"
+
     /// Once faults end, a leader is found and every call returns.
     case availability = "V1"
 

@@ -57,6 +57,7 @@ public final class ClusterSimulation {
             MembershipWorkload(host, disruptor: disruptor, network: clientNetwork), transfers,
             alarms, upgrades,
             registrations, PlacementWorkload(host), TenancyWorkload(cluster), tiering,
+            QueueWorkload(clientNetwork, monitor: monitors.streams),
         ]
         faults = FaultInjector(
             host: host,

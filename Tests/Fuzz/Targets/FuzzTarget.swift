@@ -51,7 +51,7 @@ public struct FuzzTarget: Sendable {
     public static let all: [FuzzTarget] =
         encryptionTargets + wireTargets + etcdTargets + kafkaTargets + frontTargets + peerTargets
         + storageTargets
-        + recordImportTargets + importTargets
+        + recordImportTargets + importTargets + shareTargets
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
         + backupTargets
         + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets

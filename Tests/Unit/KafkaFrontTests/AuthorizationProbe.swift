@@ -24,7 +24,7 @@ struct Probe {
     let kind: Kind
 
     /// Sends the request in a version; the response is nil if the connection closed instead.
-    let send: (Client, Int16) throws -> (any KafkaMessage)?
+    var send: (Client, Int16) throws -> (any KafkaMessage)?
 
     init<Response: KafkaMessage>(
         _ request: some KafkaMessage,
@@ -73,7 +73,7 @@ struct ProbeTarget {
     func probe(_ api: KafkaAPI) throws -> Probe {
         let families = [
             records, membership, groups, transactions, topics, configs, cluster, logins, acls,
-            quotas,
+            quotas, shareGroups,
         ]
         return try #require(families.joined().first { $0.api == api })
     }

@@ -24,6 +24,9 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         public var users: [String: [Credential]] = [:]
         public var groupSettings: [String: [String: String]] = [:]
         public var groups: [Group] = []
+
+        /// The start offsets of share groups; nil if there are none, as in older backups.
+        public var shareGroups: [Group]?
         public var keyspaces: [Keyspace] = []
         public var topics: [Topic] = []
 

@@ -67,11 +67,13 @@ public struct RestorePlan: Sendable {
         guard var topic = whole.topics.first(where: { $0.name == local }) else { throw missing }
         topic.name = newName
         part.topics = [topic]
-        part.groups = whole.groups.map { group in
+        let renamed = { (group: BackupCatalog.Group) in
             var offsets = group.offsets.filter { $0.topic == local }
             for index in offsets.indices { offsets[index].topic = newName }
             return BackupCatalog.Group(id: group.id, offsets: offsets)
         }
+        part.groups = whole.groups.map(renamed)
+        part.shareGroups = whole.shareGroups?.map(renamed)
         return part
     }
 

@@ -57,7 +57,7 @@ struct BackupCreator: Sendable {
             .flatMap(\.self)
         if !image.topics(of: record).isEmpty {
             var copier = TopicsCopier(cluster, writer, of: record, parent: parent?.topics ?? [])
-            (tenant.topics, tenant.groups) = try await copier.run()
+            (tenant.topics, tenant.groups, tenant.shareGroups) = try await copier.run()
         }
         return tenant
     }

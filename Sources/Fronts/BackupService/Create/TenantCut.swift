@@ -14,6 +14,7 @@ struct TenantCut: Sendable {
     let image: MetadataImage
     let ends: [TopicPartition: Int64]
     let groups: [BackupCatalog.Group]
+    let shareGroups: [BackupCatalog.Group]
 
     /// Reads a cut, and pauses the tenant's commits for at most `pauseSeconds`.
     struct Reader {
@@ -90,12 +91,14 @@ struct TenantCut: Sendable {
         private func read(at leaders: Set<NodeID>) async throws -> TenantCut {
             let image = try await cluster.metadata(for: tenant.id)
             _ = try await kafka.metadata(of: [])
-            var groups: [BackupCatalog.Group] = []
+            var (groups, shareGroups) = ([BackupCatalog.Group](), [BackupCatalog.Group]())
             for leader in leaders {
-                groups += try await self.groups(at: image.node(leader)?.broker.number ?? -1)
+                let broker = image.node(leader)?.broker.number ?? -1
+                groups += try await self.groups(at: broker)
+                shareGroups += try await kafka.shareProgress(at: broker)
             }
             let ends = try await kafka.offsets(of: .end, in: image.topics(of: tenant))
-            return TenantCut(image: image, ends: ends, groups: groups)
+            return TenantCut(image: image, ends: ends, groups: groups, shareGroups: shareGroups)
         }
 
         private func groups(at broker: Int32) async throws -> [BackupCatalog.Group] {

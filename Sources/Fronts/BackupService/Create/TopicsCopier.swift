@@ -9,7 +9,10 @@ internal import MartletModel
 ///
 /// If an attempt is spoiled, the next one keeps the bulk and takes another cut.
 struct TopicsCopier {
-    typealias Contents = (topics: [BackupCatalog.Topic], groups: [BackupCatalog.Group])
+    typealias Contents = (
+        topics: [BackupCatalog.Topic], groups: [BackupCatalog.Group],
+        shareGroups: [BackupCatalog.Group]?
+    )
 
     private static let attemptsMax = 20
 
@@ -206,7 +209,7 @@ struct TopicsCopier {
             return topic
         }
         let names = Set(topics.map(\.name))
-        let groups = cut.groups.map { group in
+        let withinCut = { (group: BackupCatalog.Group) -> BackupCatalog.Group? in
             let offsets = group.offsets.compactMap { (committed) -> BackupCatalog.GroupOffset? in
                 guard names.contains(committed.topic),
                     let end = cut.ends[TopicPartition(committed.topic, committed.partition)]
@@ -216,9 +219,10 @@ struct TopicsCopier {
                 offset.offset = min(offset.offset, end)
                 return offset
             }
-            return BackupCatalog.Group(id: group.id, offsets: offsets)
+            return offsets.isEmpty ? nil : BackupCatalog.Group(id: group.id, offsets: offsets)
         }
-        return (topics, groups.filter { !$0.offsets.isEmpty })
+        let shareGroups = cut.shareGroups.compactMap(withinCut)
+        return (topics, cut.groups.compactMap(withinCut), shareGroups.isEmpty ? nil : shareGroups)
     }
 }
 

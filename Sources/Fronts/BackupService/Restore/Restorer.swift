@@ -46,7 +46,7 @@ struct Restorer: Sendable {
             guard let id = try await cluster.metadata().tenancy[name: tenant.name]?.id else {
                 throw missing(tenant.name)
             }
-            try await TopicRestorer(self, in: id).restore(tenant.topics, groups: tenant.groups)
+            try await TopicRestorer(self, in: id).restore(tenant)
             _ = try await tenant.keyspaces.concurrentMap(limit: BackupLimits.parallelTransfers) {
                 try await restore($0, as: tenant.qualify($0.name))
             }

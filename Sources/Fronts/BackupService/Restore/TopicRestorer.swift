@@ -20,7 +20,8 @@ struct TopicRestorer: Sendable {
         self.tenant = tenant
     }
 
-    func restore(_ topics: [BackupCatalog.Topic], groups: [BackupCatalog.Group]) async throws {
+    func restore(_ contents: BackupCatalog.Tenant) async throws {
+        let (topics, groups) = (contents.topics, contents.groups)
         guard !topics.isEmpty else { return }
         let limit = BackupLimits.parallelTransfers
         let partitions = topics.flatMap { topic in topic.partitions.indices.map { (topic, $0) } }
@@ -32,6 +33,9 @@ struct TopicRestorer: Sendable {
             }
             _ = try await groups.concurrentMap(limit: limit) {
                 try await commit($0, in: names, kafka)
+            }
+            _ = try await (contents.shareGroups ?? []).concurrentMap(limit: limit) {
+                try await restoreProgress(of: $0, in: topics, kafka)
             }
             _ = try await topics.concurrentMap(limit: limit) { topic in
                 try await cluster.retrying {
@@ -140,15 +144,44 @@ struct TopicRestorer: Sendable {
             guard case KafkaClientError.refused(let code, _) = error,
                 [.unknownMemberID, .illegalGeneration, .rebalanceInProgress].contains(code)
             else { throw error }
-            // A copy under another name is usually made while the original is being consumed.
-            guard restorer.request.topic == nil || restorer.request.newName == nil else {
-                return restorer.job.note("group \(id) has members, so it got no offsets")
-            }
-            throw BackupError(
-                failure: "the offsets of group \(id) cannot be restored",
-                cause: "the group has members",
-                fix: "stop its consumers, and resume the restore with --skip-existing"
-            )
+            try skipGroupWithMembers(id)
         }
+    }
+
+    /// No start offset is set past the restored records.
+    private func restoreProgress(
+        of group: BackupCatalog.Group,
+        in topics: [BackupCatalog.Topic],
+        _ kafka: KafkaClient
+    ) async throws {
+        let id = ByteSlice([UInt8](group.id))
+        let partitions = Dictionary(topics.map { ($0.name, $0.partitions) }) { first, _ in first }
+        let offsets = group.offsets.compactMap { (stored) -> BackupCatalog.GroupOffset? in
+            guard let restored = partitions[stored.topic],
+                restored.indices.contains(Int(stored.partition))
+            else { return nil }
+            var offset = stored
+            offset.offset = min(stored.offset, restored[Int(stored.partition)].end)
+            return offset
+        }
+        guard !offsets.isEmpty else { return }
+        do {
+            try await cluster.retrying { try await kafka.setShareProgress(of: id, to: offsets) }
+        } catch {
+            guard case KafkaClientError.refused(.nonEmptyGroup, _) = error else { throw error }
+            try skipGroupWithMembers(id)
+        }
+    }
+
+    /// Throws unless a topic gets another name, which is usual while the original is being consumed.
+    private func skipGroupWithMembers(_ id: ByteSlice) throws {
+        guard restorer.request.topic == nil || restorer.request.newName == nil else {
+            return restorer.job.note("group \(id) has members, so it got no offsets")
+        }
+        throw BackupError(
+            failure: "the offsets of group \(id) cannot be restored",
+            cause: "the group has members",
+            fix: "stop its consumers, and resume the restore with --skip-existing"
+        )
     }
 }

@@ -92,7 +92,10 @@ struct ConfigHandler: RequestHandler {
         "unsupported resource type: expected topic (2), broker (4) or group (32)"
     )
 
-    private func describe(_ setting: any GroupSettingDefinition, _ overrides: [TopicSetting]) -> ConfigEntry {
+    private func describe(
+        _ setting: any GroupSettingDefinition,
+        _ overrides: [TopicSetting]
+    ) -> ConfigEntry {
         var synonyms = overrides.filter { $0.name == setting.rawValue }.map {
             ConfigEntry.Synonym(name: $0.name, value: $0.value, source: .group)
         }

@@ -119,7 +119,8 @@ final class RetentionScheduler: RequestHandler {
         // A record stays until it has been copied to its dead-letter topic.
         let kept = context.shares.firstDeadLetter(in: group) ?? Offset(.max)
         if settings.isCompacted,
-            let end = shard.compactionEnd(of: group, settings.compaction, now: wallTime), end <= kept
+            let end = shard.compactionEnd(of: group, settings.compaction, now: wallTime),
+            end <= kept
         {
             let milliseconds = settings.compaction.tombstoneMilliseconds
             cleanup.commands.append(.compact(before: end, tombstoneMilliseconds: milliseconds))

@@ -68,7 +68,12 @@ struct DeadLetterBatch: Sendable {
             ("__dlq.errors.delivery.count", ByteSlice("\(range.deliveryCount)")),
             ("__dlq.errors.message", ByteSlice(message)),
         ]
-        builder.add(key: record?.key, value: record?.value, timestamp: timestamp, headers: kept + added)
+        builder.add(
+            key: record?.key,
+            value: record?.value,
+            timestamp: timestamp,
+            headers: kept + added
+        )
     }
 }
 
@@ -84,7 +89,8 @@ private struct RecordCursor {
             (reader, current) = (nil, nil)
         }
         guard let batch = sources.first, batch.baseOffset <= offset else { return nil }
-        if reader == nil, let header = batch.header, let payload = try? batch.decompressedPayload() {
+        if reader == nil, let header = batch.header, let payload = try? batch.decompressedPayload()
+        {
             reader = .init(payload, of: header)
         }
         while current.map({ $0.offset < offset }) ?? true, let next = try? reader?.next() {

@@ -74,7 +74,8 @@ final class DeadLetterWriter: RequestHandler {
         to letters: DeadLetterBatch,
         completion: @escaping (DeadLetterBatch?) -> Void
     ) {
-        guard let partition = proposer.partition, let first = letters.ranges.first?.offsets.lowerBound
+        guard let partition = proposer.partition,
+            let first = letters.ranges.first?.offsets.lowerBound
         else { return completion(nil) }
         if first < partition.logStartOffset {
             var deleted = letters
@@ -84,7 +85,8 @@ final class DeadLetterWriter: RequestHandler {
         if partition.batchInMemory(from: first) != nil {
             return completion(Self.collect(letters, from: partition.batchInMemory))
         }
-        StoredRecords.read(from: first, of: proposer.partitionID, under: .readUncommitted, context) {
+        StoredRecords.read(from: first, of: proposer.partitionID, under: .readUncommitted, context)
+        {
             completion($0.map { Self.collect(letters, from: $0.batch) })
         }
     }
@@ -117,7 +119,11 @@ final class DeadLetterWriter: RequestHandler {
             let request = SharePeerRequest(destination.partition, .append(built.batch))
             SharePeers(context: context).send(request, of: proposer.group) { [self] result in
                 guard result.code == .none else { return finish(isWritten: false) }
-                context.quotas.charge(destination.tenant, .bulk, .write(byteCount: built.batch.count))
+                context.quotas.charge(
+                    destination.tenant,
+                    .bulk,
+                    .write(byteCount: built.batch.count)
+                )
                 archive(built.offsets, areWritten: true)
             }
         }

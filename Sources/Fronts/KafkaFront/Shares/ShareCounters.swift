@@ -25,7 +25,10 @@ struct ShareCounters {
         page.write(.shareSessions, UInt64(sessionCount))
         page.write(.shareRecords) { samples in
             for event in Event.allCases {
-                samples.add(Exposition.labels([("event", event.rawValue)]), recordCounts[event] ?? 0)
+                samples.add(
+                    Exposition.labels([("event", event.rawValue)]),
+                    recordCounts[event] ?? 0
+                )
             }
         }
         page.write(.deadLetterFailures, deadLetterFailures)

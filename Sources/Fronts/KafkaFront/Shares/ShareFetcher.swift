@@ -1,3 +1,4 @@
+internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
@@ -69,7 +70,13 @@ final class ShareFetcher: RequestHandler {
         completion: @escaping (Results) -> Void
     ) {
         lastID += 1
-        let operation = Operation(id: lastID, budget, in: session, for: caller, completion: completion)
+        let operation = Operation(
+            id: lastID,
+            budget,
+            in: session,
+            for: caller,
+            completion: completion
+        )
         let latest = now + UInt64(Limits.fetchWaitMillisecondsMax) * 1_000_000
         let deadline = min(caller.call.context.deadline ?? now, latest)
         operation.isExpired = !mayWait || deadline <= now || context.admission.isShuttingDown
@@ -146,7 +153,11 @@ final class ShareFetcher: RequestHandler {
         }
     }
 
-    private func didProbe(_ targets: [ShareTarget], _ probes: [ShareProbe], for operation: Operation) {
+    private func didProbe(
+        _ targets: [ShareTarget],
+        _ probes: [ShareProbe],
+        for operation: Operation
+    ) {
         var (ready, mustRetry) = ([(target: ShareTarget, count: Int64)](), false)
         for (target, probe) in zip(targets, probes) {
             switch probe {
@@ -174,7 +185,8 @@ final class ShareFetcher: RequestHandler {
                 switch acquisition {
                 case .delivered(let delivery):
                     operation.results.append((order.fields.key, .success(delivery)))
-                case .failed(let error): operation.results.append((order.fields.key, .failure(error)))
+                case .failed(let error):
+                    operation.results.append((order.fields.key, .failure(error)))
                 case .skipped: operation.state = .busy(isStale: true)
                 case .nothing: break
                 }
@@ -190,7 +202,9 @@ final class ShareFetcher: RequestHandler {
     ) -> [Order] {
         guard !ready.isEmpty, case let allowance = context.sessions.recordAllowance, allowance > 0
         else { return [] }
-        var (shares, remaining) = ([(target: ShareTarget, count: Int64)](), operation.budget.recordsMax)
+        var (shares, remaining) = (
+            [(target: ShareTarget, count: Int64)](), operation.budget.recordsMax
+        )
         for (target, count) in ready.prefix(Limits.sharePartitionsPerFetchMax) where remaining > 0 {
             shares.append((target, min(count, remaining)))
             remaining -= count

@@ -29,7 +29,11 @@ struct ShareGroupHandler: RequestHandler {
         } catch {
             return fail(error)
         }
-        var beat = ShareHeartbeat(group: group, member: request.memberID, epoch: request.memberEpoch)
+        var beat = ShareHeartbeat(
+            group: group,
+            member: request.memberID,
+            epoch: request.memberEpoch
+        )
         beat.subscription = request.subscribedTopicNames
         beat.rack = request.rackID.map { ByteSlice($0) }
         (beat.clientID, beat.clientHost) = (call.clientID ?? .empty, call.client.host)
@@ -45,7 +49,11 @@ struct ShareGroupHandler: RequestHandler {
                     heartbeatIntervalMs: timing.heartbeatInterval
                 )
                 response.assignment = answer.assignment.map { topics in
-                    .init(topicPartitions: topics.map { .init(topicID: $0.uuid, partitions: $0.indexes) })
+                    .init(
+                        topicPartitions: topics.map {
+                            .init(topicID: $0.uuid, partitions: $0.indexes)
+                        }
+                    )
                 }
                 reply(response, to: call)
             }
@@ -153,7 +161,8 @@ extension ShareError {
             case .groupIDNotFound: "the group does not exist or is not a share group"
             case .nonEmptyGroup: "the share group has members: stop them first"
             case .groupMaxSizeReached: "the group has reached its limit of members or topics"
-            case .policyViolation: "the limit on the number of groups is reached: delete unused groups"
+            case .policyViolation:
+                "the limit on the number of groups is reached: delete unused groups"
             case .invalidRequest: "a member must join with its topics, and within the size limits"
             default: nil
             }

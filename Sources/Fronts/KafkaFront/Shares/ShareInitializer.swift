@@ -65,7 +65,11 @@ final class ShareInitializer: RequestHandler {
         case .earliest: completion(replica.partition.logStartOffset)
         case .latest: completion(end)
         case .byDuration(let milliseconds):
-            let search = OffsetSearch(context: context, isolation: settings.isolation, client: client)
+            let search = OffsetSearch(
+                context: context,
+                isolation: settings.isolation,
+                client: client
+            )
             search.find(.timestamp(max(0, context.wallTime - milliseconds)), in: replica) {
                 switch $0 {
                 case .success(let found): completion(min(found?.offset ?? end, end))

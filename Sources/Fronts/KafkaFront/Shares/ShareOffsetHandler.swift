@@ -38,7 +38,11 @@ struct ShareOffsetHandler: RequestHandler {
                 }
             } catch {
                 results.set(
-                    .init(groupID: group.groupID, errorCode: error.code, errorMessage: error.message),
+                    .init(
+                        groupID: group.groupID,
+                        errorCode: error.code,
+                        errorMessage: error.message
+                    ),
                     at: slot
                 )
             }
@@ -55,7 +59,9 @@ struct ShareOffsetHandler: RequestHandler {
             found.flatMap { topic, lookup in
                 topic.partitions.map { partition -> Step in
                     guard (0...RecordLimits.offsetMax).contains(partition.startOffset) else {
-                        return .failed(lookup.error(ofPartition: partition.index) ?? .offsetOutOfRange)
+                        return .failed(
+                            lookup.error(ofPartition: partition.index) ?? .offsetOutOfRange
+                        )
                     }
                     let offset = Offset(partition.startOffset)
                     return step(.reset(offset, stamp: record.stamp), partition.index, of: lookup)
@@ -66,7 +72,8 @@ struct ShareOffsetHandler: RequestHandler {
         } completion: { result in
             var response = AlterShareGroupOffsetsResponse()
             switch result {
-            case .failure(let error): (response.errorCode, response.errorMessage) = (error.code, error.message)
+            case .failure(let error):
+                (response.errorCode, response.errorMessage) = (error.code, error.message)
             case .success(let codes):
                 response.topics = codes.grouped(by: found, count: { $0.0.partitions.count }) {
                     let partitions = zip($0.0.partitions, $1).map { partition, code in
@@ -103,7 +110,8 @@ struct ShareOffsetHandler: RequestHandler {
         } completion: { result in
             var response = DeleteShareGroupOffsetsResponse()
             switch result {
-            case .failure(let error): (response.errorCode, response.errorMessage) = (error.code, error.message)
+            case .failure(let error):
+                (response.errorCode, response.errorMessage) = (error.code, error.message)
             case .success(let codes):
                 response.topics = firstErrors(codes).map {
                     .init(name: $0.topic.name, topicID: $0.topic.lookup.uuid, errorCode: $0.code)
@@ -119,7 +127,11 @@ struct ShareOffsetHandler: RequestHandler {
     }
 
     /// Deletes a group's progress and then the group, for a caller that is authorized to.
-    func deleteGroup(_ name: ByteSlice, _ call: Call, completion: @escaping (KafkaErrorCode) -> Void) {
+    func deleteGroup(
+        _ name: ByteSlice,
+        _ call: Call,
+        completion: @escaping (KafkaErrorCode) -> Void
+    ) {
         // Stale metadata could take one of the group's topics for deleted, and leave progress behind.
         context.syncMetadata { isCurrent in
             guard isCurrent else { return completion(.coordinatorNotAvailable) }
@@ -189,7 +201,9 @@ struct ShareOffsetHandler: RequestHandler {
         try ShareError.checkIDs(group: group.groupID)
         let record = try context.shareCoordinator(for: id).group(id)
         if let topics = group.topics {
-            return topics.map { ($0.name, authorizer.topic($0.name, for: .describe), $0.partitions) }
+            return topics.map {
+                ($0.name, authorizer.topic($0.name, for: .describe), $0.partitions)
+            }
         }
         return (record?.topics ?? []).compactMap { topic -> Wanted? in
             guard let entry = authorizer.topic(withID: topic.uuid),
@@ -205,7 +219,9 @@ struct ShareOffsetHandler: RequestHandler {
         completion: @escaping ([DescribeShareGroupOffsetsResponse.Topic]) -> Void
     ) {
         run(steps(.describe, for: wanted), of: id) { results in
-            let topics = results.grouped(by: wanted, count: { $0.partitions.count }) { topic, results in
+            let topics = results.grouped(by: wanted, count: { $0.partitions.count }) {
+                topic,
+                results in
                 let partitions = zip(topic.partitions, results).map { index, result in
                     DescribeShareGroupOffsetsResponse.Partition(
                         index: index,
@@ -250,7 +266,11 @@ struct ShareOffsetHandler: RequestHandler {
             var remaining = results[...]
             completion(
                 steps.map {
-                    if case .failed(let code) = $0 { SharePeerResult(code) } else { remaining.removeFirst() }
+                    if case .failed(let code) = $0 {
+                        SharePeerResult(code)
+                    } else {
+                        remaining.removeFirst()
+                    }
                 }
             )
         }

@@ -134,7 +134,9 @@ final class SharePartitionLeader: RequestHandler {
         )
         share.proposer.propose(action) { [self] result in
             if case .failure(let error) = result {
-                return completion(error.code == .notLeaderOrFollower ? notLeader(id, caller) : error)
+                return completion(
+                    error.code == .notLeaderOrFollower ? notLeader(id, caller) : error
+                )
             }
             count(acknowledgements)
             completion(nil)
@@ -160,7 +162,11 @@ final class SharePartitionLeader: RequestHandler {
     ) {
         guard let (share, _) = find(group, in: id) else { return completion(.notLeaderOrFollower) }
         share.proposer.propose(action) { result in
-            if case .failure(let error) = result { completion(error.code) } else { completion(.none) }
+            if case .failure(let error) = result {
+                completion(error.code)
+            } else {
+                completion(.none)
+            }
         }
     }
 

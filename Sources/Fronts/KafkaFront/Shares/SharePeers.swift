@@ -72,7 +72,10 @@ struct SharePeers: RequestHandler {
         switch try? ShareMessage(decoding: note.bytes) {
         case .request(let id, let group, let requests):
             serve(requests, of: group) {
-                coordinators.peerRequests.post(ShareMessage.response(id: id, $0).bytes, to: note.node)
+                coordinators.peerRequests.post(
+                    ShareMessage.response(id: id, $0).bytes,
+                    to: note.node
+                )
             }
         case .response(let id, let results): coordinators.peerRequests.receive(results, to: id)
         case nil: context.counters.badRequests &+= 1
@@ -93,7 +96,9 @@ struct SharePeers: RequestHandler {
             to: leader,
             encode: { ShareMessage.request(id: $0, group: group, requests).bytes },
             isValid: { (results: [SharePeerResult]) in results.count == requests.count },
-            completion: { completion($0 ?? requests.map { _ in SharePeerResult(.requestTimedOut) }) }
+            completion: {
+                completion($0 ?? requests.map { _ in SharePeerResult(.requestTimedOut) })
+            }
         )
     }
 
@@ -130,7 +135,12 @@ struct SharePeers: RequestHandler {
         case .admit: completion(admit(group, to: id))
         case .describe: completion(context.shares.describe(group, in: id))
         case .reset(let offset, let stamp):
-            context.shares.administer(.reset(offset, stamp: stamp), of: group, in: id, completion: finish)
+            context.shares.administer(
+                .reset(offset, stamp: stamp),
+                of: group,
+                in: id,
+                completion: finish
+            )
         case .delete(let stamp):
             context.shares.administer(.delete(stamp: stamp), of: group, in: id, completion: finish)
         case .append(let batch): append(batch, to: id, completion: finish)

@@ -140,7 +140,11 @@ extension ShareFetchRequest.AcknowledgementBatch: AcknowledgementField {}
 extension ShareAcknowledgeRequest.AcknowledgementBatch: AcknowledgementField {}
 
 extension ShareRequest.Partition {
-    fileprivate init(_ key: SharePartitionKey, _ batches: [some AcknowledgementField], mayRenew: Bool) {
+    fileprivate init(
+        _ key: SharePartitionKey,
+        _ batches: [some AcknowledgementField],
+        mayRenew: Bool
+    ) {
         self.key = key
         acknowledgements = Result { () throws(ShareError) in
             try Self.parse(batches, mayRenew: mayRenew)
@@ -157,13 +161,19 @@ extension ShareRequest.Partition {
             var next = Offset(batch.firstOffset)
             guard next >= runs.last?.offsets.upperBound ?? .zero,
                 batch.firstOffset <= batch.lastOffset, batch.lastOffset < RecordLimits.offsetMax
-            else { throw ShareError(.invalidRequest, "acknowledgements must have ascending offsets") }
+            else {
+                throw ShareError(.invalidRequest, "acknowledgements must have ascending offsets")
+            }
             let (length, types) = (batch.lastOffset - batch.firstOffset + 1, batch.acknowledgeTypes)
             guard types.count == 1 || types.count == length else {
-                throw ShareError(.invalidRequest, "expected one acknowledgement type, or one per offset")
+                throw ShareError(
+                    .invalidRequest,
+                    "expected one acknowledgement type, or one per offset"
+                )
             }
             for type in types {
-                guard let kind = ShareAcknowledgement.Kind(rawValue: type), kind != .renew || mayRenew
+                guard let kind = ShareAcknowledgement.Kind(rawValue: type),
+                    kind != .renew || mayRenew
                 else { throw ShareError(.invalidRequest, "invalid acknowledgement type \(type)") }
                 let end = next + (types.count == 1 ? length : 1)
                 if let last = runs.last, last.kind == kind, last.offsets.upperBound == next {
@@ -175,7 +185,10 @@ extension ShareRequest.Partition {
             }
         }
         guard runs.count <= ShareLimits.rangesPerCommandMax else {
-            throw ShareError(.invalidRequest, "more acknowledgements than a member can hold records")
+            throw ShareError(
+                .invalidRequest,
+                "more acknowledgements than a member can hold records"
+            )
         }
         return runs
     }

@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
@@ -29,7 +30,9 @@ struct ShareTarget: PartitionWork {
 /// A member may use several connections, so its session lives on the shard that its ID hashes to. Its
 /// acknowledgements are proposed before its next acquisition, and both share one sync.
 final class ShareRequestHandler: RequestHandler {
-    private typealias Acknowledgements = RequestedPartition<(SharePartitionKey, [ShareAcknowledgement])>
+    private typealias Acknowledgements = RequestedPartition<
+        (SharePartitionKey, [ShareAcknowledgement])
+    >
 
     unowned let context: HandlerContext
     let fetcher: ShareFetcher
@@ -78,7 +81,12 @@ final class ShareRequestHandler: RequestHandler {
     private func serve(_ request: ShareRequest, _ call: Call) {
         let group = call.scope.storedID(request.group)
         let settings = ShareGroupSettings(of: group, on: shard)
-        let caller = ShareCaller(call: call, group: group, member: request.member, settings: settings)
+        let caller = ShareCaller(
+            call: call,
+            group: group,
+            member: request.member,
+            settings: settings
+        )
         let session: ShareSession
         do throws(ShareError) {
             try request.validate()

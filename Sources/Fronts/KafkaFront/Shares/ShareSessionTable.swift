@@ -48,7 +48,10 @@ final class ShareSession {
         let updated = Set(partitions + request.partitions.map(\.key)).subtracting(forgotten)
         let limit = Limits.shareSessionPartitionsMax
         guard updated.count <= limit else {
-            throw ShareError(.invalidRequest, "a share session can have at most \(limit) partitions")
+            throw ShareError(
+                .invalidRequest,
+                "a share session can have at most \(limit) partitions"
+            )
         }
         partitions = updated.sorted()
     }
@@ -78,7 +81,9 @@ struct ShareSessionTable {
             remove(session)
             return session
         }
-        guard request.epoch == session.nextEpoch else { throw ShareError(.invalidShareSessionEpoch) }
+        guard request.epoch == session.nextEpoch else {
+            throw ShareError(.invalidShareSessionEpoch)
+        }
         session.nextEpoch = request.epoch == .max ? 1 : request.epoch + 1
         try session.update(from: request)
         return session

@@ -125,10 +125,12 @@ final class ShareRecordCache: RequestHandler {
     }
 
     /// Reads from an offset, unless another read is under way, and reports whether the read succeeded.
-    func load(from offset: Offset, under isolation: Isolation, completion: @escaping (Bool) -> Void) {
+    func load(from offset: Offset, under isolation: Isolation, completion: @escaping (Bool) -> Void)
+    {
         waiters.append(completion)
         guard waiters.count == 1 else { return }
-        StoredRecords.read(from: offset, of: partitionID, under: isolation, context) { [self] read in
+        StoredRecords.read(from: offset, of: partitionID, under: isolation, context) {
+            [self] read in
             let served = waiters
             (stored, waiters) = (read, [])
             for waiter in served { waiter(read != nil) }

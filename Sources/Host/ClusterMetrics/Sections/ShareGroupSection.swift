@@ -29,7 +29,8 @@ struct ShareGroupSection {
             let deleted = max(0, partition.logStartOffset - share.endOffset)
             let lag = share.lag(before: partition.highWatermark) - deleted
             return (
-                id, Counts(lag: lag, acquired: share.acquiredCount, deadLetters: share.deadLetterCount)
+                id,
+                Counts(lag: lag, acquired: share.acquiredCount, deadLetters: share.deadLetterCount)
             )
         }
     }
@@ -44,7 +45,9 @@ struct ShareGroupSection {
             if position < builder.namesMax { write(counts, as: labels) } else { other.add(counts) }
         }
         let omitted = max(0, countsByLabels.count - builder.namesMax)
-        if omitted > 0 { write(other, as: PageBuilder.otherLabels("tenant", "sharegroup", "topic")) }
+        if omitted > 0 {
+            write(other, as: PageBuilder.otherLabels("tenant", "sharegroup", "topic"))
+        }
         builder.reportOmitted(omitted, of: "sharegroup")
     }
 

@@ -23,6 +23,16 @@ extension AlterPartitionReassignmentsRequest: KafkaRequest {
     typealias Response = AlterPartitionReassignmentsResponse
 }
 
+extension IncrementalAlterConfigsRequest: KafkaRequest {
+    typealias Response = IncrementalAlterConfigsResponse
+}
+
+extension ShareGroupHeartbeatRequest: CoordinatorRequest {
+    typealias Response = ShareGroupHeartbeatResponse
+
+    static func errorCode(of response: Response) -> KafkaErrorCode { response.errorCode }
+}
+
 extension JoinGroupRequest: CoordinatorRequest {
     typealias Response = JoinGroupResponse
 

@@ -77,6 +77,8 @@ public enum Mark: Int, CaseIterable, Sendable {
     case readerWentBack, producerFenced, transactionCommitted, transactionAborted
     case transactionsOffsetFound, generationAssigned, memberSentAway, offsetCommitted
     case lateCommitRefused, compactedRecordsSkipped, topicGrown, partitionRevoked
+    case shareAcknowledged, shareRedelivered, shareLockLost, shareRejected,
+        shareDeliveryLimitReached
     case recordsPromised, promisedRecordsLost, followerLackedMemory, entriesCarriedForward
     case partitionMoved, replicaLeft, replicaCameBack
     case removalsOverlapped, nodeDecommissioned, allFoundersReplaced

@@ -37,7 +37,7 @@ extension ObservedBatch {
     }
 
     /// Each at its own offset; nil if one cannot be read.
-    private static func records(of batch: StoredBatch) -> [Record]? {
+    static func records(of batch: StoredBatch) -> [Record]? {
         guard let sent = try? RecordBatch(batch.received), var reader = sent.records else {
             return nil
         }
@@ -57,6 +57,14 @@ extension ObservedBatch {
     private static func content(_ header: RecordBatchHeader, _ record: Record) -> Content? {
         guard !header.attributes.isControl else {
             return ControlRecord(record).map { .marker(isCommitted: $0.verdict == .commit) }
+        }
+        // Each batch of dead letters counts as a source of its own.
+        guard ObservedDeadLetter(record) == nil else {
+            return .records(
+                source: UInt64(header.baseOffset.number),
+                first: 0,
+                isTransactional: false
+            )
         }
         guard let label = SimulatedTopic.label(of: record) else { return nil }
         let place = record.offset.number - header.baseOffset.number

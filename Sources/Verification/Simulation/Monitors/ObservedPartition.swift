@@ -16,6 +16,12 @@ final class ObservedPartition {
         index: LogIndex.zero, log: MartletStreams.Partition().remote, localStart: Offset.zero
     )
 
+    /// The state at the highest index that any replica has applied, once it has a share group.
+    private(set) var latest: (index: LogIndex, partition: MartletStreams.Partition)?
+
+    /// The records of a dead-letter topic's partition.
+    private(set) var deadLetters: [ObservedDeadLetter] = []
+
     /// When it was asked to be compacted how far, and for how long deletions are to be seen.
     private var compactions: [(end: Offset, time: UInt64)] = []
     private let tombstoneMilliseconds: Int64
@@ -55,6 +61,7 @@ final class ObservedPartition {
                 index, partition.remote, isTrimmed ? partition.localStartOffset : remote.localStart
             )
         }
+        if partition.hasShareGroups, index > latest?.index ?? .zero { latest = (index, partition) }
         let known = seen[node]
         var offset = known?.boot == boot && !isThorough ? known?.end ?? .zero : .zero
         // A replica whose disk has lost records begins anew.
@@ -78,9 +85,7 @@ final class ObservedPartition {
                         + "\(partition.highWatermark)"
                 )
             }
-            for batch in read.batches {
-                try log.holds(ObservedBatch(observing: batch), on: node)
-            }
+            for batch in read.batches { try observe(batch, on: node) }
             offset = last.lastOffset.next
         }
         seen[node] = (boot, offset)
@@ -94,6 +99,15 @@ final class ObservedPartition {
             }
         }
         try states.compare(Self.outline(of: partition), at: index, of: log.name, on: node)
+    }
+
+    private func observe(_ batch: StoredBatch, on node: NodeID) throws(Violation) {
+        let isNew = batch.baseOffset == log.endOffset
+        try log.holds(ObservedBatch(observing: batch), on: node)
+        guard isNew, batch.header?.producerID == ProducerID.none else { return }
+        deadLetters += (ObservedBatch.records(of: batch) ?? []).compactMap {
+            ObservedDeadLetter($0)
+        }
     }
 
     func promise(_ promise: RecordPromise) { promises.append(promise) }

@@ -59,6 +59,9 @@ struct StreamsOptions: Sendable {
     /// Whether the topics are tiered.
     var isTiered = false
 
+    /// The share group, if the run has one.
+    var queue: QueueOptions?
+
     var isOn: Bool { partitions > 0 }
 
     static let none = StreamsOptions()

@@ -92,7 +92,7 @@ abstract class ClientTest {
         return new KafkaConsumer<>(all, new StringDeserializer(), new StringDeserializer());
     }
 
-    private Properties with(Map<String, String> settings) {
+    Properties with(Map<String, String> settings) {
         var all = new Properties();
         all.putAll(properties);
         all.putAll(settings);

@@ -1,0 +1,68 @@
+internal import FoundationEssentials
+internal import MartletBackup
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKafkaWire
+
+// A backup keeps each share group's start offsets. Records that were finished after the first unfinished one
+// are delivered again after a restore, and none is skipped.
+extension KafkaClient {
+    /// The share groups that one broker coordinates, with their start offsets.
+    func shareProgress(at broker: Int32) async throws -> [BackupCatalog.Group] {
+        let listed: ListGroupsResponse = try await call(
+            ListGroupsRequest(typesFilter: ["share"]),
+            at: broker
+        )
+        try Self.require(listed.errorCode, "the share groups of node \(broker) cannot be listed")
+        guard !listed.groups.isEmpty else { return [] }
+        let request = DescribeShareGroupOffsetsRequest(
+            groups: listed.groups.map { .init(groupID: $0.groupID, topics: nil) }
+        )
+        let response: DescribeShareGroupOffsetsResponse = try await call(request, at: broker)
+        return try response.groups.map { group in
+            let failure = "the progress of share group \(group.groupID) cannot be read"
+            try Self.require(group.errorCode, failure)
+            var offsets: [BackupCatalog.GroupOffset] = []
+            for topic in group.topics {
+                for partition in topic.partitions {
+                    try Self.require(partition.errorCode, failure)
+                    guard partition.startOffset >= 0 else { continue }
+                    offsets.append(
+                        BackupCatalog.GroupOffset(
+                            topic: topic.name.text,
+                            partition: partition.index,
+                            offset: partition.startOffset,
+                            metadata: Data()
+                        )
+                    )
+                }
+            }
+            return BackupCatalog.Group(id: Data(group.groupID.array), offsets: offsets)
+        }
+    }
+
+    /// Sets the start offsets of a share group that has no members, and creates it if necessary.
+    func setShareProgress(of group: ByteSlice, to offsets: [BackupCatalog.GroupOffset]) async throws
+    {
+        let failure = "the progress of share group \(group) cannot be set"
+        let found: FindCoordinatorResponse = try await call(FindCoordinatorRequest(key: group))
+        try Self.require(found.errorCode, failure)
+        let topics = Dictionary(grouping: offsets, by: \.topic).map { name, offsets in
+            AlterShareGroupOffsetsRequest.Topic(
+                name: ByteSlice(name),
+                partitions: offsets.map { .init(index: $0.partition, startOffset: $0.offset) }
+            )
+        }
+        let request = AlterShareGroupOffsetsRequest(groupID: group, topics: topics)
+        let response: AlterShareGroupOffsetsResponse = try await call(request, at: found.nodeID)
+        try Self.require(response.errorCode, failure)
+        for partition in response.topics.flatMap(\.partitions) {
+            try Self.require(partition.errorCode, failure)
+        }
+    }
+
+    private static func require(_ code: KafkaErrorCode, _ failure: String) throws(KafkaClientError)
+    {
+        guard code == .none else { throw .refused(code, "\(failure): \(code)") }
+    }
+}

@@ -1,0 +1,85 @@
+"""Share groups with the Java and librdkafka share consumers, on three nodes with TLS and authentication."""
+
+import json
+import subprocess
+import tarfile
+from contextlib import closing
+
+import pytest
+from confluent_kafka import AcknowledgeType, KafkaException
+
+from fixtures import share_groups
+from harness import consume, create_topic, produce, wait_until
+from harness.admin import with_admin_api
+from harness.share import configure, drain, share_consumer, take
+
+
+@pytest.fixture(scope="module")
+def tenants(make_module_cluster):
+    """All three nodes run until the Java test kills one."""
+    cluster = make_module_cluster(3, secured=True, start=False)
+    for node in cluster.nodes:
+        node.flags += ["--object-store", cluster.folder / "store"]
+    return with_admin_api(cluster)
+
+
+@pytest.fixture(scope="module")
+def acme(tenants):
+    return tenants.create_tenant("acme")
+
+
+def test_java_share_consumers_outlive_their_leader(tenants, acme, java, name):
+    cluster = tenants.cluster
+    brokers = cluster.brokers()
+    command = java.command("ShareGroups", acme.java_properties(), name)
+    with (
+        open(cluster.folder / "java.log", "w+") as log,
+        subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True) as client,
+    ):
+        try:
+            lines = []
+            for line in client.stdout:
+                lines.append(line)
+                if line.startswith("kill "):
+                    brokers[int(line.split()[1])].kill()
+                    print(file=client.stdin, flush=True)
+            log.seek(0)
+            assert client.wait() == 0, "".join(lines) + log.read()[-8000:]
+        finally:
+            client.kill()
+    assert len(cluster.running) == 2
+    cluster.wait_for_brokers()
+
+
+def test_a_restored_group_continues_at_its_first_unfinished_record(tenants, acme, name):
+    create_topic(acme, name, replicas=2)
+    produce(acme, name, [b"0", b"1", b"2", b"3"])
+    worker = tenants.create_user("acme/worker")
+    tenants.allow("acme/worker", "--consumer", "--topic", name, "--group", name)
+    tenants.allow("acme/worker", "--operation", "alter-configs", "--group", name)
+    configure(worker, name, {"share.auto.offset.reset": "earliest"})
+    with pytest.raises(KafkaException, match="TOPIC_AUTHORIZATION_FAILED"):
+        configure(worker, name, {"errors.deadletterqueue.topic.name": name})
+    with closing(share_consumer(worker, name, name)) as consumer:
+        take(consumer, 4, lambda value: AcknowledgeType.RELEASE if value == b"2" else AcknowledgeType.ACCEPT)
+
+    def backup(*words):
+        node = tenants.cluster.running[0]
+        return tenants.root.cli("backup", *words, "-o", "json", role="http-tls", node=node).stdout
+
+    backup_id = json.loads(backup("create"))["id"]
+    backup("restore", backup_id, "--topic", f"acme/{name}", "--as", "copy")
+    assert drain(acme, name, "copy", 2) == [(b"2", 1), (b"3", 1)]
+
+
+def test_stored_progress_opens(make_cluster):
+    cluster = make_cluster(1, start=False)
+    with tarfile.open(share_groups.ARCHIVE) as archive:
+        archive.extractall(cluster.folder)
+    cluster.start()
+    assert drain(cluster, "workers", "jobs", 1) == [(b"released", 2)]
+    pending = 'martlet_sharegroup_pending_dead_letters{tenant="default",sharegroup="workers",topic="jobs"}'
+    assert cluster.nodes[0].metric(pending) == 1
+    create_topic(cluster, "dead")
+    letters = wait_until(lambda: consume(cluster, "dead"), "the dead letter")
+    assert {letter.value() for letter in letters} == {b"rejected"}
