@@ -17,4 +17,10 @@ public enum KafkaMutant: CaseIterable, Sendable {
 
     /// An upload that the store dropped is committed, and its local records are deleted.
     case uploadIsNotVerified
+
+    /// A share group's acknowledgement is confirmed before the log has applied it.
+    case acknowledgementIsConfirmedEarly
+
+    /// A dead letter is archived although its copy could not be written.
+    case failedDeadLetterIsArchived
 }

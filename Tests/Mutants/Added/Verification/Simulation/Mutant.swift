@@ -172,6 +172,8 @@ extension Mutant {
         case .kafka(.uploadIsNotVerified):
             options.streams.isTiered = true
             options.level = .newest
+        case .kafka(.acknowledgementIsConfirmedEarly), .kafka(.failedDeadLetterIsArchived):
+            options = SimulationOptions(queuesSeed: options.seed)
         case .kafka(.fetchSkipsConfirmation): options.streams.nearPermille = 300
         case .etcd(.remoteStreamGetsNoCredit):
             options.concentrate(on: [.stalledWatchers])
