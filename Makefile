@@ -345,6 +345,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-targets
 	$(MAKE) bench-kv
 	$(MAKE) bench-streams
+	$(MAKE) bench-queues
 	$(MAKE) bench-placement
 	$(MAKE) bench-tenants
 	$(MAKE) bench-observability

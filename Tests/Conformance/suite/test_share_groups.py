@@ -19,7 +19,7 @@ def tenants(make_module_cluster):
     """All three nodes run until the Java test kills one."""
     cluster = make_module_cluster(3, secured=True, start=False)
     for node in cluster.nodes:
-        node.flags += ["--object-store", cluster.folder / "store"]
+        node.flags += ["--backup-store", cluster.folder / "store"]
     return with_admin_api(cluster)
 
 
