@@ -1,7 +1,9 @@
 """Compare share groups with RabbitMQ's quorum queues on three nodes: `make bench-queues`.
 
 One system runs at a time, with one queue that a producer fills while four consumers acknowledge its messages
-(`QueueLoad.java`). Both sync messages on a majority. $MARTLET names a release build; the default is bin/martlet.
+(`QueueLoad.java`). Both sync messages on a majority.
+
+$MARTLET names a release build; the default is bin/martlet.
 """
 
 import argparse
@@ -16,9 +18,8 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 from bench import machine  # noqa: E402
-from rabbit import INSTALLED, Rabbit  # noqa: E402
-
 from cluster import Cluster, Node  # noqa: E402
+from rabbit import INSTALLED, Rabbit  # noqa: E402
 
 JARS = f"{Path(sys.prefix) / 'java'}/*:{INSTALLED.parent / 'share/java/amqp-client.jar'}"
 
@@ -39,7 +40,15 @@ class Result:
 def measure(cluster: Cluster, system: str, classes: str, size: int, warm_up: int, seconds: int) -> Result:
     """Run the load until `warm_up` seconds after its first acknowledgement, and then for `seconds`."""
     command = ["java", "-XX:+UseSerialGC", "-Xmx1g", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"]
-    command += ["-cp", f"{JARS}:{classes}", "QueueLoad", system, cluster.nodes[0].kafka, f"q{size}", str(size)]
+    command += [
+        "-cp",
+        f"{JARS}:{classes}",
+        "QueueLoad",
+        system,
+        cluster.nodes[0].kafka,
+        f"q{size}",
+        str(size),
+    ]
     samples: list[tuple[float, int, float]] = []
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as load:
         try:
@@ -63,7 +72,9 @@ def main() -> None:
     is_quick = parser.parse_args().quick
     sizes, warm_up, seconds = ((1024,), 4, 5) if is_quick else ((100, 1024), 10, 20)
     print(f"{machine()}, {os.cpu_count()} cores for the servers and the clients.\n")
-    print("| message | Martlet, acknowledged/s | server CPU µs each | RabbitMQ | server CPU µs each | ratio |")
+    print(
+        "| message | Martlet, acknowledged/s | server CPU µs each | RabbitMQ | server CPU µs each | ratio |"
+    )
     print("|---|---|---|---|---|---|", flush=True)
     with tempfile.TemporaryDirectory() as classes:
         source = Path(__file__).with_name("QueueLoad.java")
@@ -74,7 +85,10 @@ def main() -> None:
             with QuorumQueues(3) as cluster:
                 theirs = measure(cluster, "rabbitmq", classes, size, warm_up, seconds)
             cells = [f"{run.per_second:,.0f} | {run.server_microseconds:.1f}" for run in (ours, theirs)]
-            print(f"| {size:,} B | {' | '.join(cells)} | {ours.per_second / theirs.per_second:.1f} |", flush=True)
+            print(
+                f"| {size:,} B | {' | '.join(cells)} | {ours.per_second / theirs.per_second:.1f} |",
+                flush=True,
+            )
 
 
 if __name__ == "__main__":

@@ -34,7 +34,9 @@ def test_java_share_consumers_outlive_their_leader(tenants, acme, java, name):
     command = java.command("ShareGroups", acme.java_properties(), name)
     with (
         open(cluster.folder / "java.log", "w+") as log,
-        subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True) as client,
+        subprocess.Popen(
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True
+        ) as client,
     ):
         try:
             lines = []

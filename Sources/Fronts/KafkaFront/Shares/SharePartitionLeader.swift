@@ -11,7 +11,7 @@ enum ShareProbe: Sendable {
     /// The number of offsets that can be acquired; the partition advances before that number grows.
     case available(Int64)
 
-    /// The leader has just been elected, or the group's start offset is being set.
+    /// The leader has just been elected, or the group's settings or start offset are being read.
     case pending
     case failed(ShareError)
 }
@@ -44,6 +44,7 @@ final class SharePartitionLeader: RequestHandler {
     private final class Share {
         let proposer: ShareProposer
         let initializer: ShareInitializer
+        let settings: ShareSettingsCache
         let records: ShareRecordCache
         let deadLetters: DeadLetterWriter
         var lastUsed = Instant.zero
@@ -51,6 +52,7 @@ final class SharePartitionLeader: RequestHandler {
         init(_ proposer: ShareProposer) {
             self.proposer = proposer
             initializer = ShareInitializer(proposer)
+            settings = ShareSettingsCache(of: proposer.group, context: proposer.context)
             records = ShareRecordCache(of: proposer.partitionID, context: proposer.context)
             deadLetters = DeadLetterWriter(proposer)
         }
@@ -70,9 +72,11 @@ final class SharePartitionLeader: RequestHandler {
         guard let (share, partition) = find(caller.group, in: id) else {
             return shard.status(id)?.isLeader == true ? .pending : .failed(notLeader(id, caller))
         }
+        let settings = share.settings.current
         if let forecast = share.proposer.forecast(in: partition) {
-            let end = partition.end(for: caller.settings.isolation)
-            return .available(forecast.availableCount(before: end, caller.settings.rules))
+            guard let settings else { return .pending }
+            let end = partition.end(for: settings.isolation)
+            return .available(forecast.availableCount(before: end, settings.rules))
         }
         do throws(ShareError) {
             try share.initializer.run(in: partition, for: caller.call.client)
@@ -93,9 +97,10 @@ final class SharePartitionLeader: RequestHandler {
         guard let id, let (share, partition) = find(caller.group, in: id) else {
             return completion(.failed(notLeader(id, caller)))
         }
-        guard !caller.call.client.isClosed, let forecast = share.proposer.forecast(in: partition)
+        guard !caller.call.client.isClosed, let settings = share.settings.current,
+            let forecast = share.proposer.forecast(in: partition)
         else { return completion(.nothing) }
-        let (isolation, rules) = (caller.settings.isolation, caller.settings.rules)
+        let (isolation, rules) = (settings.isolation, settings.rules)
         let end = partition.end(for: isolation)
         let offer = ShareOffer(from: forecast, before: end, rules, budget) {
             share.records.batch(from: $0, in: partition, under: isolation)

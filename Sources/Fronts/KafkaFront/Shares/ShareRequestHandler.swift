@@ -155,6 +155,8 @@ final class ShareRequestHandler: RequestHandler {
     }
 
     private func releaseRecords(of session: ShareSession) {
+        // A release could use up a last attempt, which the change of leader that follows does not.
+        guard !context.admission.isShuttingDown else { return }
         let (group, member) = (session.key.group, session.key.member)
         for partition in session.lockedPartitions.sorted() {
             context.router.send(to: context.router.owner(of: partition)) {

@@ -23,7 +23,7 @@ def share_consumer(cluster, group, topic):
 
 
 def take(consumer, count, decide=lambda _: AcknowledgeType.ACCEPT):
-    """Acknowledge at least `count` records as `decide` says for each value; return values and delivery counts."""
+    """Acknowledge at least `count` records as `decide` says. Returns values and delivery counts."""
     found = []
 
     def poll():
