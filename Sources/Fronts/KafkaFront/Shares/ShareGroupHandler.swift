@@ -41,7 +41,7 @@ struct ShareGroupHandler: RequestHandler {
         let catalog = coordinators.catalog(of: call.scope.tenant.name)
         coordinator.heartbeat(beat, catalog: catalog, timing: timing) { result in
             switch result {
-            case .failure(let error): fail(ShareError(error))
+            case .failure(let error): fail(ShareError(coordinator: error))
             case .success(let answer):
                 var response = ShareGroupHeartbeatResponse(
                     memberID: request.memberID,
@@ -99,7 +99,7 @@ struct ShareGroupHandler: RequestHandler {
             throw ShareError(.groupAuthorizationFailed)
         }
         guard let record = try context.shareCoordinator(for: id).group(id) else {
-            throw ShareError(CoordinatorError.groupIDNotFound)
+            throw ShareError(coordinator: .groupIDNotFound)
         }
         let subscribed = record.members.flatMap(\.subscription).once
         guard subscribed.allSatisfy({ authorizer.authorize(.describe, .topic($0)) }) else {
@@ -149,13 +149,13 @@ extension HandlerContext {
         do throws(CoordinatorError) {
             return try coordinators.shareCoordinator(for: group)
         } catch {
-            throw ShareError(error)
+            throw ShareError(coordinator: error)
         }
     }
 }
 
 extension ShareError {
-    init(_ error: CoordinatorError) {
+    init(coordinator error: CoordinatorError) {
         let advice: String? =
             switch error {
             case .groupIDNotFound: "the group does not exist or is not a share group"

@@ -177,12 +177,14 @@ struct ShareOffsetHandler: RequestHandler {
         }
         coordinator.freeze(id, adding: topics) { frozen in
             switch frozen {
-            case .failure(let error): finish(.failure(ShareError(error)))
+            case .failure(let error): finish(.failure(ShareError(coordinator: error)))
             case .success(let record):
                 run(steps(record), of: id) { results in
                     let codes = results.map(\.code)
                     coordinator.unfreeze(id, applying: conclusion(record, codes)) { error in
-                        finish(error.map { .failure(ShareError($0)) } ?? .success(codes))
+                        finish(
+                            error.map { .failure(ShareError(coordinator: $0)) } ?? .success(codes)
+                        )
                     }
                 }
             }
@@ -279,7 +281,7 @@ struct ShareOffsetHandler: RequestHandler {
     private static func advice(for code: KafkaErrorCode) -> String? {
         switch code {
         case .offsetOutOfRange: "the start offset must be between 0 and the partition's end offset"
-        case .policyViolation: ShareError(.tooManyGroups).message
+        case .policyViolation: ShareError(refusal: .tooManyGroups).message
         default: nil
         }
     }

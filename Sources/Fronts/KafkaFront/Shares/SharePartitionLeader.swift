@@ -130,7 +130,7 @@ final class SharePartitionLeader: RequestHandler {
             return completion(notLeader(id, caller))
         }
         guard partition.share(of: caller.group) != nil else {
-            return completion(ShareError(.notAcquired))
+            return completion(ShareError(refusal: .notAcquired))
         }
         let action = ShareCommand.Action.acknowledge(
             member: caller.member,

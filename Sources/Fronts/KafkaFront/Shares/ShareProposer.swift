@@ -86,7 +86,7 @@ final class ShareProposer: RequestHandler {
 extension CompletionResult {
     fileprivate var shareOutcome: Result<ShareOutcome, ShareError> {
         switch partitionResponse {
-        case .success(.shared(let result)): result.mapError { ShareError($0) }
+        case .success(.shared(let result)): result.mapError { ShareError(refusal: $0) }
         case .success: .failure(ShareError(.unknownServerError))
         case .failure(let error): .failure(ShareError(error.code))
         }
@@ -94,7 +94,7 @@ extension CompletionResult {
 }
 
 extension ShareError {
-    init(_ refusal: ShareRefusal) {
+    init(refusal: ShareRefusal) {
         switch refusal {
         case .leaderChanged: self.init(.notLeaderOrFollower)
         case .notAcquired:
