@@ -9,10 +9,10 @@ import Testing
         checker.sent(.accept, on: .zero)
         try checker.confirmed(.accept, on: .zero, at: 10)
         try checker.delivered(.zero, count: 2, requestTime: 9)
-        let checker = checker
-        #expect(throws: Violation.self) { try checker.delivered(.zero, count: 2, requestTime: 10) }
+        let state = checker
+        #expect(throws: Violation.self) { try state.delivered(.zero, count: 2, requestTime: 10) }
         #expect(throws: Violation.self) {
-            try checker.delivered(Offset(1), count: 4, requestTime: 0)
+            try state.delivered(Offset(1), count: 4, requestTime: 0)
         }
     }
 
@@ -20,8 +20,8 @@ import Testing
         checker.sent(.accept, on: .zero)
         try checker.checkFinished(.zero, isExcused: false)
         checker.refused(.accept, on: .zero)
-        let checker = checker
-        #expect(throws: Violation.self) { try checker.checkFinished(.zero, isExcused: false) }
+        let state = checker
+        #expect(throws: Violation.self) { try state.checkFinished(.zero, isExcused: false) }
         try checker.checkFinished(.zero, isExcused: true)
     }
 

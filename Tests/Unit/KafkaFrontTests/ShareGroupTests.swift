@@ -15,7 +15,7 @@ import Testing
         let admin: Client
 
         init(
-            _ broker: Broker = Broker(),
+            on broker: Broker = Broker(),
             partitions: Int32 = 1,
             topic: [String: String] = [:],
             _ settings: [String: String] = [:]
@@ -87,7 +87,7 @@ import Testing
         try queue.produce(2)
         #expect((try a.client.answer(version: 2) as ShareFetchResponse?)?.ranges == ["0-1#1"])
         try b.client.send(b.request(wait: 10_000), version: 2)
-        a.client.channel.close()
+        a.client.channel.disconnect()
         a.client.settle()
         #expect((try b.client.answer(version: 2) as ShareFetchResponse?)?.ranges == ["0-1#2"])
     }
@@ -174,7 +174,7 @@ import Testing
 
     @Test func aBacklogAndItsDeadLettersAreReadFromDisk() throws {
         let broker = Broker(recordMemoryBytes: 64 << 10, disk: try BrokerDisk())
-        let queue = try Queue(broker, ["errors.deadletterqueue.topic.name": "dead"])
+        let queue = try Queue(on: broker, ["errors.deadletterqueue.topic.name": "dead"])
         try broker.create("dead")
         let member = try ShareClient(broker)
         for number in 0..<200 {
@@ -294,13 +294,13 @@ import Testing
 
     @Test func aConnectionHasALimitedNumberOfSessions() throws {
         let queue = try Queue()
-        let limit = Limits.shareSessionsPerConnectionMax * queue.broker.fronts.count
+        let limit = MartletKafkaFront.Limits.shareSessionsPerConnectionMax * queue.broker.fronts.count
         let codes = try (0...limit).map { number in
             let request = ShareFetchRequest(groupID: "workers", memberID: ByteSlice("\(number)"))
             return (try queue.admin.ask(request, version: 1) as ShareFetchResponse).errorCode
         }
         #expect(Set(codes) == [.none, .shareSessionLimitReached])
-        queue.admin.channel.close()
+        queue.admin.channel.disconnect()
         queue.admin.settle()
         #expect(queue.broker.fronts.allSatisfy { $0.shareRequests.sessionCount == 0 })
     }

@@ -63,7 +63,7 @@ import Testing
 
         init() throws {
             for _ in 0..<12 { try partition.take(batch(5)) }
-            try apply(.initialize(.zero, stamp: 5)).get()
+            _ = try apply(.initialize(.zero, stamp: 5)).get()
         }
 
         var share: SharePartition {

@@ -104,9 +104,10 @@ final class ShareConsumer: SimulationComponent {
     private func connect(to node: SimulatedNode) {
         let session = Session()
         session.held = sessions[node.index].held
-        session.connection = KafkaConnection(network, to: node, from: name)
+        let connection = KafkaConnection(network, to: node, from: name)
+        session.connection = connection
         if options.streams.requiresLogin {
-            session.connection?.logIn(saltedPassword: SimulatedUser.saltedPassword)
+            connection?.logIn(saltedPassword: SimulatedUser.saltedPassword)
         }
         sessions[node.index] = session
     }
