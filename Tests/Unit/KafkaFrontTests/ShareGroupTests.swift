@@ -3,6 +3,8 @@ import MartletController
 import MartletGroups
 import MartletKafkaWire
 import MartletModel
+import MartletNodeRuntime
+import MartletSessions
 import MartletStreams
 import Testing
 
