@@ -115,6 +115,7 @@ let modules: [Module] = [
     ),
     Module(name: "KafkaWire", layer: .wire, uses: ["Bytes"], testVectors: ["Vectors"]),
     Module(name: "SASLWire", layer: .wire, uses: ["Bytes", "Credentials"]),
+    Module(name: "DNSWire", layer: .wire, uses: ["Bytes"], hasTests: false),
     Module(name: "PeerWire", layer: .wire, uses: ["Bytes", "Model", "RaftCore"]),
     Module(name: "TraceWire", layer: .wire, uses: ["Bytes", "Model"]),
     Module(name: "DiagnosticReports", layer: .wire, uses: ["Bytes"], hasTests: false),
@@ -390,12 +391,21 @@ let modules: [Module] = [
         hasTests: false
     ),
     Module(
+        name: "Discovery",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "DNSWire", "EtcdWire", "KeyspaceModel",
+            "NodeClient", "ServiceModel", "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        packages: [httpTypes, hummingbird, nioCore, nioPosix]
+    ),
+    Module(
         name: "BackupService",
         layer: .fronts,
         uses: [
             "Backup", "Bytes", "ClientCore", "Controller", "CoordinatorService", "Credentials",
             "EtcdWire", "Groups", "KafkaFront", "KafkaWire", "KeyspaceModel", "Model", "NodeClient",
-            "NodeRuntime", "ObjectStorage", "Sessions", "Streams", "Telemetry",
+            "NodeRuntime", "ObjectStorage", "ServiceModel", "Sessions", "Streams", "Telemetry",
         ],
         hasTests: false
     ),
@@ -415,6 +425,16 @@ let modules: [Module] = [
             "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KeyspaceModel", "Model",
             "NodeClient", "Sessions",
         ],
+        hasTests: false
+    ),
+    Module(
+        name: "QueryAPI",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KafkaWire", "KeyspaceModel",
+            "Model", "NodeClient", "Query",
+        ],
+        packages: [httpTypes, hummingbird],
         hasTests: false
     ),
     Module(name: "WebAssets", layer: .fronts, isC: true, hasTests: false, excluded: ["console"]),
@@ -439,8 +459,7 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "Client", "ClientCore", "Compression", "EtcdWire", "KafkaWire",
-            "KeyspaceModel", "Model",
-            "Streams",
+            "KeyspaceModel", "Model", "Resilience", "Streams",
         ],
         testUses: ["Groups", "Keyspace"]
     ),
@@ -455,6 +474,7 @@ let modules: [Module] = [
         packages: [crypto]
     ),
     Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging]),
+    Module(name: "ServiceModel", layer: .client, hasTests: false),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
     Module(
         name: "AdminClient",
@@ -477,7 +497,7 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
-            "Records", "Resilience",
+            "Records", "Resilience", "ServiceModel",
         ],
         packages: [
             coreMetrics, deque, logging, nioCore, nioPosix, nioSSL, serviceLifecycle, tracing,
@@ -485,10 +505,21 @@ let modules: [Module] = [
         testUses: ["Testing"],
         testPackages: [inMemoryTracing]
     ),
+    Module(name: "CSQLite", layer: .client, isC: true, hasTests: false),
+    Module(
+        name: "Query",
+        layer: .client,
+        uses: [
+            "Bytes", "CSQLite", "Client", "ClientCore", "Compression", "KafkaWire", "KeyspaceModel",
+            "Model", "Records",
+        ],
+        packages: [nioPosix],
+        libraries: ["sqlite3"]
+    ),
     Module(
         name: "Kubernetes",
         layer: .client,
-        uses: ["JSON", "YAML"],
+        uses: ["JSON", "Resilience", "YAML"],
         packages: [httpClient, logging, nioCore, nioHTTP1, nioSSL]
     ),
     Module(
@@ -520,12 +551,14 @@ let modules: [Module] = [
         uses: [
             "AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics",
             "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment",
+            "Discovery",
             "EtcdFront", "EtcdHTTP", "EtcdWire", "Groups", "HTTPFront", "Journal", "KafkaFront",
             "Keyspace", "KeyspaceModel", "Metering", "Model", "NodeClient", "NodeRuntime",
             "NodeSettings", "OIDC", "OTLP", "ObjectStorage", "PeerWire", "RaftCore", "S3Storage",
             "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering",
             "Transport",
             "APIKit", "SystemKeyspaces",
+            "QueryAPI",
         ],
         packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
     ),
@@ -574,8 +607,10 @@ let modules: [Module] = [
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
+            "JSON", "ServiceModel",
             "ObjectStorage", "S3Storage",
             "AdminClient", "Mirroring", "Node", "Resilience",
+            "Query",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -638,7 +673,7 @@ for module in modules {
 }
 
 /// The modules that other packages can use, each as a library product.
-let sdk = ["Client", "Resilience", "Testing"]
+let sdk = ["Client", "Query", "Resilience", "Testing"]
 
 /// The programs in Examples, which use only the SDK's public API.
 let examples = ["LeaderElectedJob", "LiveConfiguration", "OrderPipeline"]
@@ -661,7 +696,7 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Backup",
+    "Backup", "DNSWire",
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
     "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
     "ClusterMetrics", "Diagnostics", "NodeClient", "NodeRuntime", "Sessions",
@@ -774,7 +809,7 @@ if wanted.contains("Tidy") {
 
 if wanted.contains("Examples") {
     let libraries = [logging, serviceLifecycle]
-    let client = sdk.filter { $0 != "Testing" }.map {
+    let client = ["Client", "Resilience"].map {
         Target.Dependency.target(name: targetName(of: $0))
     }
     targets += [
@@ -786,7 +821,7 @@ if wanted.contains("Examples") {
         ),
         .testTarget(
             name: "MartletSnippets",
-            dependencies: client + libraries + ["MartletTesting"],
+            dependencies: client + libraries + ["MartletQuery", "MartletTesting"],
             path: "Tests/Snippets",
             swiftSettings: plainSettings
         ),

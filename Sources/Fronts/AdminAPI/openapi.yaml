@@ -320,6 +320,73 @@ paths:
       operationId: resetOffsets
       summary: Resets the offsets of a group that has no members; positions are clamped to each partition's range.
       tags: [groups]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/OffsetReset"}}}}
+      responses:
+        "200": {description: The offsets before and after., content: {application/json: {schema: {$ref: "#/components/schemas/MovedOffsets"}}}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /queues:
+    get:
+      operationId: listQueues
+      summary: Lists share groups by name, with their total lag.
+      tags: [queues]
+      parameters: [{$ref: "#/components/parameters/search"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
+      responses:
+        "200":
+          description: A page of share groups.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/QueueSummary"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{name}:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    get:
+      operationId: getQueue
+      summary: Describes a share group's members, and its start offset and lag in each partition.
+      tags: [queues]
+      responses:
+        "200": {description: The share group., content: {application/json: {schema: {$ref: "#/components/schemas/Queue"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteQueue
+      summary: Deletes a share group that has no members, with its progress.
+      tags: [queues]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{name}/offsets:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    post:
+      operationId: resetQueue
+      summary: Sets the start offsets of a share group that has no members, and creates it if necessary.
+      tags: [queues]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/OffsetReset"}}}}
+      responses:
+        "200": {description: The offsets before and after., content: {application/json: {schema: {$ref: "#/components/schemas/MovedOffsets"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{name}/settings:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    get:
+      operationId: getQueueSettings
+      summary: Lists a share group's settings; the group need not exist.
+      tags: [queues]
+      responses:
+        "200":
+          description: The settings by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items]
+                properties:
+                  items:
+                    type: array
+                    items: {type: object, required: [name, is_default], properties: {name: {type: string}, value: {type: string}, is_default: {type: boolean}, description: {type: string}}}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: changeQueueSettings
+      summary: Changes some of a share group's settings atomically.
+      tags: [queues]
       requestBody:
         required: true
         content:
@@ -327,25 +394,54 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [topic, to]
+              required: [settings]
               properties:
-                topic: {type: string}
-                partitions: {type: array, description: All if omitted., minItems: 1, items: {type: integer, minimum: 0, maximum: 2147483647}}
-                to: {type: string, enum: [start, end, offset, time]}
-                value: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The offset or the time, if `to` needs one."}
-                dry_run: {type: boolean}
+                settings:
+                  type: array
+                  items: {type: object, additionalProperties: false, required: [name], properties: {name: {type: string, minLength: 1, maxLength: 250}, value: {type: string, maxLength: 1000, description: Omitted to restore the default.}}}
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /query:
+    post:
+      operationId: runQuery
+      summary: Runs a SELECT statement over the caller's topics and keyspaces, within the node's limits.
+      tags: [query]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [sql]
+              properties:
+                sql: {type: string}
+                keyspace: {type: string, description: "The keyspace of the table `keys`."}
+                max_lateness_ms: {type: integer, minimum: 0, maximum: 9007199254740991, description: "How far out of time order records can be; with it, an upper bound on the time ends a scan."}
       responses:
         "200":
-          description: The offsets before and after.
+          description: The first 1,000 rows, or about 4 MiB of them.
           content:
             application/json:
               schema:
                 type: object
-                required: [partitions]
+                required: [columns, rows, truncated, records_read, keys_read, bytes_read, duration_ms]
                 properties:
-                  partitions:
+                  columns: {type: array, items: {type: string}}
+                  rows:
                     type: array
-                    items: {type: object, required: [partition, offset], properties: {partition: {type: integer}, before: {type: integer}, offset: {type: integer}}}
+                    items:
+                      type: array
+                      items:
+                        description: "A blob is an object with `base64`. A number that JavaScript would round, or that is infinite, is a string."
+                        type: [number, string, object, "null"]
+                  truncated: {type: boolean}
+                  records_read: {type: integer}
+                  keys_read: {type: integer}
+                  bytes_read: {type: integer}
+                  duration_ms: {type: integer}
         default: {$ref: "#/components/responses/Error"}
 
   /keyspaces:
@@ -681,6 +777,162 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/AuditRecord"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /services:
+    get:
+      operationId: listServices
+      summary: Lists the services that have an instance or a policy, by name.
+      tags: [discovery]
+      parameters:
+        - {$ref: "#/components/parameters/search"}
+        - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/cursor"}
+      responses:
+        "200":
+          description: A page of services.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Page"
+                properties:
+                  items:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, instances, draining, dns, mtls]
+                      properties:
+                        name: {type: string}
+                        instances: {type: integer, description: Includes those that are draining.}
+                        draining: {type: integer}
+                        dns: {type: boolean}
+                        mtls: {type: boolean}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}:
+    parameters: [{$ref: "#/components/parameters/serviceName"}]
+    get:
+      operationId: getService
+      summary: Returns a service's instances and policy, or waits for them to change.
+      tags: [discovery]
+      parameters:
+        - {name: after, in: query, description: "Wait while the service has this `version`.", schema: {type: string}}
+        - {$ref: "#/components/parameters/wait"}
+      responses:
+        "200":
+          description: The service. One that nobody has used has no instances and the default policy.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [name, instances, policy, policy_revision, version]
+                properties:
+                  name: {type: string}
+                  instances: {type: array, items: {$ref: "#/components/schemas/ServiceInstance"}}
+                  policy: {$ref: "#/components/schemas/ServicePolicy"}
+                  policy_revision: {type: integer, description: 0 if the service has no policy.}
+                  version: {type: string, description: "Opaque, and the same on all nodes."}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}/instances/{id}:
+    parameters: [{$ref: "#/components/parameters/serviceName"}, {$ref: "#/components/parameters/instanceID"}]
+    put:
+      operationId: registerInstance
+      summary: Registers an instance on a new lease, and replaces any that has its ID.
+      tags: [discovery]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [address, port]
+              properties:
+                address: {type: string, description: An IPv4 or IPv6 address., examples: [10.0.0.7]}
+                port: {type: integer, minimum: 1, maximum: 65535}
+                zone: {type: string, pattern: "^[A-Za-z0-9._-]{0,63}$"}
+                weight: {type: integer, minimum: 1, maximum: 10000, default: 100}
+                labels: {$ref: "#/components/schemas/ServiceLabels"}
+                draining: {type: boolean, default: false}
+                ttl_seconds: {type: integer, minimum: 2, maximum: 3600, default: 10}
+                session: {type: string, pattern: "^[A-Za-z0-9._-]{1,63}$", description: A value that is unique to the registering process.}
+      responses:
+        "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: updateInstance
+      summary: Changes an instance's drain state or weight.
+      tags: [discovery]
+      parameters: [{$ref: "#/components/parameters/instanceSession"}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties: {draining: {type: boolean}, weight: {type: integer, minimum: 1, maximum: 10000}}
+      responses:
+        "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deregisterInstance
+      summary: Removes an instance.
+      tags: [discovery]
+      parameters: [{$ref: "#/components/parameters/instanceSession"}]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}/instances/{id}/heartbeat:
+    parameters: [{$ref: "#/components/parameters/serviceName"}, {$ref: "#/components/parameters/instanceID"}]
+    post:
+      operationId: renewInstance
+      summary: Restarts an instance's TTL. After status 404, register it again.
+      tags: [discovery]
+      parameters: [{$ref: "#/components/parameters/instanceSession"}]
+      responses:
+        "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}/policy:
+    parameters: [{$ref: "#/components/parameters/serviceName"}]
+    put:
+      operationId: setServicePolicy
+      summary: Replaces a service's policy.
+      tags: [discovery]
+      parameters:
+        - {name: if_revision, in: query, description: "Fail with 409 unless this is the service's `policy_revision`.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ServicePolicy"}}}
+      responses:
+        "200":
+          description: The policy's revision.
+          content: {application/json: {schema: {type: object, required: [revision], properties: {revision: {type: integer}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteServicePolicy
+      summary: Returns a service to the default policy.
+      tags: [discovery]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /prometheus/targets:
+    get:
+      operationId: listPrometheusTargets
+      summary: Lists the instances of the services that the caller may read, for Prometheus's `http_sd_configs`.
+      tags: [discovery]
+      parameters: [{name: service, in: query, description: Only this service., schema: {$ref: "#/components/schemas/ServiceName"}}]
+      responses:
+        "200":
+          description: A target group for each instance.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  required: [targets, labels]
+                  properties:
+                    targets: {type: array, items: {type: string}}
+                    labels: {type: object, additionalProperties: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
   /backups:
     post:
       operationId: createBackup
@@ -896,6 +1148,9 @@ components:
     limit: {name: limit, in: query, description: The most items to return., schema: {type: integer, minimum: 1, maximum: 500, default: 50}}
     cursor: {name: cursor, in: query, description: "The `next_cursor` of the previous page.", schema: {type: string}}
     wait: {name: wait_ms, in: query, description: How long to wait if there is nothing to return., schema: {type: integer, minimum: 0, maximum: 30000, default: 0}}
+    serviceName: {name: name, in: path, required: true, schema: {$ref: "#/components/schemas/ServiceName"}}
+    instanceID: {name: id, in: path, required: true, schema: {$ref: "#/components/schemas/ServiceName"}}
+    instanceSession: {name: session, in: query, description: "Fail with 409 unless the instance was registered with this `session`.", schema: {type: string}}
     key: {name: key, in: query, required: true, schema: {type: string, minLength: 1}}
     prefix: {name: prefix, in: query, description: Only keys that start with this., schema: {type: string}}
     encoding: {name: encoding, in: query, description: "The encoding of `key` or `prefix`.", schema: {type: string, enum: [utf8, base64], default: utf8}}
@@ -984,6 +1239,83 @@ components:
       additionalProperties: false
       required: [data]
       properties: {data: {type: string}, encoding: {type: string, enum: [utf8, base64], default: utf8}}
+    ServiceName: {type: string, pattern: "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}
+    ServiceMilliseconds: {type: integer, minimum: 1, maximum: 86400000}
+    ServiceLabels:
+      type: object
+      description: Names have up to 63 characters from a-z, 0-9 and _, and start with a letter.
+      maxProperties: 16
+      additionalProperties: {type: string, pattern: "^[A-Za-z0-9._-]{1,63}$"}
+    ServiceInstance:
+      type: object
+      required: [id, address, port, zone, weight, labels, draining]
+      properties:
+        id: {type: string}
+        address: {type: string}
+        port: {type: integer}
+        zone: {type: string}
+        weight: {type: integer}
+        labels: {$ref: "#/components/schemas/ServiceLabels"}
+        draining: {type: boolean}
+    ServiceSplit:
+      type: array
+      maxItems: 16
+      items:
+        type: object
+        additionalProperties: false
+        required: [labels, weight]
+        properties:
+          labels: {$ref: "#/components/schemas/ServiceLabels"}
+          weight: {type: integer, minimum: 0, maximum: 10000}
+    ServiceRetries:
+      type: object
+      additionalProperties: false
+      required: [attempts, "on"]
+      properties:
+        attempts: {type: integer, minimum: 1, maximum: 10}
+        "on":
+          type: array
+          minItems: 1
+          uniqueItems: true
+          items: {enum: [5xx, gateway-error, connect-failure, refused-stream, reset, unavailable, cancelled, deadline-exceeded, internal, resource-exhausted]}
+        per_try_timeout_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+        backoff_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+    ServicePolicy:
+      type: object
+      additionalProperties: false
+      properties:
+        dns: {type: boolean, default: false, description: Whether anyone may look the service up by DNS.}
+        protocol: {enum: [http, grpc, tcp], default: http}
+        split: {$ref: "#/components/schemas/ServiceSplit"}
+        routes:
+          type: array
+          maxItems: 32
+          items:
+            type: object
+            additionalProperties: false
+            properties:
+              path_prefix: {type: string}
+              headers: {type: object, maxProperties: 8, additionalProperties: {type: string}}
+              split: {$ref: "#/components/schemas/ServiceSplit"}
+              timeout_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+              retries: {$ref: "#/components/schemas/ServiceRetries"}
+        timeout_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+        retries: {$ref: "#/components/schemas/ServiceRetries"}
+        outlier_ejection:
+          type: object
+          additionalProperties: false
+          properties:
+            consecutive_errors: {type: integer, minimum: 1, maximum: 1000}
+            failure_percent: {type: integer, minimum: 1, maximum: 100}
+            minimum_requests: {type: integer, minimum: 1, maximum: 1000000}
+            interval_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+            ejection_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+            max_ejected_percent: {type: integer, minimum: 1, maximum: 100}
+        mtls:
+          type: object
+          additionalProperties: false
+          properties:
+            allowed_callers: {type: array, maxItems: 256, description: "If absent, every service of the tenant.", items: {$ref: "#/components/schemas/ServiceName"}}
     Cluster:
       type: object
       required: [id, requires_authentication, feature_level, nodes, groups, leaderless, under_replicated, unhealthy, violations]
@@ -1155,6 +1487,46 @@ components:
               end: {type: integer}
               lag: {type: integer}
               member: {type: string}
+    OffsetReset:
+      type: object
+      additionalProperties: false
+      required: [topic, to]
+      properties:
+        topic: {type: string}
+        partitions: {type: array, description: All if omitted., minItems: 1, items: {type: integer, minimum: 0, maximum: 2147483647}}
+        to: {type: string, enum: [start, end, offset, time]}
+        value: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The offset or the time, if `to` needs one."}
+        dry_run: {type: boolean}
+    MovedOffsets:
+      type: object
+      required: [partitions]
+      properties:
+        partitions:
+          type: array
+          items: {type: object, required: [partition, offset], properties: {partition: {type: integer}, before: {type: integer}, offset: {type: integer}}}
+    QueueSummary:
+      type: object
+      required: [name, state]
+      properties:
+        name: {type: string}
+        state: {type: string}
+        members: {type: integer}
+        topics: {type: array, items: {type: string}}
+        lag: {type: integer, description: Omitted unless it is known for every partition.}
+    Queue:
+      type: object
+      required: [name, state, topics, members, partitions]
+      properties:
+        name: {type: string}
+        state: {type: string}
+        topics: {type: array, items: {type: string}}
+        lag: {type: integer, description: "The records that are waiting or being processed; omitted unless it is known for every partition."}
+        members:
+          type: array
+          items: {type: object, required: [id, client, host, partitions], properties: {id: {type: string}, client: {type: string}, host: {type: string}, partitions: {type: integer}}}
+        partitions:
+          type: array
+          items: {type: object, required: [topic, partition], properties: {topic: {type: string}, partition: {type: integer}, start_offset: {type: integer}, lag: {type: integer}}}
     Keyspace:
       type: object
       required: [name, revision, bytes, nodes]

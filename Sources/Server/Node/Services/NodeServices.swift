@@ -1,7 +1,9 @@
 internal import MartletAPIKit
+internal import MartletDiscovery
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletQueryAPI
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
 
@@ -9,6 +11,7 @@ internal import MartletTelemetry
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
+    let discovery: DiscoveryService
     private let keyspaces: SystemKeyspaces
 
     init(_ configuration: NodeConfiguration, node: LocalNode, runtime: NodeRuntime, log: Log) {
@@ -19,10 +22,15 @@ final class NodeServices: Sendable {
             tokens: runtime.settings.tokens
         )
         keyspaces = SystemKeyspaces(on: node)
-        routes = []
+        discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
+        let queries = QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in
+            nil
+        }
+        routes = [discovery.routes, queries]
     }
 
     func stop() async {
+        await discovery.dns.stop()
         await keyspaces.stop()
     }
 }
