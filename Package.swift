@@ -118,6 +118,7 @@ let modules: [Module] = [
     Module(name: "DNSWire", layer: .wire, uses: ["Bytes"], hasTests: false),
     Module(name: "PeerWire", layer: .wire, uses: ["Bytes", "Model", "RaftCore"]),
     Module(name: "TraceWire", layer: .wire, uses: ["Bytes", "Model"]),
+    Module(name: "XDSWire", layer: .wire, uses: ["Bytes", "EtcdWire"], hasTests: false),
     Module(name: "DiagnosticReports", layer: .wire, uses: ["Bytes"], hasTests: false),
     Module(name: "CCodecs", layer: .wire, isC: true, isSystem: true, hasTests: false),
     Module(
@@ -220,6 +221,13 @@ let modules: [Module] = [
         packages: [deque]
     ),
     Module(name: "PKI", layer: .host, packages: [asn1, crypto, x509], hasTests: false),
+    Module(
+        name: "GRPCServer",
+        layer: .host,
+        uses: ["Bytes", "HTTP2Wire"],
+        packages: [nioCore, nioHPACK, nioHTTP2],
+        hasTests: false
+    ),
     Module(name: "Sockets", layer: .host, packages: [nioCore, nioPosix], hasTests: false),
     Module(
         name: "Transport",
@@ -400,6 +408,23 @@ let modules: [Module] = [
         packages: [httpTypes, hummingbird, nioCore, nioPosix]
     ),
     Module(
+        name: "XDSProtocol",
+        layer: .fronts,
+        uses: ["Bytes", "Controller", "EtcdWire", "JSON", "ServiceModel", "XDSWire"],
+        packages: [nioCore]
+    ),
+    Module(
+        name: "XDSFront",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "Discovery", "EtcdWire", "GRPCServer",
+            "Groups", "HTTP2Wire", "HTTPFront", "KeyspaceModel", "Model", "PKI", "ServiceModel",
+            "Sessions", "SystemKeyspaces", "Telemetry", "XDSProtocol",
+        ],
+        packages: [httpTypes, hummingbird, nioCore],
+        hasTests: false
+    ),
+    Module(
         name: "BackupService",
         layer: .fronts,
         uses: [
@@ -531,7 +556,7 @@ let modules: [Module] = [
         uses: [
             "AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics",
             "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment",
-            "Discovery",
+            "Discovery", "XDSFront",
             "EtcdFront", "EtcdHTTP", "EtcdWire", "Groups", "HTTPFront", "Journal", "KafkaFront",
             "Keyspace", "KeyspaceModel", "Metering", "Model", "NodeClient", "NodeRuntime",
             "NodeSettings", "OIDC", "OTLP", "ObjectStorage", "PeerWire", "RaftCore", "S3Storage",
@@ -586,7 +611,7 @@ let modules: [Module] = [
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
-            "JSON", "ServiceModel",
+            "JSON", "ServiceModel", "XDSProtocol",
             "ObjectStorage", "S3Storage",
             "AdminClient", "Mirroring", "Node", "Resilience",
         ],
@@ -608,10 +633,10 @@ let modules: [Module] = [
         name: "TerraformProvider",
         layer: .programs,
         uses: [
-            "AdminClient", "Bytes", "ClientCore", "Controller", "EtcdWire", "HTTP2Wire", "PKI",
-            "Resources", "Transport",
+            "AdminClient", "Bytes", "ClientCore", "Controller", "EtcdWire", "GRPCServer",
+            "HTTP2Wire", "PKI", "Resources", "Transport",
         ],
-        packages: [nioCore, nioHPACK, nioHTTP2, nioPosix, nioSSL]
+        packages: [nioCore, nioPosix, nioSSL]
     ),
     Module(
         name: "Simulator",
@@ -681,7 +706,7 @@ let fuzzed = [
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
     "EtcdSnapshot", "Tiering", "TraceWire", "Transport",
-    "XML",
+    "ServiceModel", "XDSProtocol", "XDSWire", "XML",
 ]
 
 /// These modules and all that they use, however indirectly.

@@ -7,7 +7,8 @@
 // files' descriptors, which gRPC's server reflection tells, to Sources/Wire/EtcdWire/Generated. The parser knows what our files use of proto3 and refuses the
 // rest; the emitted code leans on WireReader and WireFields, which are written by hand.
 //
-// It also writes the Terraform provider's messages, from Protocols/terraform.
+// It also writes the messages of the Terraform provider and of xDS, from Protocols/terraform and
+// Protocols/xds.
 
 #if canImport(FoundationEssentials)
 import FoundationEssentials
@@ -26,6 +27,7 @@ struct Generator {
     static let modelFolder = "Sources/Base/KeyspaceModel/Generated"
     static let codecFolder = "Sources/Wire/EtcdWire/Generated"
     static let providerFolder = "Sources/Programs/TerraformProvider/Generated"
+    static let xdsFolder = "Sources/Wire/XDSWire/Generated"
 
     static func main() {
         do {
@@ -35,18 +37,28 @@ struct Generator {
                 folders: [modelFolder, codecFolder],
                 files: outputs(of: schema(of: sources, in: "Protocols/etcd"))
             ).run()
-            let source = "Protocols/terraform"
-            let plugin = StandaloneEmitter(schema: try schema(of: ["plugin.proto"], in: source))
-            try GeneratedFiles(
-                source: source,
-                tool: "GenerateEtcdWire",
-                folders: [providerFolder],
-                files: [("\(providerFolder)/PluginMessages.swift", plugin.source(from: source))]
-            ).run()
+            try standalone("Protocols/terraform", "plugin", to: providerFolder, "PluginMessages")
+            try standalone("Protocols/xds", "xds", to: xdsFolder, "XDSMessages")
         } catch {
             print("GenerateEtcdWire: \(error)")
             exit(1)
         }
+    }
+
+    /// Writes the messages of one `.proto` file, with their codecs, as one Swift file.
+    private static func standalone(
+        _ source: String,
+        _ proto: String,
+        to folder: String,
+        _ name: String
+    ) throws {
+        let emitter = StandaloneEmitter(schema: try schema(of: ["\(proto).proto"], in: source))
+        try GeneratedFiles(
+            source: source,
+            tool: "GenerateEtcdWire",
+            folders: [folder],
+            files: [("\(folder)/\(name).swift", emitter.source(from: source))]
+        ).run()
     }
 
     private static func schema(of sources: [String], in folder: String) throws -> Schema {

@@ -19,10 +19,14 @@ struct Lines {
 
     mutating func block(_ opening: String, _ body: (inout Lines) -> Void) {
         add(opening + " {")
+        indented(body)
+        add("}")
+    }
+
+    mutating func indented(_ body: (inout Lines) -> Void) {
         depth += 1
         body(&self)
         depth -= 1
-        add("}")
     }
 
     /// What a case of a `switch` gives, on a line of its own if both are too long for one.

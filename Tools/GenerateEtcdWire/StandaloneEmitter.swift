@@ -30,14 +30,16 @@ struct StandaloneEmitter {
         lines.block("public init(decoding bytes: ByteSlice) throws(DecodeError)") { lines in
             lines.add("self.init()")
             lines.add("try WireReader.read(bytes) { reader throws(DecodeError) in")
-            lines.add("    while let tag = try reader.nextTag() {")
-            lines.add("        switch tag {")
-            for field in message.fields {
-                lines.add("        case \(field.tag): \(statement(reading: field))")
+            lines.indented { lines in
+                lines.block("while let tag = try reader.nextTag()") { lines in
+                    lines.add("switch tag {")
+                    for field in message.fields {
+                        lines.result(of: "case \(field.tag):", statement(reading: field))
+                    }
+                    lines.add("default: try reader.skip(tag)")
+                    lines.add("}")
+                }
             }
-            lines.add("        default: try reader.skip(tag)")
-            lines.add("        }")
-            lines.add("    }")
             lines.add("}")
         }
     }

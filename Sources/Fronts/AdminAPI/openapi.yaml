@@ -794,6 +794,28 @@ paths:
       responses:
         "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /services/{name}/certificate:
+    parameters: [{$ref: "#/components/parameters/serviceName"}]
+    post:
+      operationId: issueServiceCertificate
+      summary: Issues a short-lived certificate with the service's SPIFFE ID, for a new private key.
+      tags: [discovery]
+      responses:
+        "200":
+          description: The certificate, its key and the CAs of its peers, in PEM.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [spiffe_id, certificate, private_key, trust_bundle, expires_ms, renew_after_ms]
+                properties:
+                  spiffe_id: {type: string}
+                  certificate: {type: string}
+                  private_key: {type: string}
+                  trust_bundle: {type: string}
+                  expires_ms: {type: integer, description: Milliseconds since the Unix epoch.}
+                  renew_after_ms: {type: integer, description: How long to wait before asking for the next one.}
+        default: {$ref: "#/components/responses/Error"}
   /services/{name}/policy:
     parameters: [{$ref: "#/components/parameters/serviceName"}]
     put:

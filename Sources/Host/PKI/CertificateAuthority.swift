@@ -65,10 +65,22 @@ public struct CertificateAuthority: Sendable {
         }
     }
 
-    /// Loads a CA from the PEM texts that ``create(name:days:now:)`` returned.
-    public init(certificate: String, key: String, now: Date = Date()) throws {
-        let der = try PEMDocument(pemString: certificate).derBytes
-        try self.init(certificates: [der], key: key, now: now)
+    /// Loads a CA from a PEM text with its key, and returns all of the text's certificates with it.
+    public static func load(
+        pem: String,
+        now: Date = Date()
+    ) throws -> (authority: CertificateAuthority, certificates: String) {
+        let blocks = try PEMDocument.parseMultiple(pemString: pem)
+        let certificates = blocks.filter { $0.discriminator == "CERTIFICATE" }.map(\.derBytes)
+        guard let key = blocks.first(where: { $0.discriminator.hasSuffix("PRIVATE KEY") }) else {
+            throw Problem.otherKey
+        }
+        let authority = try CertificateAuthority(
+            certificates: certificates,
+            key: key.pemString,
+            now: now
+        )
+        return (authority, certificates.map(Self.pem(ofCertificate:)).joined())
     }
 
     /// Creates a self-signed CA that cannot sign other CAs.

@@ -12,6 +12,7 @@ internal import MartletNodeRuntime
 internal import MartletSessions
 internal import MartletSessionsNIO
 internal import MartletTransport
+internal import MartletXDSFront
 
 /// Opens the ports that clients connect to, and sets up each accepted connection.
 struct Listeners: Sendable {
@@ -20,12 +21,20 @@ struct Listeners: Sendable {
     private let placements: [ListenerConfiguration.Service: ConnectionPlacement]
     private let gates: ConnectionGates
     private let services: NodeServices
+    private let xds: XDSServer?
 
     /// The most that is read from a client at once: a typical 64 KiB produce batch with its framing.
     private static let readBytesMax = 128 << 10
 
-    init(shards: [ShardLoop], http: HTTPFront, gates: ConnectionGates, services: NodeServices) {
+    init(
+        shards: [ShardLoop],
+        http: HTTPFront,
+        gates: ConnectionGates,
+        services: NodeServices,
+        xds: XDSServer?
+    ) {
         self.services = services
+        self.xds = xds
         self.gates = gates
         self.http = http
         self.shards = shards
@@ -153,27 +162,33 @@ struct Listeners: Sendable {
             }
             try pipeline.addHandler(SessionHandler(session))
         case .http:
-            var client = HTTPConnection(
-                host: channel.remoteAddress?.ipAddress ?? "",
-                isLoopback: channel.remoteAddress?.isLoopback == true,
-                isEncrypted: tls != nil
-            )
-            if identifying != nil, listener.tls?.clientAuthority != nil {
-                client.certificateName = { [weak channel] in
-                    guard let channel else { return nil }
-                    return try? await channel.eventLoop.submit {
-                        try channel.pipeline.syncOperations.handler(type: NIOSSLServerHandler.self)
-                            .peerCommonName
-                    }.get()
-                }
-            }
-            try http.accept(channel, from: client)
+            try http.accept(channel, from: HTTPConnection(channel, on: listener))
         case .resp:
             channel.close(promise: nil)
         case .dns:
             try services.discovery.dns.accept(channel)
         case .xds:
-            channel.close(promise: nil)
+            try xds?.accept(channel, from: HTTPConnection(channel, on: listener))
+        }
+    }
+}
+
+extension HTTPConnection {
+    fileprivate init(_ channel: any Channel, on listener: ListenerConfiguration) {
+        self.init(
+            host: channel.remoteAddress?.ipAddress ?? "",
+            isLoopback: channel.remoteAddress?.isLoopback == true,
+            isEncrypted: listener.tls != nil
+        )
+        guard listener.identifiesUserByCertificate, listener.tls?.clientAuthority != nil else {
+            return
+        }
+        certificateName = { [weak channel] in
+            guard let channel else { return nil }
+            return try? await channel.eventLoop.submit {
+                try channel.pipeline.syncOperations.handler(type: NIOSSLServerHandler.self)
+                    .peerCommonName
+            }.get()
         }
     }
 }

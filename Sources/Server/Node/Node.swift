@@ -139,7 +139,8 @@ public final class Node: Sendable {
                 shards: host.shards,
                 http: host.http,
                 gates: host.gates,
-                services: host.services
+                services: host.services,
+                xds: host.xds
             )
             .open(certificates.listeners)
             if let peer = configuration.peer { try await host.transport?.listen(on: peer) }

@@ -16,6 +16,7 @@ internal import MartletSystemEnvironment
 internal import MartletTelemetry
 internal import MartletTiering
 internal import MartletTransport
+internal import MartletXDSFront
 internal import NIOCore
 internal import NIOPosix
 
@@ -33,6 +34,7 @@ final class ShardHost: Sendable {
     let gates: ConnectionGates
     let backups: BackupJobs
     let services: NodeServices
+    let xds: XDSServer?
     private let configuration: NodeConfiguration
     private let certificates: CertificateStore
     private let storage: [StorageThreads]
@@ -85,7 +87,7 @@ final class ShardHost: Sendable {
             shardCount: shards.count,
             fronts: configuration.fronts(with: diagnostics, tiering: tiering) + [
                 backupMetrics.front, serviceMetrics.front,
-            ]
+            ] + configuration.xdsFronts
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
@@ -93,6 +95,7 @@ final class ShardHost: Sendable {
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
         services = NodeServices(configuration, node: node, runtime: runtime, log: log)
         serviceMetrics.add(services.discovery.writeMetrics)
+        xds = configuration.xdsServer(services, home: home, metrics: serviceMetrics, log: log)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),
             services: configuration.httpServices(services, backups: backups),
@@ -177,6 +180,7 @@ final class ShardHost: Sendable {
     /// A process that is about to exit saves time if it does not free the shards.
     func stop(freesShards: Bool) async {
         await backups.stop()
+        await xds?.stop()
         await services.stop()
         await http.shutdown()
         for shard in shards { await shard.stopTicking() }

@@ -21,6 +21,9 @@ public struct Authenticator: Sendable {
     public let allowsAnonymous: Bool
     public let audit: AuditQueue
     public let tokens: (any TokenVerifier)?
+
+    /// The protocol under which callers are audited; copies share the login throttle.
+    public var api = AuditEvent.API.http
     private let throttle = LoginThrottle()
     private let passwords = PasswordCache()
 
@@ -110,7 +113,14 @@ public struct Authenticator: Sendable {
     }
 
     private func caller(_ identity: Identity, host: String, _ image: MetadataImage) -> Caller {
-        Caller(identity: identity, host: host, metadata: image, node: node, auditQueue: audit)
+        Caller(
+            identity: identity,
+            host: host,
+            metadata: image,
+            node: node,
+            auditQueue: audit,
+            api: api
+        )
     }
 
     /// Returns nil if the credential is wrong.

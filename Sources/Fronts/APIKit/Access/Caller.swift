@@ -15,6 +15,7 @@ public struct Caller: Sendable {
     public let metadata: MetadataImage
     public let node: LocalNode
     public let auditQueue: AuditQueue
+    var api = AuditEvent.API.http
 
     /// Calls the fronts as this caller.
     public var client: NodeClient {
@@ -60,7 +61,8 @@ public struct Caller: Sendable {
             host: host,
             metadata: image,
             node: node,
-            auditQueue: auditQueue
+            auditQueue: auditQueue,
+            api: api
         )
     }
 
@@ -79,7 +81,7 @@ public struct Caller: Sendable {
                 time: Date().milliseconds,
                 identity: identity,
                 host: host,
-                api: .http,
+                api: api,
                 action: action,
                 resource: resource,
                 outcome: outcome

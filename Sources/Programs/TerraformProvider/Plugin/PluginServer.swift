@@ -1,16 +1,17 @@
 import FoundationEssentials
 import Glibc
-import MartletBytes
+import MartletGRPCServer
 import NIOCore
-import NIOHTTP2
 import NIOPosix
 import NIOSSL
 
 /// Serves unary gRPC calls on a Unix socket, until the host asks for a shutdown or exits.
 struct PluginServer: Sendable {
-    private typealias Streams = NIOHTTP2Handler.AsyncStreamMultiplexer<UnaryCall.Stream>
-
     private static let shutdownPath = "/plugin.GRPCController/Shutdown"
+    private static let callsMax = 100
+
+    /// A request contains one resource's configuration and state.
+    private static let requestBytesMax = 16 << 20
 
     let handshake: Handshake
     let respond: UnaryCall.Responder
@@ -42,7 +43,7 @@ struct PluginServer: Sendable {
         }
     }
 
-    private func listen(at path: String) async throws -> NIOAsyncChannel<Streams, Never> {
+    private func listen(at path: String) async throws -> NIOAsyncChannel<GRPCConnection, Never> {
         try await ServerBootstrap(group: .singletonMultiThreadedEventLoopGroup)
             .bind(unixDomainSocketPath: path) { channel in
                 channel.eventLoop.makeCompletedFuture {
@@ -50,40 +51,36 @@ struct PluginServer: Sendable {
                     if let tls = handshake.tls {
                         try pipeline.addHandler(NIOSSLServerHandler(context: tls))
                     }
-                    let streams = try pipeline.configureAsyncHTTP2Pipeline(mode: .server) {
-                        stream in
-                        stream.eventLoop.makeCompletedFuture {
-                            try UnaryCall.Stream(wrappingChannelSynchronously: stream)
-                        }
-                    }
-                    try pipeline.addHandler(NIOCloseOnErrorHandler())
-                    return streams
+                    return try GRPCConnection(
+                        on: channel,
+                        callsMax: Self.callsMax,
+                        messageBytesMax: Self.requestBytesMax
+                    )
                 }
             }
     }
 
     private func accept(
-        from listener: NIOAsyncChannel<Streams, Never>,
+        from listener: NIOAsyncChannel<GRPCConnection, Never>,
         _ shutdown: AsyncStream<Void>.Continuation
     ) async throws {
         try await withThrowingDiscardingTaskGroup { group in
             try await listener.executeThenClose { connections in
-                for try await streams in connections {
-                    group.addTask { try? await serve(streams, shutdown) }
+                for try await connection in connections {
+                    group.addTask { await serve(connection, shutdown) }
                 }
             }
         }
     }
 
-    private func serve(_ streams: Streams, _ shutdown: AsyncStream<Void>.Continuation) async throws
-    {
-        try await withThrowingDiscardingTaskGroup { group in
-            for try await stream in streams.inbound {
-                group.addTask {
-                    let path = try? await UnaryCall.serve(stream, respond)
-                    if path == Self.shutdownPath { shutdown.yield() }
-                }
-            }
+    private func serve(
+        _ connection: GRPCConnection,
+        _ shutdown: AsyncStream<Void>.Continuation
+    ) async {
+        await connection.serve { request, response in
+            try await UnaryCall.serve(request, response, respond)
+        } afterCall: { path in
+            if path == Self.shutdownPath { shutdown.yield() }
         }
     }
 }

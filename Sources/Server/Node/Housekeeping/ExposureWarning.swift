@@ -52,8 +52,7 @@ struct ExposureWarning {
                 "etcd \(listener.address): anyone can use the keyspaces without etcd authentication"
         case .kafka: return "kafka \(listener.address): anyone can read, write and delete topics"
         case .resp: return "resp \(listener.address): anyone can read and write the cache"
-        case .xds: return "xds \(listener.address): anyone can read the service catalogue"
-        case .http, .dns: return nil
+        case .http, .dns, .xds: return nil
         }
     }
 

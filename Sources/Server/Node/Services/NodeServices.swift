@@ -5,12 +5,14 @@ internal import MartletNodeRuntime
 internal import MartletNodeSettings
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
+internal import MartletXDSFront
 
 /// The services that a node runs as clients of its own fronts.
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
     let discovery: DiscoveryService
+    let certificates: CertificateIssuer
     private let keyspaces: SystemKeyspaces
 
     init(_ configuration: NodeConfiguration, node: LocalNode, runtime: NodeRuntime, log: Log) {
@@ -22,7 +24,11 @@ final class NodeServices: Sendable {
         )
         keyspaces = SystemKeyspaces(on: node)
         discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
-        routes = [discovery.routes]
+        certificates = CertificateIssuer(
+            keyspace: discovery.catalogs.keyspace,
+            lifetimeNanoseconds: configuration.xdsCertificateNanoseconds
+        )
+        routes = [discovery.routes, certificates.routes]
     }
 
     func stop() async {

@@ -37,6 +37,10 @@ struct CertificateFiles {
         files.append(File(path: "\(directory)/\(name)", text: bundle, mode: 0o644))
     }
 
+    mutating func add(key: String, as name: String) {
+        files.append(File(path: "\(directory)/\(name)", text: key, mode: 0o600))
+    }
+
     /// Fails with `fix` if a file exists, unless `replacing`.
     ///
     /// Existing files are replaced only after all new ones are on disk.

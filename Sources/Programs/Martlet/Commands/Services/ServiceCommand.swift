@@ -14,6 +14,7 @@ struct ServiceCommand: AsyncParsableCommand {
         subcommands: [
             List.self, Describe.self, Watch.self, ServiceRun.self, Register.self, Heartbeat.self,
             Drain.self, Resume.self, SetWeight.self, Deregister.self, ServicePolicyCommand.self,
+            ServiceBootstrapCommand.self, ServiceCertificateCommand.self,
         ]
     )
 
