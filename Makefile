@@ -82,6 +82,7 @@ IMAGE_TAG ?= $(VERSION)
 HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 
 .PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
+.PHONY: bench-xds xds-faults
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-discovery bench-capacity robustness failover \
 	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
@@ -291,6 +292,9 @@ pipeline-faults: setup build debug-products ## the exactly-once example while no
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
 
+xds-faults: setup build ## xDS with expiring instances, rotating certificates and failing nodes
+	$(PYTHON) -m pytest $(SUITE)/xds_faults.py
+
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
 
@@ -348,6 +352,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-tenants
 	$(MAKE) bench-observability
 	$(MAKE) bench-discovery
+	$(MAKE) bench-xds
 	$(MAKE) bench-capacity
 	$(MAKE) bench-sdk
 	$(MAKE) bench-data
@@ -382,6 +387,9 @@ bench-observability: setup build ## benchmark the cost of metrics and traces
 
 bench-discovery: setup build ## benchmark how fast endpoint changes and expiry reach subscribers
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/discovery.py
+
+bench-xds: setup build ## benchmark how fast endpoint changes and expiry reach Envoy and gRPC
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/xds.py
 
 bench-capacity: setup build ## compare the predictions of martlet plan with measured loads
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/capacity.py
