@@ -22,7 +22,7 @@ RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(RELE
 	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked \
 	-Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
 BUILT := .build-release/release
-STATIC_LIBRARIES := expat lz4 snappy yaml z zstd
+STATIC_LIBRARIES := expat lz4 snappy sqlite3 yaml z zstd
 # The scratch copy to which Tools/mutants applies Tests/Mutants.
 MUTATED := --package-path .build-mutants/package
 
@@ -265,8 +265,8 @@ audit: ## check that each seed gives the same trace in four builds: AUDIT_SEEDS=
 
 conformance: conformance-scripts conformance-suite ## third-party clients against real nodes
 
-conformance-scripts: setup build ## only the conformance scripts, many of which compare with etcd
-	$(PYTHON) Tests/Conformance/run.py --jobs 3 --operations $(if $(FULL_TESTS),3000,1000)
+conformance-scripts: setup build ## only the conformance scripts, many of which compare with etcd; FULL_TESTS=1 for all
+	$(PYTHON) Tests/Conformance/run.py --jobs 3 $(if $(FULL_TESTS),--operations 3000,--operations 1000 --short)
 
 conformance-suite: setup build debug-products ## only the pytest suite; FILTER=main_job selects tests, JOBS=0 runs one file at a time
 	$(PYTHON) -m pytest $(SUITE) -n $(JOBS) --dist loadfile --durations 10 -k '$(FILTER)'
@@ -297,6 +297,13 @@ xds-faults: setup build ## xDS with expiring instances, rotating certificates an
 
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
+
+.PHONY: query-faults bench-queries
+query-faults: setup build ## queries with a frozen leader, a sort that spills, and the console's time limit
+	$(PYTHON) -m pytest $(SUITE)/query_faults.py
+
+bench-queries: setup build ## benchmark the memory and speed of martlet query at ten times the data
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/queries.py
 
 tiering-faults: setup build ## tiered storage with damaged objects, unshared stores and pinned topics
 	$(PYTHON) -m pytest $(SUITE)/tiering_faults.py
@@ -356,6 +363,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-capacity
 	$(MAKE) bench-sdk
 	$(MAKE) bench-data
+	$(MAKE) bench-queries
 
 bench-targets: setup build ## benchmark latency beside producers, CPU cost and shards; QUICK=1, OLDER=binary
 	$(PYTHON) Tests/Performance/targets.py $(if $(QUICK),--quick) $(if $(OLDER),--older $(OLDER))

@@ -452,6 +452,16 @@ let modules: [Module] = [
         ],
         hasTests: false
     ),
+    Module(
+        name: "QueryAPI",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KafkaWire", "KeyspaceModel",
+            "Model", "NodeClient", "Query",
+        ],
+        packages: [httpTypes, hummingbird],
+        hasTests: false
+    ),
     Module(name: "WebAssets", layer: .fronts, isC: true, hasTests: false, excluded: ["console"]),
     Module(
         name: "AdminAPI",
@@ -474,8 +484,7 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "Client", "ClientCore", "Compression", "EtcdWire", "KafkaWire",
-            "KeyspaceModel", "Model",
-            "Streams",
+            "KeyspaceModel", "Model", "Resilience", "Streams",
         ],
         testUses: ["Groups", "Keyspace"]
     ),
@@ -521,10 +530,21 @@ let modules: [Module] = [
         testUses: ["Testing"],
         testPackages: [inMemoryTracing]
     ),
+    Module(name: "CSQLite", layer: .client, isC: true, hasTests: false),
+    Module(
+        name: "Query",
+        layer: .client,
+        uses: [
+            "Bytes", "CSQLite", "Client", "ClientCore", "Compression", "KafkaWire", "KeyspaceModel",
+            "Model", "Records",
+        ],
+        packages: [nioPosix],
+        libraries: ["sqlite3"]
+    ),
     Module(
         name: "Kubernetes",
         layer: .client,
-        uses: ["JSON", "YAML"],
+        uses: ["JSON", "Resilience", "YAML"],
         packages: [httpClient, logging, nioCore, nioHTTP1, nioSSL]
     ),
     Module(
@@ -563,6 +583,7 @@ let modules: [Module] = [
             "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering",
             "Transport",
             "APIKit", "SystemKeyspaces",
+            "QueryAPI",
         ],
         packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
     ),
@@ -614,6 +635,7 @@ let modules: [Module] = [
             "JSON", "ServiceModel", "XDSProtocol",
             "ObjectStorage", "S3Storage",
             "AdminClient", "Mirroring", "Node", "Resilience",
+            "Query",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -676,7 +698,7 @@ for module in modules {
 }
 
 /// The modules that other packages can use, each as a library product.
-let sdk = ["Client", "Resilience", "Testing"]
+let sdk = ["Client", "Query", "Resilience", "Testing"]
 
 /// The programs in Examples, which use only the SDK's public API.
 let examples = ["LeaderElectedJob", "LiveConfiguration", "OrderPipeline"]
@@ -812,7 +834,7 @@ if wanted.contains("Tidy") {
 
 if wanted.contains("Examples") {
     let libraries = [logging, serviceLifecycle]
-    let client = sdk.filter { $0 != "Testing" }.map {
+    let client = ["Client", "Resilience"].map {
         Target.Dependency.target(name: targetName(of: $0))
     }
     targets += [
@@ -824,7 +846,7 @@ if wanted.contains("Examples") {
         ),
         .testTarget(
             name: "MartletSnippets",
-            dependencies: client + libraries + ["MartletTesting"],
+            dependencies: client + libraries + ["MartletQuery", "MartletTesting"],
             path: "Tests/Snippets",
             swiftSettings: plainSettings
         ),

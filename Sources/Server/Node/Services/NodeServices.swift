@@ -3,6 +3,7 @@ internal import MartletDiscovery
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletQueryAPI
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
 internal import MartletXDSFront
@@ -28,7 +29,10 @@ final class NodeServices: Sendable {
             keyspace: discovery.catalogs.keyspace,
             lifetimeNanoseconds: configuration.xdsCertificateNanoseconds
         )
-        routes = [discovery.routes, certificates.routes]
+        let queries = QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in
+            nil
+        }
+        routes = [discovery.routes, certificates.routes, queries]
     }
 
     func stop() async {
