@@ -6,12 +6,14 @@ internal import MartletNodeSettings
 internal import MartletQueryAPI
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
+internal import MartletXDSFront
 
 /// The services that a node runs as clients of its own fronts.
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
     let discovery: DiscoveryService
+    let certificates: CertificateIssuer
     private let keyspaces: SystemKeyspaces
 
     init(_ configuration: NodeConfiguration, node: LocalNode, runtime: NodeRuntime, log: Log) {
@@ -23,10 +25,14 @@ final class NodeServices: Sendable {
         )
         keyspaces = SystemKeyspaces(on: node)
         discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
+        certificates = CertificateIssuer(
+            keyspace: discovery.catalogs.keyspace,
+            lifetimeNanoseconds: configuration.xdsCertificateNanoseconds
+        )
         let queries = QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in
             nil
         }
-        routes = [discovery.routes, queries]
+        routes = [discovery.routes, certificates.routes, queries]
     }
 
     func stop() async {
