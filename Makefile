@@ -82,9 +82,10 @@ IMAGE_TAG ?= $(VERSION)
 HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 
 .PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
+.PHONY: bench-xds xds-faults
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-discovery bench-capacity robustness failover \
-	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
+	bench-data bench-sdk bench-queues backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
 	outside-package api-docs schema-comparison
@@ -200,16 +201,16 @@ format: ## format every Swift file in place
 scenarios: ## run only the text scenarios; REWRITE=1 accepts their current output
 	SCENARIOS_REWRITE=$(REWRITE) swift test --filter Scenario
 
-simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, TIERING=1, LEASES=1, REPLACEMENTS=1, COMBINED=1, PLACEMENT=1
+simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, TIERING=1, QUEUES=1, LEASES=1, REPLACEMENTS=1, COMBINED=1, PLACEMENT=1
 	swift build $(RELEASE) --product Simulator
 	$(BUILT)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) \
-		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) $(if $(PLACEMENT),--placement) $(if $(TIERING),--tiering) \
+		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) $(if $(PLACEMENT),--placement) $(if $(TIERING),--tiering) $(if $(QUEUES),--queues) \
 		$(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(FROM) --seeds $(SEEDS) --twice $(TWICE))
 
 probes: libraries ## report which coverage probes the simulation reaches: PROBE_SEEDS=1500 per mode (FROM=1)
 	swift build $(RELEASE) --product Simulator
-	@for kind in seeds streams access membership leases replacements combined placement tiering; do \
+	@for kind in seeds streams access membership leases replacements combined placement tiering queues; do \
 		[ $$kind = seeds ] && flag= || flag=--$$kind; \
 		$(BUILT)/Simulator $$flag --seed $(FROM) --seeds $(PROBE_SEEDS) --once >$(BUILT)/probes-$$kind.txt \
 			|| { cat $(BUILT)/probes-$$kind.txt; exit 1; }; \
@@ -217,7 +218,8 @@ probes: libraries ## report which coverage probes the simulation reaches: PROBE_
 	done
 	@Tools/probes $(BUILT)/probes-seeds.txt $(BUILT)/probes-streams.txt $(BUILT)/probes-access.txt \
 		$(BUILT)/probes-membership.txt $(BUILT)/probes-leases.txt $(BUILT)/probes-replacements.txt \
-		$(BUILT)/probes-combined.txt $(BUILT)/probes-placement.txt $(BUILT)/probes-tiering.txt
+		$(BUILT)/probes-combined.txt $(BUILT)/probes-placement.txt $(BUILT)/probes-tiering.txt \
+		$(BUILT)/probes-queues.txt
 
 mutants: ## plant each known bug and report the first seed that finds it
 	Tools/mutants apply
@@ -294,6 +296,9 @@ console-at-scale: setup build ## the web console with 10,000 topics
 schema-comparison: setup build ## 20,000 Avro verdicts against Apache Avro's, and records from fastavro
 	$(PYTHON) -m pytest $(SUITE)/schema_comparison.py
 
+xds-faults: setup build ## xDS with expiring instances, rotating certificates and failing nodes
+	$(PYTHON) -m pytest $(SUITE)/xds_faults.py
+
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
 
@@ -354,10 +359,12 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-targets
 	$(MAKE) bench-kv
 	$(MAKE) bench-streams
+	$(MAKE) bench-queues
 	$(MAKE) bench-placement
 	$(MAKE) bench-tenants
 	$(MAKE) bench-observability
 	$(MAKE) bench-discovery
+	$(MAKE) bench-xds
 	$(MAKE) bench-capacity
 	$(MAKE) bench-sdk
 	$(MAKE) bench-data
@@ -373,6 +380,10 @@ bench-kv: setup build ## benchmark keys against etcd 3.5.1; QUICK=1, LONG=1
 bench-streams: setup build ## benchmark topics against NATS JetStream and RabbitMQ; QUICK=1, LONG=1, ROUNDS=1
 	@Tools/setup-streams $(VENV)-streams
 	$(PYTHON) Tests/Performance/streams.py $(if $(QUICK),--quick) $(if $(LONG),--long) $(if $(filter file,$(origin ROUNDS)),,--rounds $(ROUNDS))
+
+bench-queues: setup build ## benchmark share groups against RabbitMQ's quorum queues; QUICK=1
+	@Tools/setup-streams $(VENV)-streams
+	$(PYTHON) Tests/Performance/queues.py $(if $(QUICK),--quick)
 
 bench-placement: setup build ## benchmark the placement planner, and client latency during a rebalance
 	swift build $(RELEASE) --product Simulator
@@ -398,6 +409,9 @@ bench-observability: setup build ## benchmark the cost of metrics and traces
 
 bench-discovery: setup build ## benchmark how fast endpoint changes and expiry reach subscribers
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/discovery.py
+
+bench-xds: setup build ## benchmark how fast endpoint changes and expiry reach Envoy and gRPC
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/xds.py
 
 bench-capacity: setup build ## compare the predictions of martlet plan with measured loads
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/capacity.py

@@ -7,12 +7,14 @@ internal import MartletQueryAPI
 internal import MartletSchemaRegistry
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
+internal import MartletXDSFront
 
 /// The services that a node runs as clients of its own fronts.
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
     let discovery: DiscoveryService
+    let certificates: CertificateIssuer
     let schemas: SchemaRegistry
     private let keyspaces: SystemKeyspaces
 
@@ -26,10 +28,14 @@ final class NodeServices: Sendable {
         keyspaces = SystemKeyspaces(on: node)
         schemas = SchemaRegistry(keyspaces)
         discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
+        certificates = CertificateIssuer(
+            keyspace: discovery.catalogs.keyspace,
+            lifetimeNanoseconds: configuration.xdsCertificateNanoseconds
+        )
         let queries = QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in
             nil
         }
-        routes = [discovery.routes, queries, schemas]
+        routes = [discovery.routes, certificates.routes, queries, schemas]
     }
 
     func stop() async {
