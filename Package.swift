@@ -417,6 +417,15 @@ let modules: [Module] = [
         ],
         hasTests: false
     ),
+    Module(
+        name: "FeatureFlags",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "Digests", "EtcdWire", "FlagModel",
+            "KeyspaceModel", "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        packages: [httpTypes, hummingbird]
+    ),
     Module(name: "WebAssets", layer: .fronts, isC: true, hasTests: false, excluded: ["console"]),
     Module(
         name: "AdminAPI",
@@ -454,6 +463,7 @@ let modules: [Module] = [
         ],
         packages: [crypto]
     ),
+    Module(name: "FlagModel", layer: .client),
     Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging]),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
     Module(
@@ -478,6 +488,7 @@ let modules: [Module] = [
         uses: [
             "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
             "Records", "Resilience",
+            "FlagModel",
         ],
         packages: [
             coreMetrics, deque, logging, nioCore, nioPosix, nioSSL, serviceLifecycle, tracing,
@@ -518,6 +529,7 @@ let modules: [Module] = [
         name: "Node",
         layer: .server,
         uses: [
+            "FeatureFlags",
             "AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics",
             "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment",
             "EtcdFront", "EtcdHTTP", "EtcdWire", "Groups", "HTTPFront", "Journal", "KafkaFront",
@@ -576,6 +588,7 @@ let modules: [Module] = [
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
             "ObjectStorage", "S3Storage",
             "AdminClient", "Mirroring", "Node", "Resilience",
+            "FlagModel",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -661,7 +674,7 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Backup",
+    "Backup", "FlagModel",
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
     "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
     "ClusterMetrics", "Diagnostics", "NodeClient", "NodeRuntime", "Sessions",

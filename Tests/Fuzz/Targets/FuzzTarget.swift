@@ -55,7 +55,7 @@ public struct FuzzTarget: Sendable {
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
         + backupTargets
         + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets
-        + diagnosticsTargets + xmlTargets
+        + diagnosticsTargets + xmlTargets + flagTargets
 }
 
 /// Measures what a piece of code holds; only the fuzzer's process can.
