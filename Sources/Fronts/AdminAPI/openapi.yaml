@@ -348,6 +348,107 @@ paths:
                     items: {type: object, required: [partition, offset], properties: {partition: {type: integer}, before: {type: integer}, offset: {type: integer}}}
         default: {$ref: "#/components/responses/Error"}
 
+  /flag-sets:
+    get:
+      operationId: listFlagSets
+      summary: Lists the current version of each flag set that the caller may describe.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/search"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
+      responses:
+        "200": {$ref: "#/components/responses/FlagVersions"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: getFlagSet
+      summary: Returns a version of a flag set with its definition, and an ETag.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/flagVersion"}]
+      responses:
+        "200": {description: The flag set., content: {application/json: {schema: {$ref: "#/components/schemas/FlagSet"}}}}
+        "304": {description: "The `ETag` is the one in `If-None-Match`."}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      operationId: applyFlagSet
+      summary: Creates a flag set, or replaces its definition. An invalid one is rejected with the path of the fault.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}, {$ref: "#/components/parameters/flagComment"}, {$ref: "#/components/parameters/flagDryRun"}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/FlagDefinition"}}}}
+      responses:
+        "200": {$ref: "#/components/responses/FlagChange"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteFlagSet
+      summary: Deletes a flag set and its history.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/definition:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: getFlagDefinition
+      summary: Returns only the definition, as flagd reads it, and an ETag.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/flagVersion"}]
+      responses:
+        "200": {description: The definition., content: {application/json: {schema: {$ref: "#/components/schemas/FlagDefinition"}}}}
+        "304": {description: "The `ETag` is the one in `If-None-Match`."}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/flags/{key}:
+    parameters: [{$ref: "#/components/parameters/flagSet"}, {name: key, in: path, required: true, description: Percent-encoded., schema: {type: string, minLength: 1}}]
+    patch:
+      operationId: setFlagState
+      summary: Enables or disables one flag.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}, {$ref: "#/components/parameters/flagComment"}, {$ref: "#/components/parameters/flagDryRun"}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [enabled], properties: {enabled: {type: boolean}}}}}}
+      responses:
+        "200": {$ref: "#/components/responses/FlagChange"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/history:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: listFlagSetVersions
+      summary: Lists all versions that are kept, newest first.
+      tags: [flags]
+      responses:
+        "200": {$ref: "#/components/responses/FlagVersions"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/rollback:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    post:
+      operationId: rollBackFlagSet
+      summary: Adds a version with the definition of an earlier one.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}, {$ref: "#/components/parameters/flagComment"}, {$ref: "#/components/parameters/flagDryRun"}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [version], properties: {version: {type: integer, minimum: 1}}}}}}
+      responses:
+        "200": {$ref: "#/components/responses/FlagChange"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/changes:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: followFlagSet
+      summary: Returns the set as soon as its ETag is not the one in If-None-Match. A set that does not exist has an ETag too.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/wait"}]
+      responses:
+        "200": {description: "The set, which is omitted if it does not exist.", content: {application/json: {schema: {type: object, properties: {flag_set: {$ref: "#/components/schemas/FlagSet"}}}}}}
+        "304": {description: "The `ETag` is the one in `If-None-Match`."}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/evaluate:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    post:
+      operationId: evaluateFlagSet
+      summary: Evaluates all flags, with the request and response of OFREP's bulk evaluation.
+      tags: [flags]
+      requestBody: {content: {application/json: {schema: {type: object, properties: {context: {type: [object, 'null'], properties: {targetingKey: {type: [string, 'null']}}}}}}}}
+      responses:
+        "200": {description: The results., content: {application/json: {schema: {type: object, required: [flags, metadata], properties: {flags: {type: array, items: {type: object, required: [key]}}, metadata: {type: object}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+
   /keyspaces:
     get:
       operationId: listKeyspaces
@@ -891,6 +992,11 @@ components:
 
   parameters:
     name: {name: name, in: path, required: true, description: Percent-encoded., schema: {type: string, minLength: 1}}
+    flagSet: {name: name, in: path, required: true, schema: {type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$"}}
+    flagVersion: {name: version, in: query, description: A version from the history; by default the current one., schema: {type: integer, minimum: 1, maximum: 9007199254740991}}
+    ifFlagVersion: {name: if_version, in: query, description: "Fail with 409 unless this is the set's version; 0 means that the set must not exist.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
+    flagComment: {name: comment, in: query, description: "The reason for the change, in at most 512 bytes.", schema: {type: string, maxLength: 512}}
+    flagDryRun: {name: dry_run, in: query, description: Only report what would change., schema: {type: boolean, default: false}}
     tenant: {name: tenant, in: query, description: "A tenant other than the caller's, which only a cluster admin may name.", schema: {type: string, minLength: 1}}
     search: {name: search, in: query, description: "Return only items that contain this text, ignoring ASCII case.", schema: {type: string, maxLength: 256}}
     limit: {name: limit, in: query, description: The most items to return., schema: {type: integer, minimum: 1, maximum: 500, default: 50}}
@@ -935,6 +1041,12 @@ components:
                 type: string
                 enum: [invalid_request, unauthenticated, forbidden, not_found, method_not_allowed, conflict, compacted, too_large, unsupported_media_type, unknown_host, throttled, internal, unavailable, timeout]
               message: {type: string}
+    FlagVersions:
+      description: Versions of flag sets.
+      content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/FlagSetVersion"}}}}}}
+    FlagChange:
+      description: "The resulting version; `changed` is false if the set already had this definition."
+      content: {application/json: {schema: {$ref: "#/components/schemas/FlagSetVersion", required: [changed], properties: {changed: {type: boolean}}}}}
     Created:
       description: The resource was created.
       content: {application/json: {schema: {type: object, required: [name], properties: {name: {type: string}}}}}
@@ -979,6 +1091,26 @@ components:
         encoding: {type: string, enum: [utf8, base64]}
         size: {type: integer, description: The whole size in bytes.}
         truncated: {type: boolean}
+    FlagSetVersion:
+      type: object
+      required: [name, version, time, changes, flags]
+      properties:
+        name: {type: string}
+        version: {type: integer, description: Starts at 1 and rises with each change.}
+        time: {type: integer}
+        user: {type: string}
+        changes: {type: string, description: "What changed, for people to read."}
+        comment: {type: string}
+        flags: {type: integer, description: The number of flags.}
+    FlagSet: {$ref: "#/components/schemas/FlagSetVersion", required: [definition], properties: {definition: {$ref: "#/components/schemas/FlagDefinition"}}}
+    FlagDefinition:
+      type: object
+      description: A definition in flagd's format.
+      required: [flags]
+      properties:
+        flags: {type: [object, array]}
+        $evaluators: {type: object}
+        metadata: {type: [object, 'null']}
     BytesInput:
       type: object
       additionalProperties: false

@@ -1,6 +1,7 @@
 internal import MartletBackupService
 internal import MartletDiagnostics
 internal import MartletEnvironment
+internal import MartletFeatureFlags
 internal import MartletGroups
 internal import MartletHTTPFront
 internal import MartletKafkaFront
@@ -72,6 +73,7 @@ final class ShardHost: Sendable {
             log: log
         )
         let backupMetrics = BackupMetrics()
+        let serviceMetrics = ServiceMetrics()
         let diagnostics = configuration.diagnostics(
             timeline: timeline,
             certificates: certificates,
@@ -82,7 +84,7 @@ final class ShardHost: Sendable {
             settings,
             shardCount: shards.count,
             fronts: configuration.fronts(with: diagnostics, tiering: tiering) + [
-                backupMetrics.front
+                backupMetrics.front, serviceMetrics.front,
             ]
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
@@ -90,6 +92,7 @@ final class ShardHost: Sendable {
         let node = configuration.localNode(home: home, gates: gates)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
         services = NodeServices(configuration, node: node, runtime: runtime, log: log)
+        serviceMetrics.add(services.flags.writeMetrics)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),
             services: configuration.httpServices(services, backups: backups),

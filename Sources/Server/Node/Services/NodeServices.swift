@@ -1,4 +1,5 @@
 internal import MartletAPIKit
+internal import MartletFeatureFlags
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
@@ -9,6 +10,7 @@ internal import MartletTelemetry
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
+    let flags: FlagService
     private let keyspaces: SystemKeyspaces
 
     init(_ configuration: NodeConfiguration, node: LocalNode, runtime: NodeRuntime, log: Log) {
@@ -19,7 +21,8 @@ final class NodeServices: Sendable {
             tokens: runtime.settings.tokens
         )
         keyspaces = SystemKeyspaces(on: node)
-        routes = []
+        flags = FlagService(keyspaces)
+        routes = [flags]
     }
 
     func stop() async {

@@ -1,0 +1,34 @@
+internal import HTTPTypes
+internal import Hummingbird
+internal import MartletAPIKit
+internal import MartletBytes
+internal import MartletDigests
+
+/// A strong `ETag` that is derived from contents (RFC 9110, section 8.8.3).
+struct EntityTag: Sendable, Equatable {
+    /// The tag of a flag set that does not exist.
+    static let absent = EntityTag(of: .empty)
+
+    private let opaque: String
+
+    init(of contents: ByteSlice) {
+        opaque = SHA256.of(contents).array.prefix(16).map {
+            ($0 < 16 ? "0" : "") + String($0, radix: 16)
+        }.joined()
+    }
+
+    /// Whether an `If-None-Match` header lists the tag; some OFREP providers drop the quotes.
+    func isListed(in header: String?) -> Bool {
+        (header ?? "").split { ", \t\"".contains($0) }.contains { $0 == opaque }
+    }
+
+    /// The JSON with this tag, or 304 if the client has it already.
+    func response(to request: APIRequest, _ json: () throws -> [UInt8]) rethrows -> Response {
+        var response = Response(status: .notModified)
+        if !isListed(in: request.headers[.ifNoneMatch]) {
+            response = .bytes(try json(), type: "application/json")
+        }
+        response.headers[.eTag] = "\"\(opaque)\""
+        return response
+    }
+}

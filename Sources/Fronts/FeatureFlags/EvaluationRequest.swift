@@ -1,0 +1,58 @@
+internal import FoundationEssentials
+internal import MartletAPIKit
+internal import MartletClientCore
+internal import MartletFlagModel
+
+/// The body of a request for an evaluation, `{"context": {…}}`; an empty body is an empty context.
+struct EvaluationRequest {
+    struct Invalid: Error {
+        /// OFREP's error code.
+        let code: String
+        let message: String
+    }
+
+    private let context: FlagContext
+    private let timestamp = Date().milliseconds / 1_000
+
+    init(reading request: APIRequest) async throws {
+        let bytes = [UInt8](try await request.bodyBytes(bytesMax: Limits.contextBytesMax))
+        let body: FlagValue
+        do throws(FlagFormatError) {
+            body = bytes.isEmpty ? [:] : try FlagValue(parsing: bytes)
+        } catch {
+            throw Invalid(code: "PARSE_ERROR", message: "the body is not valid JSON: \(error)")
+        }
+        // A context without its envelope would silently give every user the default variants.
+        guard let fields = body.object, fields.isEmpty || fields["context"] != nil else {
+            throw Invalid(
+                code: "INVALID_CONTEXT",
+                message: "expected a body such as {\"context\": {\"targetingKey\": \"u1\"}}"
+            )
+        }
+        do throws(FlagFormatError) {
+            context = try FlagContext(json: fields["context"] ?? .null)
+        } catch {
+            throw Invalid(code: "INVALID_CONTEXT", message: error.description)
+        }
+    }
+
+    func evaluate(
+        _ key: String,
+        in definition: FlagDefinition?,
+        _ metrics: FlagMetrics
+    ) -> FlagEvaluation {
+        let result =
+            definition?.evaluate(key, context: context, timestamp: timestamp) ?? .notFound(key)
+        metrics.count([result])
+        return result
+    }
+
+    /// OFREP's bulk response.
+    func evaluateAll(in definition: FlagDefinition?, _ metrics: FlagMetrics) -> FlagValue {
+        let results = definition?.evaluateAll(context: context, timestamp: timestamp) ?? []
+        metrics.count(results)
+        return [
+            "flags": .array(results.map(\.json)), "metadata": .object(definition?.metadata ?? [:]),
+        ]
+    }
+}

@@ -1,0 +1,197 @@
+internal import FoundationEssentials
+internal import MartletAPIKit
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletFlagModel
+internal import MartletKeyspaceModel
+internal import MartletSystemKeyspaces
+
+/// Reads and changes the flag sets of a caller's tenant; it checks no ACLs.
+///
+/// Every read is linearizable. A change is one transaction that writes the set and its history, on
+/// condition that the set is still the one from which the change was computed.
+struct FlagStore: Sendable {
+    struct Change: Sendable {
+        /// The version that the set must have; 0 if it must not exist.
+        var expectedVersion: Int64?
+        var comment: String?
+        var isDryRun = false
+
+        /// Precedes the list of what changed in the history.
+        var note = ""
+    }
+
+    struct Outcome: Sendable {
+        let version: FlagSetVersion
+        let isChanged: Bool
+    }
+
+    let views: ViewCache<FlagView>
+
+    static func missing(_ name: String) -> APIError {
+        APIError(.notFound, "there is no flag set \(name)")
+    }
+
+    func view(for caller: Caller) async throws -> FlagView {
+        try await views.current(for: caller).view
+    }
+
+    func current(_ name: String, for caller: Caller) async throws -> FlagView.Current {
+        guard let current = try await view(for: caller).sets[name] else { throw Self.missing(name) }
+        return current
+    }
+
+    /// A version from the history, and its tag.
+    func version(
+        _ number: Int64,
+        of name: String,
+        for caller: Caller
+    ) async throws -> (FlagSet, EntityTag) {
+        let request = RangeRequest(key: FlagRecord.Key.version(name, number).bytes)
+        let response: RangeResponse? = try await views.keyspace.read(for: caller) {
+            try await $0.call(.range, request)
+        }
+        guard let value = response?.kvs.first?.value else {
+            throw APIError(.notFound, "the history of flag set \(name) has no version \(number)")
+        }
+        do throws(FlagFormatError) {
+            return (try FlagRecord.decode(value), EntityTag(of: value))
+        } catch {
+            throw APIError(.conflict, "version \(number) of flag set \(name) is invalid: \(error)")
+        }
+    }
+
+    /// Returns the set, or nil if there is none, as soon as its tag is not `known` or `wait` has passed.
+    func next(
+        _ name: String,
+        known: String?,
+        wait: Duration,
+        for caller: Caller
+    ) async throws -> FlagView.Current? {
+        let isNew: @Sendable (ViewSnapshot<FlagView>) -> Bool = {
+            !($0.view.sets[name]?.tag ?? .absent).isListed(in: known)
+        }
+        let start = try await views.current(for: caller)
+        guard !isNew(start), wait > .zero,
+            let later = await views.first(of: caller.identity.tenant, within: wait, where: isNew)
+        else { return start.view.sets[name] }
+        // The cache may still show a keyspace that has been dropped.
+        guard later.incarnation == start.incarnation else {
+            return try await view(for: caller).sets[name]
+        }
+        return later.view.sets[name]
+    }
+
+    /// Stores the definition that `edit` makes of the current set, unless it is the same.
+    func apply(
+        _ change: Change,
+        to name: String,
+        for caller: Caller,
+        _ edit: (FlagView.Current?) throws -> FlagDefinition
+    ) async throws -> Outcome {
+        for _ in 0..<Limits.changeAttempts {
+            let view = try await view(for: caller)
+            let current = view.sets[name]
+            try Self.check(change.expectedVersion, of: name, in: view)
+            let definition = try edit(current)
+            let old = try? current?.decoded.get()
+            if let old, old.definition.document.json() == definition.document.json() {
+                return Outcome(version: old.version, isChanged: false)
+            }
+            guard current != nil || view.sets.count < Limits.setsMax else {
+                throw APIError(
+                    .conflict,
+                    "a tenant can have \(Limits.setsMax) flag sets: delete one first"
+                )
+            }
+            let version = FlagSetVersion(
+                name: name,
+                number: view.lastNumber(of: name) + 1,
+                timeMilliseconds: Date().milliseconds,
+                user: caller.identity.user,
+                changes: change.note + definition.changes(since: old?.definition),
+                comment: change.comment,
+                flagCount: definition.keys.count
+            )
+            let outcome = Outcome(version: version, isChanged: true)
+            if change.isDryRun { return outcome }
+            let value = FlagRecord.encode(FlagSet(version: version, definition: definition))
+            var operations = [FlagRecord.Key.current(name), .version(name, version.number)].map {
+                RequestOp(request: .requestPut(PutRequest(key: $0.bytes, value: value)))
+            }
+            if let expired = view.newestExpired(of: name, adding: value.count) {
+                operations.append(Self.deleteHistory(of: name, through: expired))
+            }
+            if try await commit(operations, to: name, seen: current, for: caller) { return outcome }
+        }
+        throw Self.contended(name)
+    }
+
+    /// Deletes a set and its history.
+    func delete(_ name: String, expectedVersion: Int64?, for caller: Caller) async throws {
+        for _ in 0..<Limits.changeAttempts {
+            let view = try await view(for: caller)
+            guard let current = view.sets[name] else { throw Self.missing(name) }
+            try Self.check(expectedVersion, of: name, in: view)
+            let operations = [
+                RequestOp(
+                    request: .requestDeleteRange(
+                        DeleteRangeRequest(key: FlagRecord.Key.current(name).bytes)
+                    )
+                ),
+                Self.deleteHistory(of: name, through: view.lastNumber(of: name)),
+            ]
+            if try await commit(operations, to: name, seen: current, for: caller) { return }
+        }
+        throw Self.contended(name)
+    }
+
+    private func commit(
+        _ operations: [RequestOp],
+        to name: String,
+        seen: FlagView.Current?,
+        for caller: Caller
+    ) async throws -> Bool {
+        let isUnchanged = Compare(
+            result: .equal,
+            target: .mod,
+            key: FlagRecord.Key.current(name).bytes,
+            targetUnion: .modRevision(seen?.modRevision ?? 0)
+        )
+        let response: TxnResponse = try await views.keyspace.write(for: caller) {
+            try await $0.call(.txn, TxnRequest(compare: [isUnchanged], success: operations))
+        }
+        return response.succeeded
+    }
+
+    private static func deleteHistory(of name: String, through number: Int64) -> RequestOp {
+        let range = DeleteRangeRequest(
+            key: FlagRecord.Key.version(name, 0).bytes,
+            rangeEnd: FlagRecord.Key.version(name, number + 1).bytes
+        )
+        return RequestOp(request: .requestDeleteRange(range))
+    }
+
+    private static func check(
+        _ expected: Int64?,
+        of name: String,
+        in view: FlagView
+    ) throws(APIError) {
+        let actual = view.sets[name] == nil ? 0 : view.lastNumber(of: name)
+        guard let expected, expected != actual else { return }
+        let state =
+            actual == 0
+            ? "does not exist"
+            : expected == 0 ? "exists already" : "is at version \(actual), not \(expected)"
+        throw APIError(.conflict, "flag set \(name) \(state); nothing was changed")
+    }
+
+    private static func contended(_ name: String) -> APIError {
+        APIError(
+            .conflict,
+            "other clients keep changing flag set \(name); nothing was changed, so try again"
+        )
+    }
+}

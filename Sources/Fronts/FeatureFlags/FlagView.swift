@@ -1,0 +1,103 @@
+internal import MartletAPIKit
+internal import MartletBytes
+internal import MartletFlagModel
+internal import MartletKeyspaceModel
+internal import MartletSystemKeyspaces
+
+/// One tenant's flag sets, compiled, and an index of their history.
+struct FlagView: KeyspaceView {
+    /// The current version of a set.
+    struct Current: Sendable {
+        let name: String
+        let modRevision: Int64
+
+        /// Depends on the contents only, so it is the same on every node and after a restore.
+        let tag: EntityTag
+
+        /// A failure means that somebody has written to the keyspace directly.
+        let decoded: Result<FlagSet, FlagFormatError>
+
+        /// The response to subscribers, which all get it at once.
+        let update: [UInt8]
+
+        init(name: String, _ entry: KeyValue) {
+            self.name = name
+            modRevision = entry.modRevision
+            tag = EntityTag(of: entry.value)
+            do throws(FlagFormatError) {
+                let set = try FlagRecord.decode(entry.value)
+                decoded = .success(set)
+                update = FlagValue.object(["flag_set": set.json]).json()
+            } catch {
+                decoded = .failure(error)
+                update = []
+            }
+        }
+
+        func flagSet() throws(APIError) -> FlagSet {
+            do throws(FlagFormatError) {
+                return try decoded.get()
+            } catch {
+                throw APIError(
+                    .conflict,
+                    "the stored flag set \(name) is invalid (\(error)): apply a definition, or roll back"
+                )
+            }
+        }
+    }
+
+    struct HistoryEntry: Sendable {
+        /// Nil if the record is invalid.
+        let version: FlagSetVersion?
+        let byteCount: Int
+    }
+
+    private(set) var sets: [String: Current] = [:]
+
+    /// By the set's name and the version's number.
+    private(set) var history: [String: [Int64: HistoryEntry]] = [:]
+
+    mutating func put(_ entry: KeyValue) {
+        switch FlagRecord.Key(entry.key) {
+        case .current(let name): sets[name] = Current(name: name, entry)
+        case .version(let name, let number):
+            history[name, default: [:]][number] = HistoryEntry(
+                version: try? FlagRecord.version(in: entry.value),
+                byteCount: entry.value.count
+            )
+        case nil: break
+        }
+    }
+
+    mutating func remove(_ key: ByteSlice) {
+        switch FlagRecord.Key(key) {
+        case .current(let name): sets[name] = nil
+        case .version(let name, let number):
+            history[name]?[number] = nil
+            if history[name]?.isEmpty == true { history[name] = nil }
+        case nil: break
+        }
+    }
+
+    /// The highest version number that a set has had; 0 for a new name.
+    func lastNumber(of name: String) -> Int64 {
+        max((try? sets[name]?.decoded.get())?.version.number ?? 0, history[name]?.keys.max() ?? 0)
+    }
+
+    /// The set's history, newest first.
+    func versions(of name: String) -> [(key: Int64, value: HistoryEntry)] {
+        (history[name] ?? [:]).sorted { $0.key > $1.key }
+    }
+
+    /// The newest version that no longer fits in the history once one of `byteCount` bytes is added.
+    func newestExpired(of name: String, adding byteCount: Int) -> Int64? {
+        var total = byteCount
+        for (index, version) in versions(of: name).enumerated() {
+            total += version.value.byteCount
+            if index + 2 > Limits.versionsMax || total > Limits.historyBytesMax {
+                return version.key
+            }
+        }
+        return nil
+    }
+}
