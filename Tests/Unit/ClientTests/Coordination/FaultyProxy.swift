@@ -48,7 +48,7 @@ final class FaultyProxy: Sendable {
         for channel in state.withLock({ $0.channels }) { channel.close(promise: nil) }
     }
 
-    private func listen(forwardingTo port: Int) async throws -> any Channel {
+    func listen(forwardingTo port: Int) async throws -> any Channel {
         try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .childChannelInitializer { front in
                 self.state.withLock { $0.channels.append(front) }
