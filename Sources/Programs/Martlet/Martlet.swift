@@ -70,7 +70,7 @@ struct Martlet: AsyncParsableCommand {
             Produce.self, Consume.self, ConsumerGroups.self, Users.self, Tenants.self, ACLs.self,
             QuotaCommand.self, Apply.self, Diff.self, Cluster.self, DoctorCommand.self, Top.self,
             DebugCommand.self, Certs.self, Audit.self, BackupCommand.self, Snapshot.self,
-            MirrorCommand.self,
+            MirrorCommand.self, FlagCommand.self,
             EncryptionCommand.self, ObjectStoreCommand.self, Bench.self, Plan.self,
             VersionCommand.self,
         ]

@@ -6,7 +6,7 @@ enum CSV {
             switch cell {
             case .null: ""
             case .text(let text): field(text)
-            case .flag, .number, .decimal: cell.json
+            case .flag, .number, .decimal, .literal: cell.json
             case .list, .fields: field(cell.json)
             }
         }.joined(separator: ",")

@@ -8,6 +8,9 @@ indirect enum OutputValue: Equatable {
     case flag(Bool)
     case number(Int64)
     case decimal(Double, places: Int = 3)
+
+    /// A number as JSON writes it.
+    case literal(String)
     case text(String)
     case list([OutputValue])
     case fields([Field])
@@ -60,6 +63,7 @@ extension OutputValue {
         case .flag(let flag): "\(flag)"
         case .number(let number): "\(number)"
         case .decimal(let number, let places): BenchReport.decimal(number, places)
+        case .literal(let text): text
         case .text(let text): Self.quoted(text)
         case .list(let values): "[" + values.map(\.json).joined(separator: ",") + "]"
         case .fields(let fields):
@@ -110,13 +114,13 @@ extension OutputValue {
             }
         case .text(let text): return [Self.plain(text)]
         case .list(let values): return ["[" + values.map(\.yaml).joined(separator: ", ") + "]"]
-        case .null, .flag, .number, .decimal, .fields: return [json]
+        case .null, .flag, .number, .decimal, .literal, .fields: return [json]
         }
     }
 
     private var isOnOneLine: Bool {
         switch self {
-        case .null, .flag, .number, .decimal, .text: true
+        case .null, .flag, .number, .decimal, .literal, .text: true
         case .list(let values): values.allSatisfy { !$0.hasParts }
         case .fields(let fields): fields.isEmpty
         }
@@ -124,7 +128,7 @@ extension OutputValue {
 
     private var hasParts: Bool {
         switch self {
-        case .null, .flag, .number, .decimal, .text: false
+        case .null, .flag, .number, .decimal, .literal, .text: false
         case .list, .fields: true
         }
     }
