@@ -95,6 +95,18 @@ static const unsigned char pages_cluster_overview_js[] = {
 static const unsigned char pages_cluster_traffic_charts_js[] = {
 #embed "console/pages/cluster/traffic-charts.js"
 };
+static const unsigned char pages_flags_edit_js[] = {
+#embed "console/pages/flags/edit.js"
+};
+static const unsigned char pages_flags_flag_set_js[] = {
+#embed "console/pages/flags/flag-set.js"
+};
+static const unsigned char pages_flags_flag_sets_js[] = {
+#embed "console/pages/flags/flag-sets.js"
+};
+static const unsigned char pages_flags_history_js[] = {
+#embed "console/pages/flags/history.js"
+};
 static const unsigned char pages_groups_group_js[] = {
 #embed "console/pages/groups/group.js"
 };
@@ -253,6 +265,10 @@ static const martlet_asset assets[] = {
     ASSET(pages_cluster_nodes_js, "console/pages/cluster/nodes.js"),
     ASSET(pages_cluster_overview_js, "console/pages/cluster/overview.js"),
     ASSET(pages_cluster_traffic_charts_js, "console/pages/cluster/traffic-charts.js"),
+    ASSET(pages_flags_edit_js, "console/pages/flags/edit.js"),
+    ASSET(pages_flags_flag_set_js, "console/pages/flags/flag-set.js"),
+    ASSET(pages_flags_flag_sets_js, "console/pages/flags/flag-sets.js"),
+    ASSET(pages_flags_history_js, "console/pages/flags/history.js"),
     ASSET(pages_groups_group_js, "console/pages/groups/group.js"),
     ASSET(pages_groups_groups_js, "console/pages/groups/groups.js"),
     ASSET(pages_groups_reset_offsets_js, "console/pages/groups/reset-offsets.js"),

@@ -494,7 +494,7 @@ def test_a_tenant_sees_only_its_own(visitor, tenants, root, acme, name):
     visitor.open("/topics")
     visitor.log_in(acme)
     expect(visitor.column("Topics", 1)).to_have_text(["private", "public"])
-    data_pages = ["Topics", "Consumer groups", "Keyspaces"]
+    data_pages = ["Topics", "Consumer groups", "Keyspaces", "Feature flags"]
     expect(menu).to_have_text(["Overview", *data_pages, "Tenants", "Users", "ACLs"])
     visitor.open("/tenants")
     expect(visitor.column("Tenants", 1)).to_have_text(["acme"])

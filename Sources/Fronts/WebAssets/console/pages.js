@@ -9,6 +9,8 @@ import { usersPage } from "./pages/access/users.js";
 import { diagnosticsPage } from "./pages/cluster/diagnostics.js";
 import { nodesPage } from "./pages/cluster/nodes.js";
 import { overviewPage } from "./pages/cluster/overview.js";
+import { flagSetPage } from "./pages/flags/flag-set.js";
+import { flagSetsPage } from "./pages/flags/flag-sets.js";
 import { groupPage } from "./pages/groups/group.js";
 import { groupsPage } from "./pages/groups/groups.js";
 import { keyPage } from "./pages/keys/key.js";
@@ -55,6 +57,8 @@ export const pages = [
   { path: "/keyspaces", render: keyspacesPage, menu: data("Keyspaces", "key") },
   { path: "/keyspaces/:name", render: keyspacePage },
   { path: "/keyspaces/:name/key", render: keyPage },
+  { path: "/flag-sets", render: flagSetsPage, menu: data("Feature flags", "flag") },
+  { path: "/flag-sets/:name", render: flagSetPage },
   { path: "/tenants", render: tenantsPage, menu: menu("Access", "Tenants", "grid", admins) },
   { path: "/tenants/:name", render: tenantPage },
   { path: "/users", render: usersPage, menu: menu("Access", "Users", "user", admins) },

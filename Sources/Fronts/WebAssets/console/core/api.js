@@ -45,7 +45,8 @@ async function request(method, path, { query, body, signal, read = readJSON }) {
     const response = await fetch(withQuery(`/api/v1${path}`, query), {
       method,
       headers: body && { "Content-Type": "application/json" },
-      body: body && JSON.stringify(body),
+      // A string is JSON already.
+      body: typeof body === "string" ? body : body && JSON.stringify(body),
       signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
       cache: "no-store",
     });
@@ -75,9 +76,9 @@ async function responseError(response) {
 export const api = {
   /** @type {(path: string, query?: Query, signal?: AbortSignal) => Promise<any>} */
   get: (path, query, signal) => request("GET", path, { query, signal }),
-  /** @type {(path: string, body: object, query?: Query) => Promise<any>} */
+  /** @type {(path: string, body: object | string, query?: Query) => Promise<any>} */
   post: (path, body, query) => request("POST", path, { body, query }),
-  /** @type {(path: string, body: object, query?: Query) => Promise<any>} */
+  /** @type {(path: string, body: object | string, query?: Query) => Promise<any>} */
   put: (path, body, query) => request("PUT", path, { body, query }),
   /** @type {(path: string, body: object, query?: Query) => Promise<any>} */
   patch: (path, body, query) => request("PATCH", path, { body, query }),

@@ -14,6 +14,7 @@ const PATHS = {
   edit: "M4 20l1-4.5L16.5 4 20 7.5 8.5 19zM14 6.5l3.5 3.5",
   error: `${CIRCLE}M9 9l6 6M15 9l-6 6`,
   file: "M6 3h8l5 5v13H6zM14 3v5h5M9.5 13h6M9.5 17h6",
+  flag: "M6 21V4h13l-3 4.5 3 4.5H6",
   folder: "M3 6h6l2 2.5h10V19H3z",
   fork: "M3 12h6M9 12c4 0 3-6.5 7-6.5h5M9 12h12M9 12c4 0 3 6.5 7 6.5h5",
   grid: "M4 4h6.5v6.5H4zM13.5 4H20v6.5h-6.5zM4 13.5h6.5V20H4zM13.5 13.5H20V20h-6.5z",
