@@ -156,6 +156,7 @@ publish: chart ## publish the images, the charts and dist/ as a release; the rel
 	$(MAKE) checksums
 	@$(HELM_PATH) Packaging/publish $(REGISTRY) $(VERSION) martlet martlet-operator
 
+.PHONY: bench-flags flags-against-flagd
 .PHONY: provider terraform-faults
 provider: libraries ## build the Terraform provider as dist/*.zip, and into the filesystem mirror dist/terraform
 	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
@@ -294,6 +295,9 @@ console-at-scale: setup build ## the web console with 10,000 topics
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
 
+flags-against-flagd: setup build ## compare feature flags with flagd's evaluator on 10,000 contexts
+	$(PYTHON) -m pytest $(SUITE)/flags_against_flagd.py
+
 tiering-faults: setup build ## tiered storage with damaged objects, unshared stores and pinned topics
 	$(PYTHON) -m pytest $(SUITE)/tiering_faults.py
 
@@ -348,6 +352,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-tenants
 	$(MAKE) bench-observability
 	$(MAKE) bench-capacity
+	$(MAKE) bench-flags
 	$(MAKE) bench-sdk
 	$(MAKE) bench-data
 
@@ -378,6 +383,9 @@ bench-data: setup build ## benchmark tiered storage, backups and migrations
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tracing.py
+
+bench-flags: setup build ## benchmark how soon a flag change reaches subscribers, beside an etcd watch; QUICK=1
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/flags.py $(if $(QUICK),--quick)
 
 bench-capacity: setup build ## compare the predictions of martlet plan with measured loads
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/capacity.py

@@ -57,7 +57,7 @@ struct SDKTests {
             .map { Self.normalized(SourceFile.read($0)) }
         var blockCount = 0
         var faults: [String] = []
-        let folders = ["docs/sdk", "Sources/Client", "Sources/Server"]
+        let folders = ["docs/sdk", "docs/services", "Sources/Client", "Sources/Server"]
         for page in Self.files(in: folders, suffix: ".md") + ["README.md"] {
             for part in SourceFile.read(page).components(separatedBy: "```swift\n").dropFirst() {
                 let block = Self.normalized(part.components(separatedBy: "```")[0])
