@@ -115,8 +115,10 @@ let modules: [Module] = [
     ),
     Module(name: "KafkaWire", layer: .wire, uses: ["Bytes"], testVectors: ["Vectors"]),
     Module(name: "SASLWire", layer: .wire, uses: ["Bytes", "Credentials"]),
+    Module(name: "DNSWire", layer: .wire, uses: ["Bytes"], hasTests: false),
     Module(name: "PeerWire", layer: .wire, uses: ["Bytes", "Model", "RaftCore"]),
     Module(name: "TraceWire", layer: .wire, uses: ["Bytes", "Model"]),
+    Module(name: "XDSWire", layer: .wire, uses: ["Bytes", "EtcdWire"], hasTests: false),
     Module(name: "DiagnosticReports", layer: .wire, uses: ["Bytes"], hasTests: false),
     Module(name: "CCodecs", layer: .wire, isC: true, isSystem: true, hasTests: false),
     Module(
@@ -219,6 +221,13 @@ let modules: [Module] = [
         packages: [deque]
     ),
     Module(name: "PKI", layer: .host, packages: [asn1, crypto, x509], hasTests: false),
+    Module(
+        name: "GRPCServer",
+        layer: .host,
+        uses: ["Bytes", "HTTP2Wire"],
+        packages: [nioCore, nioHPACK, nioHTTP2],
+        hasTests: false
+    ),
     Module(name: "Sockets", layer: .host, packages: [nioCore, nioPosix], hasTests: false),
     Module(
         name: "Transport",
@@ -390,12 +399,38 @@ let modules: [Module] = [
         hasTests: false
     ),
     Module(
+        name: "Discovery",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "DNSWire", "EtcdWire", "KeyspaceModel",
+            "NodeClient", "ServiceModel", "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        packages: [httpTypes, hummingbird, nioCore, nioPosix]
+    ),
+    Module(
+        name: "XDSProtocol",
+        layer: .fronts,
+        uses: ["Bytes", "Controller", "EtcdWire", "JSON", "ServiceModel", "XDSWire"],
+        packages: [nioCore]
+    ),
+    Module(
+        name: "XDSFront",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "Discovery", "EtcdWire", "GRPCServer",
+            "Groups", "HTTP2Wire", "HTTPFront", "KeyspaceModel", "Model", "PKI", "ServiceModel",
+            "Sessions", "SystemKeyspaces", "Telemetry", "XDSProtocol",
+        ],
+        packages: [httpTypes, hummingbird, nioCore],
+        hasTests: false
+    ),
+    Module(
         name: "BackupService",
         layer: .fronts,
         uses: [
             "Backup", "Bytes", "ClientCore", "Controller", "CoordinatorService", "Credentials",
             "EtcdWire", "Groups", "KafkaFront", "KafkaWire", "KeyspaceModel", "Model", "NodeClient",
-            "NodeRuntime", "ObjectStorage", "Sessions", "Streams", "Telemetry",
+            "NodeRuntime", "ObjectStorage", "ServiceModel", "Sessions", "Streams", "Telemetry",
         ],
         hasTests: false
     ),
@@ -426,6 +461,16 @@ let modules: [Module] = [
         ],
         packages: [httpTypes, hummingbird]
     ),
+    Module(
+        name: "QueryAPI",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KafkaWire", "KeyspaceModel",
+            "Model", "NodeClient", "Query",
+        ],
+        packages: [httpTypes, hummingbird],
+        hasTests: false
+    ),
     Module(name: "WebAssets", layer: .fronts, isC: true, hasTests: false, excluded: ["console"]),
     Module(
         name: "AdminAPI",
@@ -448,8 +493,7 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "Client", "ClientCore", "Compression", "EtcdWire", "KafkaWire",
-            "KeyspaceModel", "Model",
-            "Streams",
+            "KeyspaceModel", "Model", "Resilience", "Streams",
         ],
         testUses: ["Groups", "Keyspace"]
     ),
@@ -465,6 +509,7 @@ let modules: [Module] = [
     ),
     Module(name: "FlagModel", layer: .client),
     Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging]),
+    Module(name: "ServiceModel", layer: .client, hasTests: false),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
     Module(
         name: "AdminClient",
@@ -487,7 +532,7 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
-            "Records", "Resilience",
+            "Records", "Resilience", "ServiceModel",
             "FlagModel",
         ],
         packages: [
@@ -496,10 +541,21 @@ let modules: [Module] = [
         testUses: ["Testing"],
         testPackages: [inMemoryTracing]
     ),
+    Module(name: "CSQLite", layer: .client, isC: true, hasTests: false),
+    Module(
+        name: "Query",
+        layer: .client,
+        uses: [
+            "Bytes", "CSQLite", "Client", "ClientCore", "Compression", "KafkaWire", "KeyspaceModel",
+            "Model", "Records",
+        ],
+        packages: [nioPosix],
+        libraries: ["sqlite3"]
+    ),
     Module(
         name: "Kubernetes",
         layer: .client,
-        uses: ["JSON", "YAML"],
+        uses: ["JSON", "Resilience", "YAML"],
         packages: [httpClient, logging, nioCore, nioHTTP1, nioSSL]
     ),
     Module(
@@ -532,12 +588,14 @@ let modules: [Module] = [
             "FeatureFlags",
             "AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics",
             "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment",
+            "Discovery", "XDSFront",
             "EtcdFront", "EtcdHTTP", "EtcdWire", "Groups", "HTTPFront", "Journal", "KafkaFront",
             "Keyspace", "KeyspaceModel", "Metering", "Model", "NodeClient", "NodeRuntime",
             "NodeSettings", "OIDC", "OTLP", "ObjectStorage", "PeerWire", "RaftCore", "S3Storage",
             "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering",
             "Transport",
             "APIKit", "SystemKeyspaces",
+            "QueryAPI",
         ],
         packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
     ),
@@ -586,9 +644,11 @@ let modules: [Module] = [
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
+            "JSON", "ServiceModel", "XDSProtocol",
             "ObjectStorage", "S3Storage",
             "AdminClient", "Mirroring", "Node", "Resilience",
             "FlagModel",
+            "Query",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -608,10 +668,10 @@ let modules: [Module] = [
         name: "TerraformProvider",
         layer: .programs,
         uses: [
-            "AdminClient", "Bytes", "ClientCore", "Controller", "EtcdWire", "HTTP2Wire", "PKI",
-            "Resources", "Transport",
+            "AdminClient", "Bytes", "ClientCore", "Controller", "EtcdWire", "GRPCServer",
+            "HTTP2Wire", "PKI", "Resources", "Transport",
         ],
-        packages: [nioCore, nioHPACK, nioHTTP2, nioPosix, nioSSL]
+        packages: [nioCore, nioPosix, nioSSL]
     ),
     Module(
         name: "Simulator",
@@ -651,7 +711,7 @@ for module in modules {
 }
 
 /// The modules that other packages can use, each as a library product.
-let sdk = ["Client", "Resilience", "Testing"]
+let sdk = ["Client", "Query", "Resilience", "Testing"]
 
 /// The programs in Examples, which use only the SDK's public API.
 let examples = ["LeaderElectedJob", "LiveConfiguration", "OrderPipeline"]
@@ -674,14 +734,14 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Backup", "FlagModel",
+    "Backup", "FlagModel", "DNSWire",
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
     "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
     "ClusterMetrics", "Diagnostics", "NodeClient", "NodeRuntime", "Sessions",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
     "EtcdSnapshot", "Tiering", "TraceWire", "Transport",
-    "XML",
+    "ServiceModel", "XDSProtocol", "XDSWire", "XML",
 ]
 
 /// These modules and all that they use, however indirectly.
@@ -787,7 +847,7 @@ if wanted.contains("Tidy") {
 
 if wanted.contains("Examples") {
     let libraries = [logging, serviceLifecycle]
-    let client = sdk.filter { $0 != "Testing" }.map {
+    let client = ["Client", "Resilience"].map {
         Target.Dependency.target(name: targetName(of: $0))
     }
     targets += [
@@ -799,7 +859,7 @@ if wanted.contains("Examples") {
         ),
         .testTarget(
             name: "MartletSnippets",
-            dependencies: client + libraries + ["MartletTesting"],
+            dependencies: client + libraries + ["MartletQuery", "MartletTesting"],
             path: "Tests/Snippets",
             swiftSettings: plainSettings
         ),

@@ -1,3 +1,4 @@
+internal import MartletDiscovery
 internal import MartletHTTPFront
 internal import MartletNodeSettings
 internal import MartletEtcdFront
@@ -11,6 +12,7 @@ internal import MartletNodeRuntime
 internal import MartletSessions
 internal import MartletSessionsNIO
 internal import MartletTransport
+internal import MartletXDSFront
 
 /// Opens the ports that clients connect to, and sets up each accepted connection.
 struct Listeners: Sendable {
@@ -18,11 +20,21 @@ struct Listeners: Sendable {
     private let http: HTTPFront
     private let placements: [ListenerConfiguration.Service: ConnectionPlacement]
     private let gates: ConnectionGates
+    private let services: NodeServices
+    private let xds: XDSServer?
 
     /// The most that is read from a client at once: a typical 64 KiB produce batch with its framing.
     private static let readBytesMax = 128 << 10
 
-    init(shards: [ShardLoop], http: HTTPFront, gates: ConnectionGates) {
+    init(
+        shards: [ShardLoop],
+        http: HTTPFront,
+        gates: ConnectionGates,
+        services: NodeServices,
+        xds: XDSServer?
+    ) {
+        self.services = services
+        self.xds = xds
         self.gates = gates
         self.http = http
         self.shards = shards
@@ -39,7 +51,11 @@ struct Listeners: Sendable {
         var channels: [any Channel] = []
         for (listener, tls) in listeners {
             do throws(CLIError) {
-                channels.append(try await open(listener, tls: tls))
+                let channel = try await open(listener, tls: tls)
+                channels.append(channel)
+                if listener.service == .dns {
+                    channels.append(try await openDatagrams(beside: channel, at: listener.address))
+                }
             } catch {
                 await Self.close(channels)
                 throw error
@@ -71,6 +87,21 @@ struct Listeners: Sendable {
             return channel
         } catch {
             throw .cannotListen(on: address, for: listener.service.rawValue, error)
+        }
+    }
+
+    /// Opens DNS's UDP socket on the address and port that its TCP listener has.
+    private func openDatagrams(
+        beside stream: any Channel,
+        at address: Address
+    ) async throws(CLIError) -> any Channel {
+        do {
+            guard let bound = stream.localAddress else { throw ChannelError.unknownLocalAddress }
+            return try await services.discovery.dns.listen(on: bound, loop: stream.eventLoop)
+        } catch {
+            var failure = CLIError.cannotListen(on: address, for: "dns", error)
+            failure.fix = failure.fix.replacing("ss -ltnp", with: "ss -lunp")
+            throw failure
         }
     }
 
@@ -131,27 +162,33 @@ struct Listeners: Sendable {
             }
             try pipeline.addHandler(SessionHandler(session))
         case .http:
-            var client = HTTPConnection(
-                host: channel.remoteAddress?.ipAddress ?? "",
-                isLoopback: channel.remoteAddress?.isLoopback == true,
-                isEncrypted: tls != nil
-            )
-            if identifying != nil, listener.tls?.clientAuthority != nil {
-                client.certificateName = { [weak channel] in
-                    guard let channel else { return nil }
-                    return try? await channel.eventLoop.submit {
-                        try channel.pipeline.syncOperations.handler(type: NIOSSLServerHandler.self)
-                            .peerCommonName
-                    }.get()
-                }
-            }
-            try http.accept(channel, from: client)
+            try http.accept(channel, from: HTTPConnection(channel, on: listener))
         case .resp:
             channel.close(promise: nil)
         case .dns:
-            channel.close(promise: nil)
+            try services.discovery.dns.accept(channel)
         case .xds:
-            channel.close(promise: nil)
+            try xds?.accept(channel, from: HTTPConnection(channel, on: listener))
+        }
+    }
+}
+
+extension HTTPConnection {
+    fileprivate init(_ channel: any Channel, on listener: ListenerConfiguration) {
+        self.init(
+            host: channel.remoteAddress?.ipAddress ?? "",
+            isLoopback: channel.remoteAddress?.isLoopback == true,
+            isEncrypted: listener.tls != nil
+        )
+        guard listener.identifiesUserByCertificate, listener.tls?.clientAuthority != nil else {
+            return
+        }
+        certificateName = { [weak channel] in
+            guard let channel else { return nil }
+            return try? await channel.eventLoop.submit {
+                try channel.pipeline.syncOperations.handler(type: NIOSSLServerHandler.self)
+                    .peerCommonName
+            }.get()
         }
     }
 }

@@ -51,11 +51,11 @@ public struct FuzzTarget: Sendable {
     public static let all: [FuzzTarget] =
         encryptionTargets + wireTargets + etcdTargets + kafkaTargets + frontTargets + peerTargets
         + storageTargets
-        + recordImportTargets + importTargets
+        + recordImportTargets + importTargets + shareTargets
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
-        + backupTargets
+        + backupTargets + dnsTargets
         + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets
-        + diagnosticsTargets + xmlTargets + flagTargets
+        + diagnosticsTargets + xmlTargets + xdsTargets + flagTargets
 }
 
 /// Measures what a piece of code holds; only the fuzzer's process can.

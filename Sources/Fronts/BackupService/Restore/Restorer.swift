@@ -6,6 +6,7 @@ internal import MartletKafkaWire
 internal import MartletKeyspaceModel
 internal import MartletModel
 internal import MartletNodeClient
+internal import MartletServiceModel
 
 /// Restores a backup into the running cluster; it only ever adds, and checks everything first.
 ///
@@ -46,7 +47,7 @@ struct Restorer: Sendable {
             guard let id = try await cluster.metadata().tenancy[name: tenant.name]?.id else {
                 throw missing(tenant.name)
             }
-            try await TopicRestorer(self, in: id).restore(tenant.topics, groups: tenant.groups)
+            try await TopicRestorer(self, in: id).restore(tenant)
             _ = try await tenant.keyspaces.concurrentMap(limit: BackupLimits.parallelTransfers) {
                 try await restore($0, as: tenant.qualify($0.name))
             }
@@ -143,11 +144,15 @@ struct Restorer: Sendable {
         )
         let isPlaced =
             policy.replicas != 0 || !policy.regions.isEmpty || !policy.leaderRegion.isEmpty
-        let options = KeyspaceImporter.Options(
+        var options = KeyspaceImporter.Options(
             revisionBump: request.bumpRevision ?? 0,
             marksCompacted: request.markCompacted == true,
             policy: isPlaced ? policy : nil
         )
+        // The addresses of old instances may belong to other processes by now (ADR 54).
+        if keyspace.name == SystemKeyspaceName.services.rawValue {
+            options.leasedPrefix = InstanceRegistration.keyPrefix
+        }
         // A keyspace `default` exists already, so the import does not place it.
         if isPlaced, keyspace.name == KeyspaceName.ofDefault {
             try await cluster.withEtcd {

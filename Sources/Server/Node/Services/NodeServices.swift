@@ -1,16 +1,21 @@
 internal import MartletAPIKit
+internal import MartletDiscovery
 internal import MartletFeatureFlags
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletQueryAPI
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
+internal import MartletXDSFront
 
 /// The services that a node runs as clients of its own fronts.
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
     let flags: FlagService
+    let discovery: DiscoveryService
+    let certificates: CertificateIssuer
     private let keyspaces: SystemKeyspaces
 
     init(_ configuration: NodeConfiguration, node: LocalNode, runtime: NodeRuntime, log: Log) {
@@ -22,10 +27,19 @@ final class NodeServices: Sendable {
         )
         keyspaces = SystemKeyspaces(on: node)
         flags = FlagService(keyspaces)
-        routes = [flags]
+        discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
+        certificates = CertificateIssuer(
+            keyspace: discovery.catalogs.keyspace,
+            lifetimeNanoseconds: configuration.xdsCertificateNanoseconds
+        )
+        let queries = QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in
+            nil
+        }
+        routes = [flags, discovery.routes, certificates.routes, queries]
     }
 
     func stop() async {
+        await discovery.dns.stop()
         await keyspaces.stop()
     }
 }
