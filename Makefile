@@ -157,6 +157,7 @@ publish: chart ## publish the images, the charts and dist/ as a release; the rel
 	$(MAKE) checksums
 	@$(HELM_PATH) Packaging/publish $(REGISTRY) $(VERSION) martlet martlet-operator
 
+.PHONY: bench-flags flags-against-flagd
 .PHONY: provider terraform-faults
 provider: libraries ## build the Terraform provider as dist/*.zip, and into the filesystem mirror dist/terraform
 	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
@@ -302,6 +303,9 @@ xds-faults: setup build ## xDS with expiring instances, rotating certificates an
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
 
+flags-against-flagd: setup build ## compare feature flags with flagd's evaluator on 10,000 contexts
+	$(PYTHON) -m pytest $(SUITE)/flags_against_flagd.py
+
 .PHONY: query-faults bench-queries
 query-faults: setup build ## queries with a frozen leader, a sort that spills, and the console's time limit
 	$(PYTHON) -m pytest $(SUITE)/query_faults.py
@@ -366,6 +370,7 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-discovery
 	$(MAKE) bench-xds
 	$(MAKE) bench-capacity
+	$(MAKE) bench-flags
 	$(MAKE) bench-sdk
 	$(MAKE) bench-data
 	$(MAKE) bench-queries
@@ -406,6 +411,9 @@ bench-schemas: setup build ## benchmark what schema ID validation costs producer
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tracing.py
+
+bench-flags: setup build ## benchmark how soon a flag change reaches subscribers, beside an etcd watch; QUICK=1
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/flags.py $(if $(QUICK),--quick)
 
 bench-discovery: setup build ## benchmark how fast endpoint changes and expiry reach subscribers
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/discovery.py

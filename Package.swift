@@ -461,6 +461,15 @@ let modules: [Module] = [
         hasTests: false
     ),
     Module(
+        name: "FeatureFlags",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "Digests", "EtcdWire", "FlagModel",
+            "KeyspaceModel", "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        packages: [httpTypes, hummingbird]
+    ),
+    Module(
         name: "QueryAPI",
         layer: .fronts,
         uses: [
@@ -517,6 +526,7 @@ let modules: [Module] = [
         ],
         packages: [crypto]
     ),
+    Module(name: "FlagModel", layer: .client),
     Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging]),
     Module(name: "ServiceModel", layer: .client, hasTests: false),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
@@ -542,6 +552,7 @@ let modules: [Module] = [
         uses: [
             "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
             "Records", "Resilience", "ServiceModel",
+            "FlagModel",
         ],
         packages: [
             coreMetrics, deque, logging, nioCore, nioPosix, nioSSL, serviceLifecycle, tracing,
@@ -594,6 +605,7 @@ let modules: [Module] = [
         name: "Node",
         layer: .server,
         uses: [
+            "FeatureFlags",
             "AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics",
             "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment",
             "Discovery", "XDSFront",
@@ -656,6 +668,7 @@ let modules: [Module] = [
             "JSON", "ServiceModel", "XDSProtocol",
             "ObjectStorage", "S3Storage",
             "AdminClient", "Mirroring", "Node", "Resilience",
+            "FlagModel",
             "Query",
             "SchemaDecoding", "Schemas",
         ],
@@ -743,7 +756,7 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Backup", "DNSWire",
+    "Backup", "FlagModel", "DNSWire",
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
     "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
     "ClusterMetrics", "Diagnostics", "NodeClient", "NodeRuntime", "Sessions",

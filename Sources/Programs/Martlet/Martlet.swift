@@ -72,7 +72,7 @@ struct Martlet: AsyncParsableCommand {
             Users.self, Tenants.self, ACLs.self,
             QuotaCommand.self, Apply.self, Diff.self, Cluster.self, DoctorCommand.self, Top.self,
             DebugCommand.self, Certs.self, Audit.self, BackupCommand.self, Snapshot.self,
-            MirrorCommand.self, ServiceCommand.self,
+            MirrorCommand.self, FlagCommand.self, ServiceCommand.self,
             SchemaCommand.self,
             EncryptionCommand.self, ObjectStoreCommand.self, Bench.self, Plan.self,
             VersionCommand.self,

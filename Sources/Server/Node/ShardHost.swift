@@ -2,6 +2,7 @@ internal import MartletBackupService
 internal import MartletDiagnostics
 internal import MartletDiscovery
 internal import MartletEnvironment
+internal import MartletFeatureFlags
 internal import MartletGroups
 internal import MartletHTTPFront
 internal import MartletKafkaFront
@@ -95,6 +96,7 @@ final class ShardHost: Sendable {
         let node = configuration.localNode(home: home, gates: gates)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
         services = NodeServices(configuration, node: node, runtime: runtime, log: log)
+        serviceMetrics.add(services.flags.writeMetrics)
         serviceMetrics.add(services.discovery.writeMetrics)
         xds = configuration.xdsServer(services, home: home, metrics: serviceMetrics, log: log)
         schemaIDs.attach(services.schemas)

@@ -55,7 +55,7 @@ public struct FuzzTarget: Sendable {
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
         + backupTargets + dnsTargets
         + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets
-        + diagnosticsTargets + xmlTargets + xdsTargets
+        + diagnosticsTargets + xmlTargets + xdsTargets + flagTargets
         + schemaTargets + schemaFrameTargets
 }
 

@@ -1,5 +1,6 @@
 internal import MartletAPIKit
 internal import MartletDiscovery
+internal import MartletFeatureFlags
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
@@ -13,6 +14,7 @@ internal import MartletXDSFront
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
+    let flags: FlagService
     let discovery: DiscoveryService
     let certificates: CertificateIssuer
     let schemas: SchemaRegistry
@@ -26,6 +28,7 @@ final class NodeServices: Sendable {
             tokens: runtime.settings.tokens
         )
         keyspaces = SystemKeyspaces(on: node)
+        flags = FlagService(keyspaces)
         schemas = SchemaRegistry(keyspaces)
         discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
         certificates = CertificateIssuer(
@@ -35,7 +38,7 @@ final class NodeServices: Sendable {
         let queries = QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in
             nil
         }
-        routes = [discovery.routes, certificates.routes, queries, schemas]
+        routes = [flags, discovery.routes, certificates.routes, queries, schemas]
     }
 
     func stop() async {
