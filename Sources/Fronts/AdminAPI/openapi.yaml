@@ -233,6 +233,7 @@ paths:
         - {name: offset, in: query, description: Start at this offset in each partition., schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
         - {name: time_ms, in: query, description: Start at this time., schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
         - {name: filter, in: query, description: "Return only records whose key, value or a header contains this text, ignoring ASCII case.", schema: {type: string, maxLength: 256}}
+        - {$ref: "#/components/parameters/decode"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/cursor"}
@@ -277,8 +278,47 @@ paths:
       operationId: getMessage
       summary: Reads one record without truncating it.
       tags: [topics]
+      parameters: [{$ref: "#/components/parameters/decode"}]
       responses:
         "200": {description: The record., content: {application/json: {schema: {$ref: "#/components/schemas/Message"}}}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /subjects:
+    get:
+      operationId: listSubjects
+      summary: Lists the schema registry's subjects by name, including soft-deleted ones.
+      description: Schemas are changed through Confluent's API at the root of the port.
+      tags: [schemas]
+      parameters:
+        - {$ref: "#/components/parameters/search"}
+        - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/cursor"}
+      responses:
+        "200":
+          description: A page of subjects.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/Subject"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{name}:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    get:
+      operationId: getSubject
+      summary: Describes a subject's settings and versions.
+      tags: [schemas]
+      responses:
+        "200": {description: The subject., content: {application/json: {schema: {$ref: "#/components/schemas/Subject"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{name}/versions/{version}:
+    parameters:
+      - {$ref: "#/components/parameters/name"}
+      - {name: version, in: path, required: true, schema: {type: integer, minimum: 1, maximum: 2147483647}}
+    get:
+      operationId: getSubjectVersion
+      summary: Reads one version's schema, with its references and the versions that reference it.
+      tags: [schemas]
+      responses:
+        "200": {description: The version., content: {application/json: {schema: {$ref: "#/components/schemas/SubjectVersion"}}}}
         default: {$ref: "#/components/responses/Error"}
 
   /groups:
@@ -320,6 +360,73 @@ paths:
       operationId: resetOffsets
       summary: Resets the offsets of a group that has no members; positions are clamped to each partition's range.
       tags: [groups]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/OffsetReset"}}}}
+      responses:
+        "200": {description: The offsets before and after., content: {application/json: {schema: {$ref: "#/components/schemas/MovedOffsets"}}}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /queues:
+    get:
+      operationId: listQueues
+      summary: Lists share groups by name, with their total lag.
+      tags: [queues]
+      parameters: [{$ref: "#/components/parameters/search"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
+      responses:
+        "200":
+          description: A page of share groups.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/QueueSummary"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{name}:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    get:
+      operationId: getQueue
+      summary: Describes a share group's members, and its start offset and lag in each partition.
+      tags: [queues]
+      responses:
+        "200": {description: The share group., content: {application/json: {schema: {$ref: "#/components/schemas/Queue"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteQueue
+      summary: Deletes a share group that has no members, with its progress.
+      tags: [queues]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{name}/offsets:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    post:
+      operationId: resetQueue
+      summary: Sets the start offsets of a share group that has no members, and creates it if necessary.
+      tags: [queues]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/OffsetReset"}}}}
+      responses:
+        "200": {description: The offsets before and after., content: {application/json: {schema: {$ref: "#/components/schemas/MovedOffsets"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{name}/settings:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    get:
+      operationId: getQueueSettings
+      summary: Lists a share group's settings; the group need not exist.
+      tags: [queues]
+      responses:
+        "200":
+          description: The settings by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items]
+                properties:
+                  items:
+                    type: array
+                    items: {type: object, required: [name, is_default], properties: {name: {type: string}, value: {type: string}, is_default: {type: boolean}, description: {type: string}}}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: changeQueueSettings
+      summary: Changes some of a share group's settings atomically.
+      tags: [queues]
       requestBody:
         required: true
         content:
@@ -327,25 +434,155 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [topic, to]
+              required: [settings]
               properties:
-                topic: {type: string}
-                partitions: {type: array, description: All if omitted., minItems: 1, items: {type: integer, minimum: 0, maximum: 2147483647}}
-                to: {type: string, enum: [start, end, offset, time]}
-                value: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The offset or the time, if `to` needs one."}
-                dry_run: {type: boolean}
+                settings:
+                  type: array
+                  items: {type: object, additionalProperties: false, required: [name], properties: {name: {type: string, minLength: 1, maxLength: 250}, value: {type: string, maxLength: 1000, description: Omitted to restore the default.}}}
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /query:
+    post:
+      operationId: runQuery
+      summary: Runs a SELECT statement over the caller's topics and keyspaces, within the node's limits.
+      tags: [query]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [sql]
+              properties:
+                sql: {type: string}
+                keyspace: {type: string, description: "The keyspace of the table `keys`."}
+                max_lateness_ms: {type: integer, minimum: 0, maximum: 9007199254740991, description: "How far out of time order records can be; with it, an upper bound on the time ends a scan."}
       responses:
         "200":
-          description: The offsets before and after.
+          description: The first 1,000 rows, or about 4 MiB of them.
           content:
             application/json:
               schema:
                 type: object
-                required: [partitions]
+                required: [columns, rows, truncated, records_read, keys_read, bytes_read, duration_ms]
                 properties:
-                  partitions:
+                  columns: {type: array, items: {type: string}}
+                  rows:
                     type: array
-                    items: {type: object, required: [partition, offset], properties: {partition: {type: integer}, before: {type: integer}, offset: {type: integer}}}
+                    items:
+                      type: array
+                      items:
+                        description: "A blob is an object with `base64`. A number that JavaScript would round, or that is infinite, is a string."
+                        type: [number, string, object, "null"]
+                  truncated: {type: boolean}
+                  records_read: {type: integer}
+                  keys_read: {type: integer}
+                  bytes_read: {type: integer}
+                  duration_ms: {type: integer}
+        default: {$ref: "#/components/responses/Error"}
+
+  /flag-sets:
+    get:
+      operationId: listFlagSets
+      summary: Lists the current version of each flag set that the caller may describe.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/search"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
+      responses:
+        "200": {$ref: "#/components/responses/FlagVersions"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: getFlagSet
+      summary: Returns a version of a flag set with its definition, and an ETag.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/flagVersion"}]
+      responses:
+        "200": {description: The flag set., content: {application/json: {schema: {$ref: "#/components/schemas/FlagSet"}}}}
+        "304": {description: "The `ETag` is the one in `If-None-Match`."}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      operationId: applyFlagSet
+      summary: Creates a flag set, or replaces its definition. An invalid one is rejected with the path of the fault.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}, {$ref: "#/components/parameters/flagComment"}, {$ref: "#/components/parameters/flagDryRun"}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/FlagDefinition"}}}}
+      responses:
+        "200": {$ref: "#/components/responses/FlagChange"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteFlagSet
+      summary: Deletes a flag set and its history.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/definition:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: getFlagDefinition
+      summary: Returns only the definition, as flagd reads it, and an ETag.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/flagVersion"}]
+      responses:
+        "200": {description: The definition., content: {application/json: {schema: {$ref: "#/components/schemas/FlagDefinition"}}}}
+        "304": {description: "The `ETag` is the one in `If-None-Match`."}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/flags/{key}:
+    parameters: [{$ref: "#/components/parameters/flagSet"}, {name: key, in: path, required: true, description: Percent-encoded., schema: {type: string, minLength: 1}}]
+    patch:
+      operationId: setFlagState
+      summary: Enables or disables one flag.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}, {$ref: "#/components/parameters/flagComment"}, {$ref: "#/components/parameters/flagDryRun"}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [enabled], properties: {enabled: {type: boolean}}}}}}
+      responses:
+        "200": {$ref: "#/components/responses/FlagChange"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/history:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: listFlagSetVersions
+      summary: Lists all versions that are kept, newest first.
+      tags: [flags]
+      responses:
+        "200": {$ref: "#/components/responses/FlagVersions"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/rollback:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    post:
+      operationId: rollBackFlagSet
+      summary: Adds a version with the definition of an earlier one.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}, {$ref: "#/components/parameters/flagComment"}, {$ref: "#/components/parameters/flagDryRun"}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [version], properties: {version: {type: integer, minimum: 1}}}}}}
+      responses:
+        "200": {$ref: "#/components/responses/FlagChange"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/changes:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: followFlagSet
+      summary: Returns the set as soon as its ETag is not the one in If-None-Match. A set that does not exist has an ETag too.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/wait"}]
+      responses:
+        "200": {description: "The set, which is omitted if it does not exist.", content: {application/json: {schema: {type: object, properties: {flag_set: {$ref: "#/components/schemas/FlagSet"}}}}}}
+        "304": {description: "The `ETag` is the one in `If-None-Match`."}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/evaluate:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    post:
+      operationId: evaluateFlagSet
+      summary: Evaluates all flags, with the request and response of OFREP's bulk evaluation.
+      tags: [flags]
+      requestBody: {content: {application/json: {schema: {type: object, properties: {context: {type: [object, 'null'], properties: {targetingKey: {type: [string, 'null']}}}}}}}}
+      responses:
+        "200": {description: The results., content: {application/json: {schema: {type: object, required: [flags, metadata], properties: {flags: {type: array, items: {type: object, required: [key]}}, metadata: {type: object}}}}}}
         default: {$ref: "#/components/responses/Error"}
 
   /keyspaces:
@@ -815,6 +1052,184 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/AuditRecord"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /services:
+    get:
+      operationId: listServices
+      summary: Lists the services that have an instance or a policy, by name.
+      tags: [discovery]
+      parameters:
+        - {$ref: "#/components/parameters/search"}
+        - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/cursor"}
+      responses:
+        "200":
+          description: A page of services.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Page"
+                properties:
+                  items:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, instances, draining, dns, mtls]
+                      properties:
+                        name: {type: string}
+                        instances: {type: integer, description: Includes those that are draining.}
+                        draining: {type: integer}
+                        dns: {type: boolean}
+                        mtls: {type: boolean}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}:
+    parameters: [{$ref: "#/components/parameters/serviceName"}]
+    get:
+      operationId: getService
+      summary: Returns a service's instances and policy, or waits for them to change.
+      tags: [discovery]
+      parameters:
+        - {name: after, in: query, description: "Wait while the service has this `version`.", schema: {type: string}}
+        - {$ref: "#/components/parameters/wait"}
+      responses:
+        "200":
+          description: The service. One that nobody has used has no instances and the default policy.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [name, instances, policy, policy_revision, version]
+                properties:
+                  name: {type: string}
+                  instances: {type: array, items: {$ref: "#/components/schemas/ServiceInstance"}}
+                  policy: {$ref: "#/components/schemas/ServicePolicy"}
+                  policy_revision: {type: integer, description: 0 if the service has no policy.}
+                  version: {type: string, description: "Opaque, and the same on all nodes."}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}/instances/{id}:
+    parameters: [{$ref: "#/components/parameters/serviceName"}, {$ref: "#/components/parameters/instanceID"}]
+    put:
+      operationId: registerInstance
+      summary: Registers an instance on a new lease, and replaces any that has its ID.
+      tags: [discovery]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [address, port]
+              properties:
+                address: {type: string, description: An IPv4 or IPv6 address., examples: [10.0.0.7]}
+                port: {type: integer, minimum: 1, maximum: 65535}
+                zone: {type: string, pattern: "^[A-Za-z0-9._-]{0,63}$"}
+                weight: {type: integer, minimum: 1, maximum: 10000, default: 100}
+                labels: {$ref: "#/components/schemas/ServiceLabels"}
+                draining: {type: boolean, default: false}
+                ttl_seconds: {type: integer, minimum: 2, maximum: 3600, default: 10}
+                session: {type: string, pattern: "^[A-Za-z0-9._-]{1,63}$", description: A value that is unique to the registering process.}
+      responses:
+        "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: updateInstance
+      summary: Changes an instance's drain state or weight.
+      tags: [discovery]
+      parameters: [{$ref: "#/components/parameters/instanceSession"}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties: {draining: {type: boolean}, weight: {type: integer, minimum: 1, maximum: 10000}}
+      responses:
+        "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deregisterInstance
+      summary: Removes an instance.
+      tags: [discovery]
+      parameters: [{$ref: "#/components/parameters/instanceSession"}]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}/instances/{id}/heartbeat:
+    parameters: [{$ref: "#/components/parameters/serviceName"}, {$ref: "#/components/parameters/instanceID"}]
+    post:
+      operationId: renewInstance
+      summary: Restarts an instance's TTL. After status 404, register it again.
+      tags: [discovery]
+      parameters: [{$ref: "#/components/parameters/instanceSession"}]
+      responses:
+        "200": {description: The instance., content: {application/json: {schema: {$ref: "#/components/schemas/ServiceInstance"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}/certificate:
+    parameters: [{$ref: "#/components/parameters/serviceName"}]
+    post:
+      operationId: issueServiceCertificate
+      summary: Issues a short-lived certificate with the service's SPIFFE ID, for a new private key.
+      tags: [discovery]
+      responses:
+        "200":
+          description: The certificate, its key and the CAs of its peers, in PEM.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [spiffe_id, certificate, private_key, trust_bundle, expires_ms, renew_after_ms]
+                properties:
+                  spiffe_id: {type: string}
+                  certificate: {type: string}
+                  private_key: {type: string}
+                  trust_bundle: {type: string}
+                  expires_ms: {type: integer, description: Milliseconds since the Unix epoch.}
+                  renew_after_ms: {type: integer, description: How long to wait before asking for the next one.}
+        default: {$ref: "#/components/responses/Error"}
+  /services/{name}/policy:
+    parameters: [{$ref: "#/components/parameters/serviceName"}]
+    put:
+      operationId: setServicePolicy
+      summary: Replaces a service's policy.
+      tags: [discovery]
+      parameters:
+        - {name: if_revision, in: query, description: "Fail with 409 unless this is the service's `policy_revision`.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ServicePolicy"}}}
+      responses:
+        "200":
+          description: The policy's revision.
+          content: {application/json: {schema: {type: object, required: [revision], properties: {revision: {type: integer}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteServicePolicy
+      summary: Returns a service to the default policy.
+      tags: [discovery]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /prometheus/targets:
+    get:
+      operationId: listPrometheusTargets
+      summary: Lists the instances of the services that the caller may read, for Prometheus's `http_sd_configs`.
+      tags: [discovery]
+      parameters: [{name: service, in: query, description: Only this service., schema: {$ref: "#/components/schemas/ServiceName"}}]
+      responses:
+        "200":
+          description: A target group for each instance.
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  required: [targets, labels]
+                  properties:
+                    targets: {type: array, items: {type: string}}
+                    labels: {type: object, additionalProperties: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
   /backups:
     post:
       operationId: createBackup
@@ -1025,11 +1440,20 @@ components:
 
   parameters:
     name: {name: name, in: path, required: true, description: Percent-encoded., schema: {type: string, minLength: 1}}
+    flagSet: {name: name, in: path, required: true, schema: {type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$"}}
+    flagVersion: {name: version, in: query, description: A version from the history; by default the current one., schema: {type: integer, minimum: 1, maximum: 9007199254740991}}
+    ifFlagVersion: {name: if_version, in: query, description: "Fail with 409 unless this is the set's version; 0 means that the set must not exist.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
+    flagComment: {name: comment, in: query, description: "The reason for the change, in at most 512 bytes.", schema: {type: string, maxLength: 512}}
+    flagDryRun: {name: dry_run, in: query, description: Only report what would change., schema: {type: boolean, default: false}}
     tenant: {name: tenant, in: query, description: "A tenant other than the caller's, which only a cluster admin may name.", schema: {type: string, minLength: 1}}
     search: {name: search, in: query, description: "Return only items that contain this text, ignoring ASCII case.", schema: {type: string, maxLength: 256}}
+    decode: {name: decode, in: query, description: "`schema` adds `decoded_key` and `decoded_value`.", schema: {type: string, enum: [raw, schema], default: raw}}
     limit: {name: limit, in: query, description: The most items to return., schema: {type: integer, minimum: 1, maximum: 500, default: 50}}
     cursor: {name: cursor, in: query, description: "The `next_cursor` of the previous page.", schema: {type: string}}
     wait: {name: wait_ms, in: query, description: How long to wait if there is nothing to return., schema: {type: integer, minimum: 0, maximum: 30000, default: 0}}
+    serviceName: {name: name, in: path, required: true, schema: {$ref: "#/components/schemas/ServiceName"}}
+    instanceID: {name: id, in: path, required: true, schema: {$ref: "#/components/schemas/ServiceName"}}
+    instanceSession: {name: session, in: query, description: "Fail with 409 unless the instance was registered with this `session`.", schema: {type: string}}
     key: {name: key, in: query, required: true, schema: {type: string, minLength: 1}}
     prefix: {name: prefix, in: query, description: Only keys that start with this., schema: {type: string}}
     encoding: {name: encoding, in: query, description: "The encoding of `key` or `prefix`.", schema: {type: string, enum: [utf8, base64], default: utf8}}
@@ -1069,6 +1493,12 @@ components:
                 type: string
                 enum: [invalid_request, unauthenticated, forbidden, not_found, method_not_allowed, conflict, compacted, too_large, unsupported_media_type, unknown_host, throttled, internal, unavailable, timeout]
               message: {type: string}
+    FlagVersions:
+      description: Versions of flag sets.
+      content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/FlagSetVersion"}}}}}}
+    FlagChange:
+      description: "The resulting version; `changed` is false if the set already had this definition."
+      content: {application/json: {schema: {$ref: "#/components/schemas/FlagSetVersion", required: [changed], properties: {changed: {type: boolean}}}}}
     Created:
       description: The resource was created.
       content: {application/json: {schema: {type: object, required: [name], properties: {name: {type: string}}}}}
@@ -1113,6 +1543,26 @@ components:
         encoding: {type: string, enum: [utf8, base64]}
         size: {type: integer, description: The whole size in bytes.}
         truncated: {type: boolean}
+    FlagSetVersion:
+      type: object
+      required: [name, version, time, changes, flags]
+      properties:
+        name: {type: string}
+        version: {type: integer, description: Starts at 1 and rises with each change.}
+        time: {type: integer}
+        user: {type: string}
+        changes: {type: string, description: "What changed, for people to read."}
+        comment: {type: string}
+        flags: {type: integer, description: The number of flags.}
+    FlagSet: {$ref: "#/components/schemas/FlagSetVersion", required: [definition], properties: {definition: {$ref: "#/components/schemas/FlagDefinition"}}}
+    FlagDefinition:
+      type: object
+      description: A definition in flagd's format.
+      required: [flags]
+      properties:
+        flags: {type: [object, array]}
+        $evaluators: {type: object}
+        metadata: {type: [object, 'null']}
     BytesInput:
       type: object
       additionalProperties: false
@@ -1126,6 +1576,83 @@ components:
         mode: {enum: [write-through, write-back]}
         keyspace: {type: string}
         delay_ms: {type: integer}
+    ServiceName: {type: string, pattern: "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}
+    ServiceMilliseconds: {type: integer, minimum: 1, maximum: 86400000}
+    ServiceLabels:
+      type: object
+      description: Names have up to 63 characters from a-z, 0-9 and _, and start with a letter.
+      maxProperties: 16
+      additionalProperties: {type: string, pattern: "^[A-Za-z0-9._-]{1,63}$"}
+    ServiceInstance:
+      type: object
+      required: [id, address, port, zone, weight, labels, draining]
+      properties:
+        id: {type: string}
+        address: {type: string}
+        port: {type: integer}
+        zone: {type: string}
+        weight: {type: integer}
+        labels: {$ref: "#/components/schemas/ServiceLabels"}
+        draining: {type: boolean}
+    ServiceSplit:
+      type: array
+      maxItems: 16
+      items:
+        type: object
+        additionalProperties: false
+        required: [labels, weight]
+        properties:
+          labels: {$ref: "#/components/schemas/ServiceLabels"}
+          weight: {type: integer, minimum: 0, maximum: 10000}
+    ServiceRetries:
+      type: object
+      additionalProperties: false
+      required: [attempts, "on"]
+      properties:
+        attempts: {type: integer, minimum: 1, maximum: 10}
+        "on":
+          type: array
+          minItems: 1
+          uniqueItems: true
+          items: {enum: [5xx, gateway-error, connect-failure, refused-stream, reset, unavailable, cancelled, deadline-exceeded, internal, resource-exhausted]}
+        per_try_timeout_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+        backoff_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+    ServicePolicy:
+      type: object
+      additionalProperties: false
+      properties:
+        dns: {type: boolean, default: false, description: Whether anyone may look the service up by DNS.}
+        protocol: {enum: [http, grpc, tcp], default: http}
+        split: {$ref: "#/components/schemas/ServiceSplit"}
+        routes:
+          type: array
+          maxItems: 32
+          items:
+            type: object
+            additionalProperties: false
+            properties:
+              path_prefix: {type: string}
+              headers: {type: object, maxProperties: 8, additionalProperties: {type: string}}
+              split: {$ref: "#/components/schemas/ServiceSplit"}
+              timeout_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+              retries: {$ref: "#/components/schemas/ServiceRetries"}
+        timeout_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+        retries: {$ref: "#/components/schemas/ServiceRetries"}
+        outlier_ejection:
+          type: object
+          additionalProperties: false
+          properties:
+            consecutive_errors: {type: integer, minimum: 1, maximum: 1000}
+            failure_percent: {type: integer, minimum: 1, maximum: 100}
+            minimum_requests: {type: integer, minimum: 1, maximum: 1000000}
+            interval_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+            ejection_ms: {$ref: "#/components/schemas/ServiceMilliseconds"}
+            max_ejected_percent: {type: integer, minimum: 1, maximum: 100}
+        mtls:
+          type: object
+          additionalProperties: false
+          properties:
+            allowed_callers: {type: array, maxItems: 256, description: "If absent, every service of the tenant.", items: {$ref: "#/components/schemas/ServiceName"}}
     Cluster:
       type: object
       required: [id, requires_authentication, feature_level, nodes, groups, leaderless, under_replicated, unhealthy, violations]
@@ -1253,10 +1780,42 @@ components:
         time_ms: {type: integer}
         key: {$ref: "#/components/schemas/Bytes"}
         value: {$ref: "#/components/schemas/Bytes"}
+        decoded_key: {$ref: "#/components/schemas/DecodedField"}
+        decoded_value: {$ref: "#/components/schemas/DecodedField"}
         headers:
           type: array
           description: Lists return at most 32 headers.
           items: {type: object, required: [name], properties: {name: {type: string}, value: {$ref: "#/components/schemas/Bytes"}}}
+    DecodedField:
+      type: object
+      description: A key or value that starts with the ID of a registered schema, as JSON text or with the reason why it was not decoded.
+      required: [schema_id]
+      properties: {schema_id: {type: integer}, json: {$ref: "#/components/schemas/Bytes"}, error: {type: string}}
+    Subject:
+      type: object
+      required: [name, compatibility, mode, deleted]
+      properties:
+        name: {type: string}
+        type: {type: string, enum: [AVRO, PROTOBUF, JSON]}
+        latest_version: {type: integer}
+        compatibility: {type: string, description: "The level in effect, such as BACKWARD."}
+        mode: {type: string, enum: [READWRITE, READONLY, READONLY_OVERRIDE, IMPORT]}
+        deleted: {type: boolean, description: Whether all versions are soft-deleted.}
+        versions:
+          type: array
+          description: Oldest first; lists omit it.
+          items: {type: object, required: [version, id, deleted], properties: {version: {type: integer}, id: {type: integer}, deleted: {type: boolean}}}
+    SubjectVersion:
+      type: object
+      required: [version, id, deleted, type, schema, references, referenced_by]
+      properties:
+        version: {type: integer}
+        id: {type: integer}
+        deleted: {type: boolean}
+        type: {type: string, enum: [AVRO, PROTOBUF, JSON]}
+        schema: {type: string}
+        references: {type: array, items: {type: object, required: [name, subject, version], properties: {name: {type: string}, subject: {type: string}, version: {type: integer}}}}
+        referenced_by: {type: array, items: {type: object, required: [subject, version], properties: {subject: {type: string}, version: {type: integer}}}}
     MessagePage:
       type: object
       required: [items, scanned, tail_cursor, unavailable_partitions]
@@ -1297,6 +1856,46 @@ components:
               end: {type: integer}
               lag: {type: integer}
               member: {type: string}
+    OffsetReset:
+      type: object
+      additionalProperties: false
+      required: [topic, to]
+      properties:
+        topic: {type: string}
+        partitions: {type: array, description: All if omitted., minItems: 1, items: {type: integer, minimum: 0, maximum: 2147483647}}
+        to: {type: string, enum: [start, end, offset, time]}
+        value: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The offset or the time, if `to` needs one."}
+        dry_run: {type: boolean}
+    MovedOffsets:
+      type: object
+      required: [partitions]
+      properties:
+        partitions:
+          type: array
+          items: {type: object, required: [partition, offset], properties: {partition: {type: integer}, before: {type: integer}, offset: {type: integer}}}
+    QueueSummary:
+      type: object
+      required: [name, state]
+      properties:
+        name: {type: string}
+        state: {type: string}
+        members: {type: integer}
+        topics: {type: array, items: {type: string}}
+        lag: {type: integer, description: Omitted unless it is known for every partition.}
+    Queue:
+      type: object
+      required: [name, state, topics, members, partitions]
+      properties:
+        name: {type: string}
+        state: {type: string}
+        topics: {type: array, items: {type: string}}
+        lag: {type: integer, description: "The records that are waiting or being processed; omitted unless it is known for every partition."}
+        members:
+          type: array
+          items: {type: object, required: [id, client, host, partitions], properties: {id: {type: string}, client: {type: string}, host: {type: string}, partitions: {type: integer}}}
+        partitions:
+          type: array
+          items: {type: object, required: [topic, partition], properties: {topic: {type: string}, partition: {type: integer}, start_offset: {type: integer}, lag: {type: integer}}}
     Keyspace:
       type: object
       required: [name, revision, bytes, nodes]

@@ -1,7 +1,9 @@
 internal import MartletBackupService
 internal import MartletCacheFront
 internal import MartletDiagnostics
+internal import MartletDiscovery
 internal import MartletEnvironment
+internal import MartletFeatureFlags
 internal import MartletGroups
 internal import MartletHTTPFront
 internal import MartletKafkaFront
@@ -11,11 +13,13 @@ internal import MartletNodeRuntime
 internal import MartletNodeSettings
 internal import MartletOIDC
 internal import MartletOTLP
+internal import MartletSchemaRegistry
 internal import MartletSessions
 internal import MartletSystemEnvironment
 internal import MartletTelemetry
 internal import MartletTiering
 internal import MartletTransport
+internal import MartletXDSFront
 internal import NIOCore
 internal import NIOPosix
 
@@ -33,12 +37,14 @@ final class ShardHost: Sendable {
     let gates: ConnectionGates
     let backups: BackupJobs
     let services: NodeServices
+    let xds: XDSServer?
     private let configuration: NodeConfiguration
     private let certificates: CertificateStore
     private let storage: [StorageThreads]
     private let watermarks: JournalWatermarks?
     private let exporter: OTLPExporter?
     private let isolation: PeerIsolation?
+    private let schemaIDs = SchemaIDLookup()
     private let watch = LoopWatch()
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
@@ -73,6 +79,7 @@ final class ShardHost: Sendable {
             log: log
         )
         let backupMetrics = BackupMetrics()
+        let serviceMetrics = ServiceMetrics()
         let diagnostics = configuration.diagnostics(
             timeline: timeline,
             certificates: certificates,
@@ -83,15 +90,18 @@ final class ShardHost: Sendable {
         runtime = NodeRuntime(
             settings,
             shardCount: shards.count,
-            fronts: configuration.fronts(with: diagnostics, tiering: tiering) + [
-                backupMetrics.front, cache.front,
-            ]
+            fronts: configuration.fronts(with: diagnostics, tiering: tiering, schemas: schemaIDs)
+                + [backupMetrics.front, serviceMetrics.front, cache.front] + configuration.xdsFronts
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
         let node = configuration.localNode(home: home, gates: gates)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
         services = NodeServices(configuration, node: node, runtime: runtime, cache: cache, log: log)
+        serviceMetrics.add(services.flags.writeMetrics)
+        serviceMetrics.add(services.discovery.writeMetrics)
+        xds = configuration.xdsServer(services, home: home, metrics: serviceMetrics, log: log)
+        schemaIDs.attach(services.schemas)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),
             services: configuration.httpServices(services, backups: backups),
@@ -177,6 +187,8 @@ final class ShardHost: Sendable {
     /// A process that is about to exit saves time if it does not free the shards.
     func stop(freesShards: Bool) async {
         await backups.stop()
+        await xds?.stop()
+        await schemaIDs.stop()
         await services.stop()
         await http.shutdown()
         for shard in shards { await shard.stopTicking() }

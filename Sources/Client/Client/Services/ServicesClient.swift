@@ -12,6 +12,7 @@ public import ServiceLifecycle
 public final class ServicesClient: Service, Sendable {
     let telemetry: ClientTelemetry
     let logger: Logger
+    let schemaCache = SchemaCache()
 
     private let pool: ServiceConnectionPool
     private let resilience: Resilience
@@ -110,7 +111,8 @@ public final class ServicesClient: Service, Sendable {
         try await Task.sleep(for: Backoff.standard.delay(beforeRetry: count, using: RandomSource()))
     }
 
-    private func attempt(_ request: ServiceRequest) async throws -> ServiceResponse {
+    /// Sends a request once, outside the resilience policies.
+    func attempt(_ request: ServiceRequest) async throws -> ServiceResponse {
         try await pool.send(
             request,
             headers: telemetry.traceHeaders(),

@@ -1,15 +1,24 @@
 internal import MartletAPIKit
 internal import MartletCacheFront
+internal import MartletDiscovery
+internal import MartletFeatureFlags
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletQueryAPI
+internal import MartletSchemaRegistry
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
+internal import MartletXDSFront
 
 /// The services that a node runs as clients of its own fronts.
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
+    let flags: FlagService
+    let discovery: DiscoveryService
+    let certificates: CertificateIssuer
+    let schemas: SchemaRegistry
     private let keyspaces: SystemKeyspaces
     let cache: CacheNode
 
@@ -29,10 +38,24 @@ final class NodeServices: Sendable {
         keyspaces = SystemKeyspaces(on: node)
         self.cache = cache
         cache.start(with: keyspaces)
-        routes = [CacheRoutes(cache, runtime: runtime)]
+        flags = FlagService(keyspaces)
+        schemas = SchemaRegistry(keyspaces)
+        discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
+        certificates = CertificateIssuer(
+            keyspace: discovery.catalogs.keyspace,
+            lifetimeNanoseconds: configuration.xdsCertificateNanoseconds
+        )
+        let queries = QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in
+            nil
+        }
+        routes = [
+            flags, discovery.routes, certificates.routes, queries, schemas,
+            CacheRoutes(cache, runtime: runtime),
+        ]
     }
 
     func stop() async {
+        await discovery.dns.stop()
         await cache.stop()
         await keyspaces.stop()
     }
