@@ -22,7 +22,7 @@ RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(RELE
 	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked \
 	-Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
 BUILT := .build-release/release
-STATIC_LIBRARIES := expat lz4 snappy yaml z zstd
+STATIC_LIBRARIES := expat lz4 pcre2-8 protobuf snappy sqlite3 yaml z zstd
 # The scratch copy to which Tools/mutants applies Tests/Mutants.
 MUTATED := --package-path .build-mutants/package
 
@@ -47,7 +47,7 @@ COMMA := ,
 # These run nodes in real time, so they do not share the cores with the simulations.
 CLUSTER_TESTS := ^(ClientTests|TestingTests|MartletSnippets)\.
 # These have timeouts, which expire while the simulations occupy all threads of their process.
-TIMED_TESTS := ^(AdminClient|Backup|Kubernetes|ObjectStorage|Resilience|S3Storage)Tests\.
+TIMED_TESTS := ^(AdminClient|Backup|Kubernetes|ObjectStorage|Resilience|S3Storage|SchemaRegistry)Tests\.
 
 # Sizes of a run; those of CI are in .ci/run.
 SECONDS ?= 600
@@ -82,12 +82,13 @@ IMAGE_TAG ?= $(VERSION)
 HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 
 .PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
+.PHONY: bench-xds xds-faults
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-discovery bench-capacity robustness failover \
-	bench-data bench-sdk backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
+	bench-data bench-sdk bench-cache cache-faults bench-queues backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
-	outside-package api-docs
+	outside-package api-docs schema-comparison
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -156,6 +157,7 @@ publish: chart ## publish the images, the charts and dist/ as a release; the rel
 	$(MAKE) checksums
 	@$(HELM_PATH) Packaging/publish $(REGISTRY) $(VERSION) martlet martlet-operator
 
+.PHONY: bench-flags flags-against-flagd
 .PHONY: provider terraform-faults
 provider: libraries ## build the Terraform provider as dist/*.zip, and into the filesystem mirror dist/terraform
 	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
@@ -200,16 +202,16 @@ format: ## format every Swift file in place
 scenarios: ## run only the text scenarios; REWRITE=1 accepts their current output
 	SCENARIOS_REWRITE=$(REWRITE) swift test --filter Scenario
 
-simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, TIERING=1, LEASES=1, REPLACEMENTS=1, COMBINED=1, PLACEMENT=1
+simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, TIERING=1, QUEUES=1, LEASES=1, REPLACEMENTS=1, COMBINED=1, PLACEMENT=1
 	swift build $(RELEASE) --product Simulator
 	$(BUILT)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) \
-		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) $(if $(PLACEMENT),--placement) $(if $(TIERING),--tiering) \
+		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) $(if $(PLACEMENT),--placement) $(if $(TIERING),--tiering) $(if $(QUEUES),--queues) \
 		$(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(FROM) --seeds $(SEEDS) --twice $(TWICE))
 
 probes: libraries ## report which coverage probes the simulation reaches: PROBE_SEEDS=1500 per mode (FROM=1)
 	swift build $(RELEASE) --product Simulator
-	@for kind in seeds streams access membership leases replacements combined placement tiering; do \
+	@for kind in seeds streams access membership leases replacements combined placement tiering queues; do \
 		[ $$kind = seeds ] && flag= || flag=--$$kind; \
 		$(BUILT)/Simulator $$flag --seed $(FROM) --seeds $(PROBE_SEEDS) --once >$(BUILT)/probes-$$kind.txt \
 			|| { cat $(BUILT)/probes-$$kind.txt; exit 1; }; \
@@ -217,7 +219,8 @@ probes: libraries ## report which coverage probes the simulation reaches: PROBE_
 	done
 	@Tools/probes $(BUILT)/probes-seeds.txt $(BUILT)/probes-streams.txt $(BUILT)/probes-access.txt \
 		$(BUILT)/probes-membership.txt $(BUILT)/probes-leases.txt $(BUILT)/probes-replacements.txt \
-		$(BUILT)/probes-combined.txt $(BUILT)/probes-placement.txt $(BUILT)/probes-tiering.txt
+		$(BUILT)/probes-combined.txt $(BUILT)/probes-placement.txt $(BUILT)/probes-tiering.txt \
+		$(BUILT)/probes-queues.txt
 
 mutants: ## plant each known bug and report the first seed that finds it
 	Tools/mutants apply
@@ -291,8 +294,27 @@ pipeline-faults: setup build debug-products ## the exactly-once example while no
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
 
+schema-comparison: setup build ## 20,000 Avro verdicts against Apache Avro's, and records from fastavro
+	$(PYTHON) -m pytest $(SUITE)/schema_comparison.py
+
+xds-faults: setup build ## xDS with expiring instances, rotating certificates and failing nodes
+	$(PYTHON) -m pytest $(SUITE)/xds_faults.py
+
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
+
+cache-faults: setup build ## the cache under faults, with quotas, limits, its console page and more seeds against Valkey
+	$(PYTHON) -m pytest $(SUITE)/cache_faults.py
+
+flags-against-flagd: setup build ## compare feature flags with flagd's evaluator on 10,000 contexts
+	$(PYTHON) -m pytest $(SUITE)/flags_against_flagd.py
+
+.PHONY: query-faults bench-queries
+query-faults: setup build ## queries with a frozen leader, a sort that spills, and the console's time limit
+	$(PYTHON) -m pytest $(SUITE)/query_faults.py
+
+bench-queries: setup build ## benchmark the memory and speed of martlet query at ten times the data
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/queries.py
 
 tiering-faults: setup build ## tiered storage with damaged objects, unshared stores and pinned topics
 	$(PYTHON) -m pytest $(SUITE)/tiering_faults.py
@@ -344,13 +366,18 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-targets
 	$(MAKE) bench-kv
 	$(MAKE) bench-streams
+	$(MAKE) bench-queues
 	$(MAKE) bench-placement
 	$(MAKE) bench-tenants
 	$(MAKE) bench-observability
 	$(MAKE) bench-discovery
+	$(MAKE) bench-xds
 	$(MAKE) bench-capacity
+	$(MAKE) bench-flags
 	$(MAKE) bench-sdk
 	$(MAKE) bench-data
+	$(MAKE) bench-queries
+	$(MAKE) bench-schemas
 
 bench-targets: setup build ## benchmark latency beside producers, CPU cost and shards; QUICK=1, OLDER=binary
 	$(PYTHON) Tests/Performance/targets.py $(if $(QUICK),--quick) $(if $(OLDER),--older $(OLDER))
@@ -361,6 +388,10 @@ bench-kv: setup build ## benchmark keys against etcd 3.5.1; QUICK=1, LONG=1
 bench-streams: setup build ## benchmark topics against NATS JetStream and RabbitMQ; QUICK=1, LONG=1, ROUNDS=1
 	@Tools/setup-streams $(VENV)-streams
 	$(PYTHON) Tests/Performance/streams.py $(if $(QUICK),--quick) $(if $(LONG),--long) $(if $(filter file,$(origin ROUNDS)),,--rounds $(ROUNDS))
+
+bench-queues: setup build ## benchmark share groups against RabbitMQ's quorum queues; QUICK=1
+	@Tools/setup-streams $(VENV)-streams
+	$(PYTHON) Tests/Performance/queues.py $(if $(QUICK),--quick)
 
 bench-placement: setup build ## benchmark the placement planner, and client latency during a rebalance
 	swift build $(RELEASE) --product Simulator
@@ -376,12 +407,25 @@ bench-data: setup build ## benchmark tiered storage, backups and migrations
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/backup.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/mirror.py
 
+bench-cache: setup build ## benchmark the cache against Valkey; QUICK=1
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/cache.py $(if $(QUICK),--requests 100000 --megabytes 32 --rounds 1)
+
+.PHONY: bench-schemas
+bench-schemas: setup build ## benchmark what schema ID validation costs producers; QUICK=1
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/schema_validation.py $(if $(QUICK),--rounds 4 --scale 0.5)
+
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tracing.py
 
+bench-flags: setup build ## benchmark how soon a flag change reaches subscribers, beside an etcd watch; QUICK=1
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/flags.py $(if $(QUICK),--quick)
+
 bench-discovery: setup build ## benchmark how fast endpoint changes and expiry reach subscribers
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/discovery.py
+
+bench-xds: setup build ## benchmark how fast endpoint changes and expiry reach Envoy and gRPC
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/xds.py
 
 bench-capacity: setup build ## compare the predictions of martlet plan with measured loads
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/capacity.py

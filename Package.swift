@@ -115,9 +115,11 @@ let modules: [Module] = [
     ),
     Module(name: "KafkaWire", layer: .wire, uses: ["Bytes"], testVectors: ["Vectors"]),
     Module(name: "SASLWire", layer: .wire, uses: ["Bytes", "Credentials"]),
+    Module(name: "RESPWire", layer: .wire, uses: ["Bytes"]),
     Module(name: "DNSWire", layer: .wire, uses: ["Bytes"], hasTests: false),
     Module(name: "PeerWire", layer: .wire, uses: ["Bytes", "Model", "RaftCore"]),
     Module(name: "TraceWire", layer: .wire, uses: ["Bytes", "Model"]),
+    Module(name: "XDSWire", layer: .wire, uses: ["Bytes", "EtcdWire"], hasTests: false),
     Module(name: "DiagnosticReports", layer: .wire, uses: ["Bytes"], hasTests: false),
     Module(name: "CCodecs", layer: .wire, isC: true, isSystem: true, hasTests: false),
     Module(
@@ -204,6 +206,15 @@ let modules: [Module] = [
         testUses: ["SystemEnvironment"]
     ),
     Module(name: "JSON", layer: .host, uses: ["YAML"], hasTests: false),
+    Module(name: "CacheStore", layer: .host, uses: ["Bytes", "Controller", "Model", "RESPWire"]),
+    Module(name: "CPCRE2", layer: .host, isC: true, isSystem: true, hasTests: false),
+    Module(name: "CProtobuf", layer: .host, isC: true, hasTests: false),
+    Module(
+        name: "Schemas",
+        layer: .host,
+        uses: ["Bytes", "CPCRE2", "CProtobuf"],
+        libraries: ["pcre2-8", "protobuf"]
+    ),
     Module(name: "ObjectStorage", layer: .host, uses: ["Bytes", "Digests"]),
     Module(name: "Bcrypt", layer: .host, uses: ["Bytes", "Credentials", "KeyspaceModel"]),
     Module(
@@ -220,6 +231,13 @@ let modules: [Module] = [
         packages: [deque]
     ),
     Module(name: "PKI", layer: .host, packages: [asn1, crypto, x509], hasTests: false),
+    Module(
+        name: "GRPCServer",
+        layer: .host,
+        uses: ["Bytes", "HTTP2Wire"],
+        packages: [nioCore, nioHPACK, nioHTTP2],
+        hasTests: false
+    ),
     Module(name: "Sockets", layer: .host, packages: [nioCore, nioPosix], hasTests: false),
     Module(
         name: "Transport",
@@ -391,6 +409,17 @@ let modules: [Module] = [
         hasTests: false
     ),
     Module(
+        name: "CacheFront",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "CacheStore", "ClientCore", "Controller", "Credentials",
+            "Environment", "EtcdWire", "Groups", "KeyspaceModel", "Model", "NodeClient",
+            "NodeRuntime", "RESPWire", "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        packages: [httpTypes, hummingbird],
+        hasTests: false
+    ),
+    Module(
         name: "Discovery",
         layer: .fronts,
         uses: [
@@ -398,6 +427,23 @@ let modules: [Module] = [
             "NodeClient", "ServiceModel", "Sessions", "SystemKeyspaces", "Telemetry",
         ],
         packages: [httpTypes, hummingbird, nioCore, nioPosix]
+    ),
+    Module(
+        name: "XDSProtocol",
+        layer: .fronts,
+        uses: ["Bytes", "Controller", "EtcdWire", "JSON", "ServiceModel", "XDSWire"],
+        packages: [nioCore]
+    ),
+    Module(
+        name: "XDSFront",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "Discovery", "EtcdWire", "GRPCServer",
+            "Groups", "HTTP2Wire", "HTTPFront", "KeyspaceModel", "Model", "PKI", "ServiceModel",
+            "Sessions", "SystemKeyspaces", "Telemetry", "XDSProtocol",
+        ],
+        packages: [httpTypes, hummingbird, nioCore],
+        hasTests: false
     ),
     Module(
         name: "BackupService",
@@ -427,6 +473,35 @@ let modules: [Module] = [
         ],
         hasTests: false
     ),
+    Module(
+        name: "FeatureFlags",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "Digests", "EtcdWire", "FlagModel",
+            "KeyspaceModel", "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        packages: [httpTypes, hummingbird]
+    ),
+    Module(
+        name: "QueryAPI",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KafkaWire", "KeyspaceModel",
+            "Model", "NodeClient", "Query",
+        ],
+        packages: [httpTypes, hummingbird],
+        hasTests: false
+    ),
+    Module(
+        name: "SchemaRegistry",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "Client", "ClientCore", "Controller", "Digests", "EtcdWire", "JSON",
+            "KeyspaceModel", "NodeClient", "Schemas", "Sessions", "SystemKeyspaces",
+        ],
+        packages: [deque, httpTypes, hummingbird],
+        testUses: ["Keyspace"]
+    ),
     Module(name: "WebAssets", layer: .fronts, isC: true, hasTests: false, excluded: ["console"]),
     Module(
         name: "AdminAPI",
@@ -438,6 +513,7 @@ let modules: [Module] = [
             "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient", "Resources",
             "Sessions",
             "Streams", "WebAssets", "YAML",
+            "SchemaRegistry",
         ],
         packages: [httpTypes, hummingbird, nioCore],
         testPackages: [nioPosix],
@@ -463,6 +539,7 @@ let modules: [Module] = [
         ],
         packages: [crypto]
     ),
+    Module(name: "FlagModel", layer: .client),
     Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging]),
     Module(name: "ServiceModel", layer: .client, hasTests: false),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
@@ -488,6 +565,7 @@ let modules: [Module] = [
         uses: [
             "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
             "Records", "Resilience", "ServiceModel",
+            "FlagModel",
         ],
         packages: [
             coreMetrics, deque, logging, nioCore, nioPosix, nioSSL, serviceLifecycle, tracing,
@@ -495,6 +573,18 @@ let modules: [Module] = [
         testUses: ["Testing"],
         testPackages: [inMemoryTracing]
     ),
+    Module(name: "CSQLite", layer: .client, isC: true, hasTests: false),
+    Module(
+        name: "Query",
+        layer: .client,
+        uses: [
+            "Bytes", "CSQLite", "Client", "ClientCore", "Compression", "KafkaWire", "KeyspaceModel",
+            "Model", "Records",
+        ],
+        packages: [nioPosix],
+        libraries: ["sqlite3"]
+    ),
+    Module(name: "SchemaDecoding", layer: .client, uses: ["Client", "Schemas"], hasTests: false),
     Module(
         name: "Kubernetes",
         layer: .client,
@@ -528,15 +618,19 @@ let modules: [Module] = [
         name: "Node",
         layer: .server,
         uses: [
+            "FeatureFlags",
             "AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics",
             "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment",
-            "Discovery",
+            "Discovery", "XDSFront",
             "EtcdFront", "EtcdHTTP", "EtcdWire", "Groups", "HTTPFront", "Journal", "KafkaFront",
             "Keyspace", "KeyspaceModel", "Metering", "Model", "NodeClient", "NodeRuntime",
             "NodeSettings", "OIDC", "OTLP", "ObjectStorage", "PeerWire", "RaftCore", "S3Storage",
             "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering",
             "Transport",
             "APIKit", "SystemKeyspaces",
+            "CacheFront", "CacheStore",
+            "QueryAPI",
+            "SchemaRegistry",
         ],
         packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
     ),
@@ -585,9 +679,12 @@ let modules: [Module] = [
             "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
             "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
             "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
-            "JSON", "ServiceModel",
+            "JSON", "ServiceModel", "XDSProtocol",
             "ObjectStorage", "S3Storage",
             "AdminClient", "Mirroring", "Node", "Resilience",
+            "FlagModel",
+            "Query",
+            "SchemaDecoding", "Schemas",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -607,10 +704,10 @@ let modules: [Module] = [
         name: "TerraformProvider",
         layer: .programs,
         uses: [
-            "AdminClient", "Bytes", "ClientCore", "Controller", "EtcdWire", "HTTP2Wire", "PKI",
-            "Resources", "Transport",
+            "AdminClient", "Bytes", "ClientCore", "Controller", "EtcdWire", "GRPCServer",
+            "HTTP2Wire", "PKI", "Resources", "Transport",
         ],
-        packages: [nioCore, nioHPACK, nioHTTP2, nioPosix, nioSSL]
+        packages: [nioCore, nioPosix, nioSSL]
     ),
     Module(
         name: "Simulator",
@@ -650,7 +747,7 @@ for module in modules {
 }
 
 /// The modules that other packages can use, each as a library product.
-let sdk = ["Client", "Resilience", "Testing"]
+let sdk = ["Client", "Query", "Resilience", "Testing"]
 
 /// The programs in Examples, which use only the SDK's public API.
 let examples = ["LeaderElectedJob", "LiveConfiguration", "OrderPipeline"]
@@ -673,14 +770,16 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Backup", "DNSWire",
+    "Backup", "FlagModel", "DNSWire",
+    "CacheStore", "RESPWire",
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
     "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
     "ClusterMetrics", "Diagnostics", "NodeClient", "NodeRuntime", "Sessions",
     "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
     "EtcdSnapshot", "Tiering", "TraceWire", "Transport",
-    "XML",
+    "ServiceModel", "XDSProtocol", "XDSWire", "XML",
+    "Client", "Schemas",
 ]
 
 /// These modules and all that they use, however indirectly.
@@ -719,10 +818,10 @@ let settings: [SwiftSetting] =
         .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
     ]
 
-/// Snappy is C++, so its static archive needs the C++ runtime.
+/// Snappy and libprotobuf are C++, so their static archives need the C++ runtime.
 func linkerSettings(for libraries: [String]) -> [LinkerSetting] {
     libraries.map { .linkedLibrary($0) }
-        + (libraries.contains("snappy")
+        + (libraries.contains("snappy") || libraries.contains("protobuf")
             ? [.linkedLibrary("stdc++", .when(platforms: [.linux]))] : [])
 }
 
@@ -786,7 +885,7 @@ if wanted.contains("Tidy") {
 
 if wanted.contains("Examples") {
     let libraries = [logging, serviceLifecycle]
-    let client = sdk.filter { $0 != "Testing" }.map {
+    let client = ["Client", "Resilience"].map {
         Target.Dependency.target(name: targetName(of: $0))
     }
     targets += [
@@ -798,7 +897,7 @@ if wanted.contains("Examples") {
         ),
         .testTarget(
             name: "MartletSnippets",
-            dependencies: client + libraries + ["MartletTesting"],
+            dependencies: client + libraries + ["MartletQuery", "MartletTesting"],
             path: "Tests/Snippets",
             swiftSettings: plainSettings
         ),

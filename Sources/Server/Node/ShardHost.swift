@@ -1,7 +1,9 @@
 internal import MartletBackupService
+internal import MartletCacheFront
 internal import MartletDiagnostics
 internal import MartletDiscovery
 internal import MartletEnvironment
+internal import MartletFeatureFlags
 internal import MartletGroups
 internal import MartletHTTPFront
 internal import MartletKafkaFront
@@ -11,11 +13,13 @@ internal import MartletNodeRuntime
 internal import MartletNodeSettings
 internal import MartletOIDC
 internal import MartletOTLP
+internal import MartletSchemaRegistry
 internal import MartletSessions
 internal import MartletSystemEnvironment
 internal import MartletTelemetry
 internal import MartletTiering
 internal import MartletTransport
+internal import MartletXDSFront
 internal import NIOCore
 internal import NIOPosix
 
@@ -33,12 +37,14 @@ final class ShardHost: Sendable {
     let gates: ConnectionGates
     let backups: BackupJobs
     let services: NodeServices
+    let xds: XDSServer?
     private let configuration: NodeConfiguration
     private let certificates: CertificateStore
     private let storage: [StorageThreads]
     private let watermarks: JournalWatermarks?
     private let exporter: OTLPExporter?
     private let isolation: PeerIsolation?
+    private let schemaIDs = SchemaIDLookup()
     private let watch = LoopWatch()
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
@@ -80,19 +86,22 @@ final class ShardHost: Sendable {
             storage: recovered,
             workers: reportWorkers
         )
+        let cache = configuration.cacheNode()
         runtime = NodeRuntime(
             settings,
             shardCount: shards.count,
-            fronts: configuration.fronts(with: diagnostics, tiering: tiering) + [
-                backupMetrics.front, serviceMetrics.front,
-            ]
+            fronts: configuration.fronts(with: diagnostics, tiering: tiering, schemas: schemaIDs)
+                + [backupMetrics.front, serviceMetrics.front, cache.front] + configuration.xdsFronts
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
         let node = configuration.localNode(home: home, gates: gates)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
-        services = NodeServices(configuration, node: node, runtime: runtime, log: log)
+        services = NodeServices(configuration, node: node, runtime: runtime, cache: cache, log: log)
+        serviceMetrics.add(services.flags.writeMetrics)
         serviceMetrics.add(services.discovery.writeMetrics)
+        xds = configuration.xdsServer(services, home: home, metrics: serviceMetrics, log: log)
+        schemaIDs.attach(services.schemas)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),
             services: configuration.httpServices(services, backups: backups),
@@ -165,6 +174,7 @@ final class ShardHost: Sendable {
     /// Transfers leadership if asked to, and answers pending requests.
     func drain(transfersLeadership: Bool) async {
         await backups.stop()
+        await services.cache.leave()
         await withCheckedContinuation { continuation in
             runtime.beginShutdown(transfersLeadership: transfersLeadership) {
                 continuation.resume()
@@ -177,6 +187,8 @@ final class ShardHost: Sendable {
     /// A process that is about to exit saves time if it does not free the shards.
     func stop(freesShards: Bool) async {
         await backups.stop()
+        await xds?.stop()
+        await schemaIDs.stop()
         await services.stop()
         await http.shutdown()
         for shard in shards { await shard.stopTicking() }

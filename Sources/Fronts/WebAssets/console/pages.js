@@ -6,16 +6,25 @@ import { auditPage } from "./pages/access/audit.js";
 import { tenantPage } from "./pages/access/tenant.js";
 import { tenantsPage } from "./pages/access/tenants.js";
 import { usersPage } from "./pages/access/users.js";
+import { cachePage } from "./pages/cache/cache.js";
+import { cacheKeyPage } from "./pages/cache/key.js";
 import { diagnosticsPage } from "./pages/cluster/diagnostics.js";
 import { nodesPage } from "./pages/cluster/nodes.js";
 import { overviewPage } from "./pages/cluster/overview.js";
+import { flagSetPage } from "./pages/flags/flag-set.js";
+import { flagSetsPage } from "./pages/flags/flag-sets.js";
 import { groupPage } from "./pages/groups/group.js";
 import { groupsPage } from "./pages/groups/groups.js";
 import { keyPage } from "./pages/keys/key.js";
 import { keyspacePage } from "./pages/keys/keyspace.js";
 import { keyspacesPage } from "./pages/keys/keyspaces.js";
+import { queryPage } from "./pages/query/query.js";
+import { queuePage } from "./pages/queues/queue.js";
+import { queuesPage } from "./pages/queues/queues.js";
 import { servicePage } from "./pages/services/service.js";
 import { servicesPage } from "./pages/services/services.js";
+import { subjectPage } from "./pages/schemas/subject.js";
+import { subjectsPage } from "./pages/schemas/subjects.js";
 import { topicPage } from "./pages/topics/topic.js";
 import { topicsPage } from "./pages/topics/topics.js";
 
@@ -54,11 +63,20 @@ export const pages = [
   { path: "/topics/:name", render: topicPage },
   { path: "/groups", render: groupsPage, menu: data("Consumer groups", "fork") },
   { path: "/groups/:name", render: groupPage },
+  { path: "/queues", render: queuesPage, menu: data("Queues", "inbox") },
+  { path: "/queues/:name", render: queuePage },
+  { path: "/subjects", render: subjectsPage, menu: data("Schemas", "file") },
+  { path: "/subjects/:name", render: subjectPage },
   { path: "/keyspaces", render: keyspacesPage, menu: data("Keyspaces", "key") },
   { path: "/keyspaces/:name", render: keyspacePage },
   { path: "/keyspaces/:name/key", render: keyPage },
+  { path: "/query", render: queryPage, menu: menu("Data", "Query", "search", everyone) },
+  { path: "/flag-sets", render: flagSetsPage, menu: data("Feature flags", "flag") },
+  { path: "/flag-sets/:name", render: flagSetPage },
   { path: "/services", render: servicesPage, menu: data("Services", "server") },
   { path: "/services/:name", render: servicePage },
+  { path: "/cache", render: cachePage, menu: menu("Data", "Cache", "bolt", everyone) },
+  { path: "/cache/key", render: cacheKeyPage },
   { path: "/tenants", render: tenantsPage, menu: menu("Access", "Tenants", "grid", admins) },
   { path: "/tenants/:name", render: tenantPage },
   { path: "/users", render: usersPage, menu: menu("Access", "Users", "user", admins) },

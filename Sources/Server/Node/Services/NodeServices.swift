@@ -1,19 +1,34 @@
 internal import MartletAPIKit
+internal import MartletCacheFront
 internal import MartletDiscovery
+internal import MartletFeatureFlags
 internal import MartletNodeClient
 internal import MartletNodeRuntime
 internal import MartletNodeSettings
+internal import MartletQueryAPI
+internal import MartletSchemaRegistry
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
+internal import MartletXDSFront
 
 /// The services that a node runs as clients of its own fronts.
 final class NodeServices: Sendable {
     let authenticator: Authenticator
     let routes: [any APIRoutes]
+    let flags: FlagService
     let discovery: DiscoveryService
+    let certificates: CertificateIssuer
+    let schemas: SchemaRegistry
     private let keyspaces: SystemKeyspaces
+    let cache: CacheNode
 
-    init(_ configuration: NodeConfiguration, node: LocalNode, runtime: NodeRuntime, log: Log) {
+    init(
+        _ configuration: NodeConfiguration,
+        node: LocalNode,
+        runtime: NodeRuntime,
+        cache: CacheNode,
+        log: Log
+    ) {
         authenticator = Authenticator(
             node: node,
             allowsAnonymous: configuration.adminAPI.mode == .anonymous,
@@ -21,12 +36,27 @@ final class NodeServices: Sendable {
             tokens: runtime.settings.tokens
         )
         keyspaces = SystemKeyspaces(on: node)
+        self.cache = cache
+        cache.start(with: keyspaces)
+        flags = FlagService(keyspaces)
+        schemas = SchemaRegistry(keyspaces)
         discovery = DiscoveryService(keyspaces, domain: configuration.dns.domain)
-        routes = [discovery.routes]
+        certificates = CertificateIssuer(
+            keyspace: discovery.catalogs.keyspace,
+            lifetimeNanoseconds: configuration.xdsCertificateNanoseconds
+        )
+        let queries = QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in
+            nil
+        }
+        routes = [
+            flags, discovery.routes, certificates.routes, queries, schemas,
+            CacheRoutes(cache, runtime: runtime),
+        ]
     }
 
     func stop() async {
         await discovery.dns.stop()
+        await cache.stop()
         await keyspaces.stop()
     }
 }
