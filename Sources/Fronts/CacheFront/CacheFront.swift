@@ -100,9 +100,13 @@ public final class CacheFront: ProtocolFront {
                 samples.add(Exposition.labels([("command", command.name)]), count)
             }
         }
+        let oversized = keeper == nil ? 0 : node.state.withLock { $0.store.counters.oversized }
         page.write(
             .cacheErrors,
-            [("denied", counters.denied), ("unavailable", counters.unavailable)]
+            [
+                ("denied", counters.denied), ("unavailable", counters.unavailable),
+                ("out_of_memory", oversized),
+            ]
         )
         page.write(.cacheConnections, UInt64(sessions.count))
         page.write(.cacheForwarded, counters.forwarded)

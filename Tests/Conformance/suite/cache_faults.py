@@ -188,7 +188,7 @@ def test_a_keyspace_that_goes_away(tenants):
         assert connection.call("SET", "x:brief", 1, "PX", 100) == ("+", b"OK")
         etcd = account.etcd(keyspace="extra")
         wait_until(lambda: etcd.get(b"x:brief") is None, "the lease to expire")
-        account.cli("keyspace", "delete", "extra", "--yes")
+        account.cli("keyspace", "drop", "extra", "--yes")
         wait_until(lambda: connection.call("GET", "x:{a}")[0] == "-", "the cached value to go")
         account.cli("keyspace", "create", "extra")
         wait_until(lambda: connection.call("GET", "x:{a}") == ("$", b"-1"), "the new keyspace")

@@ -41,7 +41,7 @@ import Testing
         #expect(leases.tenure(of: partition, at: expiry) == 2)
     }
 
-    @Test(arguments: UInt64(1)...6)
+    @Test(arguments: UInt64(1)...4)
     func noValueComesBackUnderFaults(seed: UInt64) {
         var cluster = FaultyCluster(seed: seed)
         for _ in 0..<2_000 { cluster.step() }

@@ -56,7 +56,9 @@ struct Dispatch {
             }
             let group = group(of: routing.ownership.owners[step.partition].node, backing)
             // A keyspace's transactions are small, so only MULTI asks for one with several keys.
-            if groups[group].lastCall == call, backing == nil || round.isTransaction {
+            let isDivisible = backing != nil && !round.isTransaction
+            if isDivisible, groups[group].steps.count >= Limits.roundOperations { continue }
+            if groups[group].lastCall == call, !isDivisible {
                 groups[group].units[groups[group].units.count - 1] += 1
             } else {
                 groups[group].units.append(1)

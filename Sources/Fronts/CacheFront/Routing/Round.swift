@@ -169,6 +169,9 @@ final class Round {
         }
         let replies = steps[call.steps].compactMap(\.reply)
         if let error = replies.first(where: \.isErrorReply) { return output.encoded(error) }
+        guard replies.reduce(0, { $0 + $1.count }) <= Batch.replyBytesMax else {
+            return output.error(.replyTooLarge)
+        }
         if case .watch = call.merge {
             for (step, reply) in zip(steps[call.steps], replies) {
                 guard let key = step.key.map({ bytes[$0].compacted }), watched[key] == nil else {

@@ -61,6 +61,7 @@ struct KeySlot {
 
     func requireRoom(_ count: Int) throws(CommandError) {
         guard key.bytes.count + count <= store.entryBytesMax else {
+            store.counters.oversized += 1
             throw .entryTooLarge(limit: store.entryBytesMax)
         }
     }

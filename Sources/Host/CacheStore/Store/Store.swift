@@ -13,6 +13,9 @@ public final class Store {
         public var misses: UInt64 = 0
         public var evicted: UInt64 = 0
         public var expired: UInt64 = 0
+
+        /// Writes that were rejected because their key would have become too large.
+        public var oversized: UInt64 = 0
     }
 
     /// A string and when it expires.
