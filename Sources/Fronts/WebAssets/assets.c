@@ -80,6 +80,12 @@ static const unsigned char pages_access_tenants_js[] = {
 static const unsigned char pages_access_users_js[] = {
 #embed "console/pages/access/users.js"
 };
+static const unsigned char pages_cache_cache_js[] = {
+#embed "console/pages/cache/cache.js"
+};
+static const unsigned char pages_cache_key_js[] = {
+#embed "console/pages/cache/key.js"
+};
 static const unsigned char pages_cluster_diagnostics_js[] = {
 #embed "console/pages/cluster/diagnostics.js"
 };
@@ -94,6 +100,18 @@ static const unsigned char pages_cluster_overview_js[] = {
 };
 static const unsigned char pages_cluster_traffic_charts_js[] = {
 #embed "console/pages/cluster/traffic-charts.js"
+};
+static const unsigned char pages_flags_edit_js[] = {
+#embed "console/pages/flags/edit.js"
+};
+static const unsigned char pages_flags_flag_set_js[] = {
+#embed "console/pages/flags/flag-set.js"
+};
+static const unsigned char pages_flags_flag_sets_js[] = {
+#embed "console/pages/flags/flag-sets.js"
+};
+static const unsigned char pages_flags_history_js[] = {
+#embed "console/pages/flags/history.js"
 };
 static const unsigned char pages_groups_group_js[] = {
 #embed "console/pages/groups/group.js"
@@ -124,6 +142,30 @@ static const unsigned char pages_keys_links_js[] = {
 };
 static const unsigned char pages_keys_watch_js[] = {
 #embed "console/pages/keys/watch.js"
+};
+static const unsigned char pages_query_query_js[] = {
+#embed "console/pages/query/query.js"
+};
+static const unsigned char pages_queues_queue_js[] = {
+#embed "console/pages/queues/queue.js"
+};
+static const unsigned char pages_queues_queues_js[] = {
+#embed "console/pages/queues/queues.js"
+};
+static const unsigned char pages_queues_settings_js[] = {
+#embed "console/pages/queues/settings.js"
+};
+static const unsigned char pages_services_service_js[] = {
+#embed "console/pages/services/service.js"
+};
+static const unsigned char pages_services_services_js[] = {
+#embed "console/pages/services/services.js"
+};
+static const unsigned char pages_schemas_subject_js[] = {
+#embed "console/pages/schemas/subject.js"
+};
+static const unsigned char pages_schemas_subjects_js[] = {
+#embed "console/pages/schemas/subjects.js"
 };
 static const unsigned char pages_topics_links_js[] = {
 #embed "console/pages/topics/links.js"
@@ -248,11 +290,17 @@ static const martlet_asset assets[] = {
     ASSET(pages_access_tenant_js, "console/pages/access/tenant.js"),
     ASSET(pages_access_tenants_js, "console/pages/access/tenants.js"),
     ASSET(pages_access_users_js, "console/pages/access/users.js"),
+    ASSET(pages_cache_cache_js, "console/pages/cache/cache.js"),
+    ASSET(pages_cache_key_js, "console/pages/cache/key.js"),
     ASSET(pages_cluster_diagnostics_js, "console/pages/cluster/diagnostics.js"),
     ASSET(pages_cluster_health_js, "console/pages/cluster/health.js"),
     ASSET(pages_cluster_nodes_js, "console/pages/cluster/nodes.js"),
     ASSET(pages_cluster_overview_js, "console/pages/cluster/overview.js"),
     ASSET(pages_cluster_traffic_charts_js, "console/pages/cluster/traffic-charts.js"),
+    ASSET(pages_flags_edit_js, "console/pages/flags/edit.js"),
+    ASSET(pages_flags_flag_set_js, "console/pages/flags/flag-set.js"),
+    ASSET(pages_flags_flag_sets_js, "console/pages/flags/flag-sets.js"),
+    ASSET(pages_flags_history_js, "console/pages/flags/history.js"),
     ASSET(pages_groups_group_js, "console/pages/groups/group.js"),
     ASSET(pages_groups_groups_js, "console/pages/groups/groups.js"),
     ASSET(pages_groups_reset_offsets_js, "console/pages/groups/reset-offsets.js"),
@@ -263,6 +311,14 @@ static const martlet_asset assets[] = {
     ASSET(pages_keys_keyspaces_js, "console/pages/keys/keyspaces.js"),
     ASSET(pages_keys_links_js, "console/pages/keys/links.js"),
     ASSET(pages_keys_watch_js, "console/pages/keys/watch.js"),
+    ASSET(pages_query_query_js, "console/pages/query/query.js"),
+    ASSET(pages_queues_queue_js, "console/pages/queues/queue.js"),
+    ASSET(pages_queues_queues_js, "console/pages/queues/queues.js"),
+    ASSET(pages_queues_settings_js, "console/pages/queues/settings.js"),
+    ASSET(pages_services_service_js, "console/pages/services/service.js"),
+    ASSET(pages_services_services_js, "console/pages/services/services.js"),
+    ASSET(pages_schemas_subject_js, "console/pages/schemas/subject.js"),
+    ASSET(pages_schemas_subjects_js, "console/pages/schemas/subjects.js"),
     ASSET(pages_topics_links_js, "console/pages/topics/links.js"),
     ASSET(pages_topics_message_details_js, "console/pages/topics/message-details.js"),
     ASSET(pages_topics_message_filters_js, "console/pages/topics/message-filters.js"),

@@ -51,11 +51,12 @@ public struct FuzzTarget: Sendable {
     public static let all: [FuzzTarget] =
         encryptionTargets + wireTargets + etcdTargets + kafkaTargets + frontTargets + peerTargets
         + storageTargets
-        + recordImportTargets + importTargets
+        + recordImportTargets + importTargets + shareTargets
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
-        + backupTargets
+        + backupTargets + dnsTargets + cacheTargets
         + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets
-        + diagnosticsTargets + xmlTargets + schemaTargets
+        + diagnosticsTargets + xmlTargets + xdsTargets + flagTargets
+        + schemaTargets + schemaFrameTargets
 }
 
 /// Measures what a piece of code holds; only the fuzzer's process can.
