@@ -3,7 +3,7 @@ FROM swift:6.3.1-bookworm AS build
 RUN apt-get update \
     && apt-get install -y --no-install-recommends binutils make \
         libexpat1-dev liblz4-dev libpcre2-dev libprotobuf-dev libprotoc-dev \
-        libsnappy-dev libyaml-dev zlib1g-dev libzstd-dev \
+        libsnappy-dev libsqlite3-dev libyaml-dev zlib1g-dev libzstd-dev \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY . .

@@ -486,8 +486,8 @@ let modules: [Module] = [
         name: "QueryAPI",
         layer: .fronts,
         uses: [
-            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KafkaWire", "KeyspaceModel",
-            "Model", "NodeClient", "Query",
+            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KeyspaceModel",
+            "NodeClient", "Query", "SchemaRegistry", "Schemas",
         ],
         packages: [httpTypes, hummingbird],
         hasTests: false
@@ -579,7 +579,7 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "CSQLite", "Client", "ClientCore", "Compression", "KafkaWire", "KeyspaceModel",
-            "Model", "Records",
+            "Model", "Records", "SchemaDecoding", "Schemas",
         ],
         packages: [nioPosix],
         libraries: ["sqlite3"]

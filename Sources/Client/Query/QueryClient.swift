@@ -1,6 +1,8 @@
 public import MartletClient
 internal import MartletClientCore
 internal import MartletKeyspaceModel
+internal import MartletSchemaDecoding
+internal import MartletSchemas
 
 /// Runs SQL queries over topics and keys in this process, with an embedded SQLite.
 ///
@@ -15,12 +17,19 @@ public struct QueryClient: Sendable {
     ///   - streams: Reads topics.
     ///   - keys: Reads the table `keys`.
     ///   - keyspaces: The clients that read `keyspace('NAME')`, by name.
+    ///   - services: Fetches schemas; without it, schema-encoded keys and values stay bytes.
     public init(
         streams: StreamsClient? = nil,
         keys: CoordinationClient? = nil,
-        keyspaces: [String: CoordinationClient] = [:]
+        keyspaces: [String: CoordinationClient] = [:],
+        services: ServicesClient? = nil
     ) {
-        source = ClientSource(streams: streams, keys: keys, keyspaces: keyspaces)
+        source = ClientSource(
+            streams: streams,
+            keys: keys,
+            keyspaces: keyspaces,
+            schemas: services.map { RecordDecoder($0.schemas) }
+        )
     }
 
     /// Runs a query, and passes on its rows as they are found.
@@ -76,6 +85,7 @@ private struct ClientSource: QuerySource, Sendable {
     let streams: StreamsClient?
     let keys: CoordinationClient?
     let keyspaces: [String: CoordinationClient]
+    let schemas: RecordDecoder?
 
     func topics() throws -> any TopicSource {
         guard let streams else { throw Self.missing("topics") }
@@ -90,7 +100,9 @@ private struct ClientSource: QuerySource, Sendable {
         return try await client.range(request)
     }
 
-    func decoder(ofSchema id: Int32) async throws -> SchemaDecoder? { nil }
+    func decoder(ofSchema id: Int32) async throws -> SchemaDecoder? {
+        try await schemas?.schema(id: id)?.queryDecoder
+    }
 
     private static func missing(_ subject: String) -> QueryError {
         QueryError(.invalidQuery, "the QueryClient has no client for \(subject)")

@@ -4,12 +4,14 @@ internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
 internal import MartletQuery
+internal import MartletSchemaRegistry
+internal import MartletSchemas
 
 /// Reads for a query through this node's fronts, as the caller.
 final class NodeQuerySource: QuerySource {
     private let caller: Caller
     private let keyspace: String?
-    private let schemas: QueryRoutes.SchemaLookup
+    private let schemas: SchemaRegistry
     private let kafka: Result<KafkaTopicSource, any Error>
     private let connect: () async throws -> EtcdClient
     private var etcd: EtcdClient?
@@ -17,7 +19,7 @@ final class NodeQuerySource: QuerySource {
     private init(
         _ caller: Caller,
         keyspace: String?,
-        _ schemas: @escaping QueryRoutes.SchemaLookup,
+        _ schemas: SchemaRegistry,
         kafka: Result<KafkaTopicSource, any Error>,
         connect: @escaping () async throws -> EtcdClient
     ) {
@@ -32,7 +34,7 @@ final class NodeQuerySource: QuerySource {
     static func with<Value>(
         _ caller: Caller,
         keyspace: String?,
-        _ schemas: @escaping QueryRoutes.SchemaLookup,
+        _ schemas: SchemaRegistry,
         _ body: (NodeQuerySource) async throws -> Value
     ) async throws -> Value {
         if let keyspace { try QueryError.validate(keyspace: keyspace) }
@@ -63,6 +65,6 @@ final class NodeQuerySource: QuerySource {
     }
 
     func decoder(ofSchema id: Int32) async throws -> SchemaDecoder? {
-        try await schemas(caller, id)
+        try await schemas.decodingSchema(id: id, for: caller)?.queryDecoder
     }
 }

@@ -2,16 +2,13 @@ internal import HTTPTypes
 internal import Hummingbird
 public import MartletAPIKit
 internal import MartletQuery
+public import MartletSchemaRegistry
 
 /// `POST /api/v1/query`, which runs the engine of `martlet query` in the node for the console.
 ///
 /// The query reads through the fronts as its caller, so ACLs, quotas and metering apply as they do to a
 /// client. It has a thread of its own, and `QueryLimits` and the limits here bound what it can cost.
 public struct QueryRoutes: APIRoutes {
-    /// Returns the function that converts a schema's records to JSON, if the caller may use that schema.
-    public typealias SchemaLookup =
-        @Sendable (Caller, _ id: Int32) async throws -> (@Sendable ([UInt8]) throws -> [UInt8])?
-
     private struct Body: Codable {
         let sql: String
         let keyspace: String?
@@ -22,10 +19,10 @@ public struct QueryRoutes: APIRoutes {
     private static let bodyBytesMax = 64 << 10
 
     private let slots: QuerySlots
-    private let schemas: SchemaLookup
+    private let schemas: SchemaRegistry
 
     /// Creates the route; a `concurrency` of 0 rejects every query.
-    public init(concurrency: Int, schemas: @escaping SchemaLookup) {
+    public init(_ schemas: SchemaRegistry, concurrency: Int) {
         slots = QuerySlots(count: concurrency)
         self.schemas = schemas
     }

@@ -45,9 +45,7 @@ final class NodeServices: Sendable {
             keyspace: discovery.catalogs.keyspace,
             lifetimeNanoseconds: configuration.xdsCertificateNanoseconds
         )
-        let queries = QueryRoutes(concurrency: configuration.adminAPI.concurrentQueries) { _, _ in
-            nil
-        }
+        let queries = QueryRoutes(schemas, concurrency: configuration.adminAPI.concurrentQueries)
         routes = [
             flags, discovery.routes, certificates.routes, queries, schemas,
             CacheRoutes(cache, runtime: runtime),

@@ -6,6 +6,8 @@ import MartletKafkaWire
 import MartletKeyspaceModel
 import MartletNodeSettings
 import MartletQuery
+import MartletSchemaDecoding
+import MartletSchemas
 
 /// The connection options of `martlet query`, which may use the Kafka, etcd and HTTP ports.
 struct QueryConnectionOptions: ParsableArguments {
@@ -31,6 +33,7 @@ struct QueryConnectionOptions: ParsableArguments {
     @Option(help: "The keyspace of the table 'keys'. (default: default)")
     var keyspace: String?
 
+    @OptionGroup var schemas: RegistryOptions
     @OptionGroup var shared: ConnectionOptions
 }
 
@@ -89,7 +92,17 @@ final class CommandQuerySource: QuerySource {
         return try await client.range(request)
     }
 
-    func decoder(ofSchema id: Int32) async throws -> SchemaDecoder? { nil }
+    func decoder(ofSchema id: Int32) async throws -> SchemaDecoder? {
+        guard let connection = kafka?.connection else { return nil }
+        do {
+            return try await options.schemas.withDecoder(options.shared, beside: connection) {
+                try await $0.schema(id: id)?.queryDecoder
+            }
+        } catch var failure as CommandFailure {
+            failure.error.fix += "; or select raw_key and raw_value, which need no schema"
+            throw failure
+        }
+    }
 
     private func etcdTarget() throws(CLIError) -> EtcdTarget {
         let connection = try connect(to: .etcd, options.etcdEndpoints)

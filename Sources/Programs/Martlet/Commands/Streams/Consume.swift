@@ -85,7 +85,7 @@ struct Consume: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let format = try recordFormat()
+        let format = try RecordFormat(template: format, output: output)
         let stop = StopRequest()
         // Leaving the group spares its other members the wait for the session timeout.
         let trap = SignalTrap { isFirst in if isFirst { stop.request() } else { Output.endAtOnce() }
@@ -101,16 +101,6 @@ struct Consume: AsyncParsableCommand {
             }
         }
         withExtendedLifetime(trap) {}
-    }
-
-    private func recordFormat() throws(CLIError) -> RecordFormat {
-        if let format { return try RecordFormat(template: format) }
-        switch output {
-        case .table: return .table
-        case .json: return .json
-        case .yaml: return .yaml
-        case nil: return .value
-        }
     }
 
     private func read(

@@ -1,0 +1,8 @@
+package import MartletSchemas
+
+extension Schema {
+    /// Converts this schema's keys and values for a query.
+    package var queryDecoder: SchemaDecoder {
+        { [self] bytes in try decode(WireRecord(bytes)?.payload ?? []).utf8 }
+    }
+}
