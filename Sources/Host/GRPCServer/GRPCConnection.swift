@@ -11,6 +11,8 @@ public struct GRPCConnection: Sendable {
 
     private typealias Stream = NIOAsyncChannel<HTTP2Frame.FramePayload, HTTP2Frame.FramePayload>
 
+    private static let closeTimeout = Duration.seconds(30)
+
     public let channel: any Channel
     private let streams: NIOHTTP2Handler.AsyncStreamMultiplexer<Stream>
     private let messageBytesMax: Int
@@ -76,6 +78,9 @@ public struct GRPCConnection: Sendable {
                 status = error as? GRPCStatus ?? GRPCStatus(.internalError, "the call failed")
             }
             try await response.finish(status)
+            // Closing an open stream resets it, and gRPC's C core then reports CANCELLED instead of the
+            // status. The client closes it when it has the trailers, which cancels this wait.
+            try? await Task.sleep(for: Self.closeTimeout)
             return request.path
         }
     }
