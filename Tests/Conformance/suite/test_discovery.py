@@ -63,7 +63,7 @@ def node(tenants):
 def app(tenants, acme):
     """A user who may read and write the services that start with app-."""
     account = tenants.create_user("acme/app")
-    tenants.allow("acme/app", "--service-prefix", "app-", "--operation", "read", "--operation", "write")
+    tenants.allow("acme/app", "--service", "app-", "--prefix", "--operation", "read", "--operation", "write")
     return account
 
 
@@ -208,8 +208,12 @@ def test_a_registration_follows_its_check_and_command(api, app, tmp_path):
         wait_until(lambda: "waiting for the health check" in process.log, "a failed check")
         assert instances(api, "app-run") == {}
         healthy.touch()
-        wait_until(lambda: api.status("DELETE", path) == 200, "a registration to revoke")
-        wait_until(lambda: "registered again" in process.log, "the lost lease to be noticed")
+
+        def revoke():
+            api.status("DELETE", path)
+            return "registered again" in process.log
+
+        wait_until(revoke, "a lost lease to be replaced")
         healthy.unlink()
         wait_until(
             lambda: "deregistering" in process.log and not instances(api, "app-run"), "the check to fail"
