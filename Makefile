@@ -157,7 +157,7 @@ publish: chart ## publish the images, the charts and dist/ as a release; the rel
 	$(MAKE) checksums
 	@$(HELM_PATH) Packaging/publish $(REGISTRY) $(VERSION) martlet martlet-operator
 
-.PHONY: bench-flags flags-against-flagd
+.PHONY: bench-flags flags-long
 .PHONY: provider terraform-faults
 provider: libraries ## build the Terraform provider as dist/*.zip, and into the filesystem mirror dist/terraform
 	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
@@ -306,8 +306,8 @@ backup-faults: setup build ## backups with killed nodes, tiered topics, Java's t
 cache-faults: setup build ## the cache under faults, with quotas, limits, its console page and more seeds against Valkey
 	$(PYTHON) -m pytest $(SUITE)/cache_faults.py
 
-flags-against-flagd: setup build ## compare feature flags with flagd's evaluator on 10,000 contexts
-	$(PYTHON) -m pytest $(SUITE)/flags_against_flagd.py
+flags-long: setup build ## feature flags against flagd on 10,000 contexts, and subscribers of failed nodes
+	$(PYTHON) -m pytest $(SUITE)/flags_long.py
 
 .PHONY: query-faults bench-queries
 query-faults: setup build ## queries with a frozen leader, a sort that spills, and the console's time limit
