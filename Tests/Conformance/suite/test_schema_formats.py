@@ -6,6 +6,7 @@ import uuid
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 
+import pytest
 from google.protobuf import (
     any_pb2,
     descriptor_pb2,
@@ -26,6 +27,7 @@ from harness.schema_formats import (
     decoded,
     framed,
     register,
+    start_registry,
 )
 
 WELL_KNOWN = [any_pb2, duration_pb2, struct_pb2, timestamp_pb2, wrappers_pb2]
@@ -68,15 +70,20 @@ ORDER = {
 }
 
 
-def test_avro_verdicts_match_apache_avro(single, name):
-    compare_avro_verdicts(single, name, range(20), changes=15)
+@pytest.fixture(scope="module")
+def registry(make_module_cluster):
+    return start_registry(make_module_cluster)
 
 
-def test_avro_records_decode_as_in_fastavro(single, name):
-    compare_avro_records(single, name, range(15))
+def test_avro_verdicts_match_apache_avro(registry, name):
+    compare_avro_verdicts(registry, name, range(20), changes=15)
 
 
-def test_avro_logical_types_are_decoded(single, name):
+def test_avro_records_decode_as_in_fastavro(registry, name):
+    compare_avro_records(registry, name, range(15))
+
+
+def test_avro_logical_types_are_decoded(registry, name):
     moment = datetime(2024, 2, 29, 1, 2, 3, 4000, UTC)
     amount = Decimal("-12345678901234567890123456.7890")
     decimal = {"logicalType": "decimal", "precision": 30, "scale": 4}
@@ -98,8 +105,8 @@ def test_avro_logical_types_are_decoded(single, name):
     fields = [{"name": f"f{index}", "type": case[0]} for index, case in enumerate(cases)]
     schema = {"type": "record", "name": "Logical", "fields": fields}
     payload = avro_bytes(schema, {f"f{index}": case[1] for index, case in enumerate(cases)})
-    record = framed(register(single, name, json.dumps(schema)), payload)
-    [value] = decoded(single, name, [record], parse_float=Decimal)
+    record = framed(register(registry, name, json.dumps(schema)), payload)
+    [value] = decoded(registry, name, [record], parse_float=Decimal)
     assert value == {f"f{index}": case[2] for index, case in enumerate(cases)}
 
 
@@ -112,9 +119,9 @@ def with_numbers(value):
     return int(value) if isinstance(value, str) and value.lstrip("-").isdigit() else value
 
 
-def test_protobuf_descriptors_and_records_match_googles_library(single, name):
-    text_id = register(single, f"{name}-text", PROTO, "PROTOBUF")
-    serialized = call(single, "GET", f"/schemas/ids/{text_id}?format=serialized")["schema"]
+def test_protobuf_descriptors_and_records_match_googles_library(registry, name):
+    text_id = register(registry, f"{name}-text", PROTO, "PROTOBUF")
+    serialized = call(registry, "GET", f"/schemas/ids/{text_id}?format=serialized")["schema"]
     file = descriptor_pb2.FileDescriptorProto.FromString(base64.b64decode(serialized))
     # In protoc's output, a map's entry type comes where the field is declared: here, before Line.
     file.message_type[1].nested_type.sort(key=lambda nested: nested.name != "LinesEntry")
@@ -126,8 +133,8 @@ def test_protobuf_descriptors_and_records_match_googles_library(single, name):
     order = json_format.ParseDict(ORDER, order_type(), descriptor_pool=pool)
     line = order.lines["tea"]
     descriptor = base64.b64encode(file.SerializeToString()).decode()
-    descriptor_id = register(single, f"{name}-descriptor", descriptor, "PROTOBUF")
-    assert "message Order {" in call(single, "GET", f"/schemas/ids/{descriptor_id}")["schema"]
+    descriptor_id = register(registry, f"{name}-descriptor", descriptor, "PROTOBUF")
+    assert "message Order {" in call(registry, "GET", f"/schemas/ids/{descriptor_id}")["schema"]
 
     # The message indexes are a count and a path, as zigzag varints.
     cases = [
@@ -140,4 +147,4 @@ def test_protobuf_descriptors_and_records_match_googles_library(single, name):
     records = [framed(schema_id, path + message.SerializeToString()) for schema_id, path, message in cases]
     options = {"preserving_proto_field_name": True, "including_default_value_fields": True}
     expected = [json_format.MessageToDict(case[2], descriptor_pool=pool, **options) for case in cases]
-    assert decoded(single, name, records) == with_numbers(expected)
+    assert decoded(registry, name, records) == with_numbers(expected)

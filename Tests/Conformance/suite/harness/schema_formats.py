@@ -11,13 +11,28 @@ import fastavro
 from .admin import AdminAPI
 from .avro_schemas import Generator, apache_can_read
 from .kafka import create_topic, produce
+from .system import wait_until
+
+
+def start_registry(make_cluster):
+    """One node whose registry takes anonymous writes."""
+    cluster = make_cluster(1, flags=["--admin-api", "anonymous"])
+    # A new cluster rejects writes until it has raised its feature level.
+    wait_until(
+        lambda: send(cluster, "PUT", "/config", {"compatibility": "BACKWARD"})[0] == 200, "the registry"
+    )
+    return cluster
+
+
+def send(cluster, method, path, body=None):
+    headers = {"Content-Type": "application/vnd.schemaregistry.v1+json"}
+    payload = None if body is None else json.dumps(body)
+    return AdminAPI(f"http://{cluster.nodes[0].http}").send(method, path, payload, headers)
 
 
 def call(cluster, method, path, body=None):
-    headers = {"Content-Type": "application/vnd.schemaregistry.v1+json"}
-    payload = None if body is None else json.dumps(body)
-    status, _, data = AdminAPI(f"http://{cluster.nodes[0].http}").send(method, path, payload, headers)
-    assert status == 200, f"{method} {path} {payload}: {status} {data}"
+    status, _, data = send(cluster, method, path, body)
+    assert status == 200, f"{method} {path}: {status} {data}\n{body}"
     return json.loads(data)
 
 
