@@ -1,13 +1,10 @@
 """Compare share groups with RabbitMQ's quorum queues on three nodes: `make bench-queues`.
 
 One system runs at a time, with one queue that a producer fills while four consumers acknowledge its messages
-(`QueueLoad.java`). Both sync messages on a majority.
-
-$MARTLET names a release build; the default is bin/martlet.
+(`QueueLoad.java`). Both sync messages on a majority. It runs bin/martlet.
 """
 
 import argparse
-import os
 import subprocess
 import sys
 import tempfile
@@ -71,7 +68,7 @@ def main() -> None:
     parser.add_argument("--quick", action="store_true", help="one message size, for a few seconds")
     is_quick = parser.parse_args().quick
     sizes, warm_up, seconds = ((1024,), 4, 5) if is_quick else ((100, 1024), 10, 20)
-    print(f"{machine()}, {os.cpu_count()} cores for the servers and the clients.\n")
+    print(f"{machine()}, shared by the servers and the clients.\n")
     print(
         "| message | Martlet, acknowledged/s | server CPU µs each | RabbitMQ | server CPU µs each | ratio |"
     )

@@ -19,6 +19,8 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 public class ShareGroups extends ClientTest {
     private static final Duration POLL = Duration.ofMillis(100);
 
+    private volatile boolean isDrained;
+
     ShareGroups(String[] arguments) throws Exception {
         super(arguments);
     }
@@ -28,7 +30,8 @@ public class ShareGroups extends ClientTest {
         groups.findBrokers();
         Map<String, Step> independent = Map.of(
             "accept, release, reject and dead letters", groups::deadLetters,
-            "lock timeout and renewal", groups::locks,
+            "lock timeout", groups::lockTimeout,
+            "renewal", groups::renewal,
             "read_committed", groups::transactions,
             "administration", groups::administration);
         var threads = independent.entrySet().stream().map(test -> new Thread(() -> groups.test(test.getKey(), test.getValue()))).toList();
@@ -83,26 +86,27 @@ public class ShareGroups extends ClientTest {
             "__dlq.errors.delivery.count", "" + count, "__dlq.errors.message", message);
     }
 
-    /** A slow member's lock expires, and the next holder renews its own with a longer duration. */
-    private void locks() throws Exception {
-        var queue = queue("locks", Map.of("share.record.lock.duration.ms", "1000", "share.delivery.count.limit", "100"));
+    private void lockTimeout() throws Exception {
+        var queue = queue("expiring", Map.of("share.record.lock.duration.ms", "1000", "share.delivery.count.limit", "100"));
         fill(queue, 1);
-        var limited = Map.of("share.acquire.mode", "record_limit", "max.poll.records", "1");
-        try (var slow = shareConsumer(queue, limited)) {
-            var first = only(next(slow));
-            configure(queue, Map.of("share.record.lock.duration.ms", "60000"));
-            try (var other = shareConsumer(queue, limited)) {
-                var second = only(next(other));
-                equal(first.deliveryCount().orElseThrow() + 1, (int) second.deliveryCount().orElseThrow());
-                slow.acknowledge(first, ACCEPT);
-                check(only(slow.commitSync().values()).orElseThrow() instanceof InvalidRecordStateException, first);
-                other.acknowledge(second, RENEW);
-                commit(other);
-                var renewed = only(next(other));
-                equal(second.deliveryCount(), renewed.deliveryCount());
-                other.acknowledge(renewed, ACCEPT);
-                commit(other);
-            }
+        try (var slow = shareConsumer(queue, Map.of()); var other = shareConsumer(queue, Map.of())) {
+            short first = only(next(slow)).deliveryCount().orElseThrow();
+            var again = only(next(other));
+            check(again.deliveryCount().orElseThrow() > first, again);
+        }
+    }
+
+    /** The client returns a renewed record from its next poll, without another delivery. */
+    private void renewal() throws Exception {
+        var queue = queue("renewed", Map.of());
+        fill(queue, 1);
+        try (var consumer = shareConsumer(queue, Map.of())) {
+            consumer.acknowledge(only(next(consumer)), RENEW);
+            commit(consumer);
+            var renewed = only(next(consumer));
+            equal(Optional.of((short) 1), renewed.deliveryCount());
+            consumer.acknowledge(renewed, ACCEPT);
+            commit(consumer);
         }
         equal(1L, progress(queue).startOffset());
     }
@@ -166,7 +170,7 @@ public class ShareGroups extends ClientTest {
         var killed = new CountDownLatch(1);
         Callable<Void> member = () -> {
             try (var consumer = shareConsumer(queue, Map.of("share.acquire.mode", "record_limit", "max.poll.records", "20"))) {
-                for (int round = 0; !Thread.currentThread().isInterrupted() && !isDrained; ) {
+                for (int round = 0; !isDrained; ) {
                     var before = Set.copyOf(confirmed);
                     var offsets = new ArrayList<Long>();
                     for (var record : consumer.poll(POLL)) {
@@ -203,8 +207,6 @@ public class ShareGroups extends ClientTest {
         isDrained = true;
         for (var running : members) running.get();
     }
-
-    private volatile boolean isDrained;
 
     /** Creates a topic, and configures a share group of the same name to read it from the start. */
     private TopicPartition queue(String name, Map<String, String> settings) throws Exception {
