@@ -22,7 +22,7 @@ RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(RELE
 	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked \
 	-Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
 BUILT := .build-release/release
-STATIC_LIBRARIES := expat lz4 snappy sqlite3 yaml z zstd
+STATIC_LIBRARIES := expat lz4 pcre2-8 protobuf snappy sqlite3 yaml z zstd
 # The scratch copy to which Tools/mutants applies Tests/Mutants.
 MUTATED := --package-path .build-mutants/package
 
@@ -47,7 +47,7 @@ COMMA := ,
 # These run nodes in real time, so they do not share the cores with the simulations.
 CLUSTER_TESTS := ^(ClientTests|TestingTests|MartletSnippets)\.
 # These have timeouts, which expire while the simulations occupy all threads of their process.
-TIMED_TESTS := ^(AdminClient|Backup|Kubernetes|ObjectStorage|Resilience|S3Storage)Tests\.
+TIMED_TESTS := ^(AdminClient|Backup|Kubernetes|ObjectStorage|Resilience|S3Storage|SchemaRegistry)Tests\.
 
 # Sizes of a run; those of CI are in .ci/run.
 SECONDS ?= 600
@@ -85,10 +85,10 @@ HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 .PHONY: bench-xds xds-faults
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-discovery bench-capacity robustness failover \
-	bench-data bench-sdk bench-queues backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
+	bench-data bench-sdk bench-cache cache-faults bench-queues backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
 	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
-	outside-package api-docs
+	outside-package api-docs schema-comparison
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -157,6 +157,7 @@ publish: chart ## publish the images, the charts and dist/ as a release; the rel
 	$(MAKE) checksums
 	@$(HELM_PATH) Packaging/publish $(REGISTRY) $(VERSION) martlet martlet-operator
 
+.PHONY: bench-flags flags-against-flagd
 .PHONY: provider terraform-faults
 provider: libraries ## build the Terraform provider as dist/*.zip, and into the filesystem mirror dist/terraform
 	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
@@ -293,11 +294,20 @@ pipeline-faults: setup build debug-products ## the exactly-once example while no
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
 
+schema-comparison: setup build ## 20,000 Avro verdicts against Apache Avro's, and records from fastavro
+	$(PYTHON) -m pytest $(SUITE)/schema_comparison.py
+
 xds-faults: setup build ## xDS with expiring instances, rotating certificates and failing nodes
 	$(PYTHON) -m pytest $(SUITE)/xds_faults.py
 
 backup-faults: setup build ## backups with killed nodes, tiered topics, Java's transactions and Vault
 	$(PYTHON) -m pytest $(SUITE)/backup_faults.py
+
+cache-faults: setup build ## the cache under faults, with quotas, limits, its console page and more seeds against Valkey
+	$(PYTHON) -m pytest $(SUITE)/cache_faults.py
+
+flags-against-flagd: setup build ## compare feature flags with flagd's evaluator on 10,000 contexts
+	$(PYTHON) -m pytest $(SUITE)/flags_against_flagd.py
 
 .PHONY: query-faults bench-queries
 query-faults: setup build ## queries with a frozen leader, a sort that spills, and the console's time limit
@@ -363,9 +373,11 @@ bench: ## run all benchmarks and write their reports to .build-bench; QUICK=1, L
 	$(MAKE) bench-discovery
 	$(MAKE) bench-xds
 	$(MAKE) bench-capacity
+	$(MAKE) bench-flags
 	$(MAKE) bench-sdk
 	$(MAKE) bench-data
 	$(MAKE) bench-queries
+	$(MAKE) bench-schemas
 
 bench-targets: setup build ## benchmark latency beside producers, CPU cost and shards; QUICK=1, OLDER=binary
 	$(PYTHON) Tests/Performance/targets.py $(if $(QUICK),--quick) $(if $(OLDER),--older $(OLDER))
@@ -395,9 +407,19 @@ bench-data: setup build ## benchmark tiered storage, backups and migrations
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/backup.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/mirror.py
 
+bench-cache: setup build ## benchmark the cache against Valkey; QUICK=1
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/cache.py $(if $(QUICK),--requests 100000 --megabytes 32 --rounds 1)
+
+.PHONY: bench-schemas
+bench-schemas: setup build ## benchmark what schema ID validation costs producers; QUICK=1
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/schema_validation.py $(if $(QUICK),--rounds 4 --scale 0.5)
+
 bench-observability: setup build ## benchmark the cost of metrics and traces
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/scrape.py
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/tracing.py
+
+bench-flags: setup build ## benchmark how soon a flag change reaches subscribers, beside an etcd watch; QUICK=1
+	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/flags.py $(if $(QUICK),--quick)
 
 bench-discovery: setup build ## benchmark how fast endpoint changes and expiry reach subscribers
 	PYTHONPATH=$(SUITE) $(PYTHON) Tests/Performance/discovery.py

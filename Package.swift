@@ -115,6 +115,7 @@ let modules: [Module] = [
     ),
     Module(name: "KafkaWire", layer: .wire, uses: ["Bytes"], testVectors: ["Vectors"]),
     Module(name: "SASLWire", layer: .wire, uses: ["Bytes", "Credentials"]),
+    Module(name: "RESPWire", layer: .wire, uses: ["Bytes"]),
     Module(name: "DNSWire", layer: .wire, uses: ["Bytes"], hasTests: false),
     Module(name: "PeerWire", layer: .wire, uses: ["Bytes", "Model", "RaftCore"]),
     Module(name: "TraceWire", layer: .wire, uses: ["Bytes", "Model"]),
@@ -205,6 +206,15 @@ let modules: [Module] = [
         testUses: ["SystemEnvironment"]
     ),
     Module(name: "JSON", layer: .host, uses: ["YAML"], hasTests: false),
+    Module(name: "CacheStore", layer: .host, uses: ["Bytes", "Controller", "Model", "RESPWire"]),
+    Module(name: "CPCRE2", layer: .host, isC: true, isSystem: true, hasTests: false),
+    Module(name: "CProtobuf", layer: .host, isC: true, hasTests: false),
+    Module(
+        name: "Schemas",
+        layer: .host,
+        uses: ["Bytes", "CPCRE2", "CProtobuf"],
+        libraries: ["pcre2-8", "protobuf"]
+    ),
     Module(name: "ObjectStorage", layer: .host, uses: ["Bytes", "Digests"]),
     Module(name: "Bcrypt", layer: .host, uses: ["Bytes", "Credentials", "KeyspaceModel"]),
     Module(
@@ -399,6 +409,17 @@ let modules: [Module] = [
         hasTests: false
     ),
     Module(
+        name: "CacheFront",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "CacheStore", "ClientCore", "Controller", "Credentials",
+            "Environment", "EtcdWire", "Groups", "KeyspaceModel", "Model", "NodeClient",
+            "NodeRuntime", "RESPWire", "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        packages: [httpTypes, hummingbird],
+        hasTests: false
+    ),
+    Module(
         name: "Discovery",
         layer: .fronts,
         uses: [
@@ -453,14 +474,33 @@ let modules: [Module] = [
         hasTests: false
     ),
     Module(
+        name: "FeatureFlags",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "ClientCore", "Controller", "Digests", "EtcdWire", "FlagModel",
+            "KeyspaceModel", "Sessions", "SystemKeyspaces", "Telemetry",
+        ],
+        packages: [httpTypes, hummingbird]
+    ),
+    Module(
         name: "QueryAPI",
         layer: .fronts,
         uses: [
-            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KafkaWire", "KeyspaceModel",
-            "Model", "NodeClient", "Query",
+            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KeyspaceModel",
+            "NodeClient", "Query", "SchemaRegistry", "Schemas",
         ],
         packages: [httpTypes, hummingbird],
         hasTests: false
+    ),
+    Module(
+        name: "SchemaRegistry",
+        layer: .fronts,
+        uses: [
+            "APIKit", "Bytes", "Client", "ClientCore", "Controller", "Digests", "EtcdWire", "JSON",
+            "KeyspaceModel", "NodeClient", "Schemas", "Sessions", "SystemKeyspaces",
+        ],
+        packages: [deque, httpTypes, hummingbird],
+        testUses: ["Keyspace"]
     ),
     Module(name: "WebAssets", layer: .fronts, isC: true, hasTests: false, excluded: ["console"]),
     Module(
@@ -473,6 +513,7 @@ let modules: [Module] = [
             "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient", "Resources",
             "Sessions",
             "Streams", "WebAssets", "YAML",
+            "SchemaRegistry",
         ],
         packages: [httpTypes, hummingbird, nioCore],
         testPackages: [nioPosix],
@@ -498,6 +539,7 @@ let modules: [Module] = [
         ],
         packages: [crypto]
     ),
+    Module(name: "FlagModel", layer: .client),
     Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging]),
     Module(name: "ServiceModel", layer: .client, hasTests: false),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
@@ -523,6 +565,7 @@ let modules: [Module] = [
         uses: [
             "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
             "Records", "Resilience", "ServiceModel",
+            "FlagModel",
         ],
         packages: [
             coreMetrics, deque, logging, nioCore, nioPosix, nioSSL, serviceLifecycle, tracing,
@@ -536,11 +579,12 @@ let modules: [Module] = [
         layer: .client,
         uses: [
             "Bytes", "CSQLite", "Client", "ClientCore", "Compression", "KafkaWire", "KeyspaceModel",
-            "Model", "Records",
+            "Model", "Records", "SchemaDecoding", "Schemas",
         ],
         packages: [nioPosix],
         libraries: ["sqlite3"]
     ),
+    Module(name: "SchemaDecoding", layer: .client, uses: ["Client", "Schemas"], hasTests: false),
     Module(
         name: "Kubernetes",
         layer: .client,
@@ -574,6 +618,7 @@ let modules: [Module] = [
         name: "Node",
         layer: .server,
         uses: [
+            "FeatureFlags",
             "AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics",
             "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment",
             "Discovery", "XDSFront",
@@ -583,7 +628,9 @@ let modules: [Module] = [
             "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering",
             "Transport",
             "APIKit", "SystemKeyspaces",
+            "CacheFront", "CacheStore",
             "QueryAPI",
+            "SchemaRegistry",
         ],
         packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
     ),
@@ -635,7 +682,9 @@ let modules: [Module] = [
             "JSON", "ServiceModel", "XDSProtocol",
             "ObjectStorage", "S3Storage",
             "AdminClient", "Mirroring", "Node", "Resilience",
+            "FlagModel",
             "Query",
+            "SchemaDecoding", "Schemas",
         ],
         packages: [
             argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -721,7 +770,8 @@ let wanted: [String] =
 
 /// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
 let fuzzed = [
-    "Backup", "DNSWire",
+    "Backup", "FlagModel", "DNSWire",
+    "CacheStore", "RESPWire",
     "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
     "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
     "ClusterMetrics", "Diagnostics", "NodeClient", "NodeRuntime", "Sessions",
@@ -729,6 +779,7 @@ let fuzzed = [
     "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
     "EtcdSnapshot", "Tiering", "TraceWire", "Transport",
     "ServiceModel", "XDSProtocol", "XDSWire", "XML",
+    "Client", "Schemas",
 ]
 
 /// These modules and all that they use, however indirectly.
@@ -767,10 +818,10 @@ let settings: [SwiftSetting] =
         .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
     ]
 
-/// Snappy is C++, so its static archive needs the C++ runtime.
+/// Snappy and libprotobuf are C++, so their static archives need the C++ runtime.
 func linkerSettings(for libraries: [String]) -> [LinkerSetting] {
     libraries.map { .linkedLibrary($0) }
-        + (libraries.contains("snappy")
+        + (libraries.contains("snappy") || libraries.contains("protobuf")
             ? [.linkedLibrary("stdc++", .when(platforms: [.linux]))] : [])
 }
 

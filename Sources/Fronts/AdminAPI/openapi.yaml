@@ -233,6 +233,7 @@ paths:
         - {name: offset, in: query, description: Start at this offset in each partition., schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
         - {name: time_ms, in: query, description: Start at this time., schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
         - {name: filter, in: query, description: "Return only records whose key, value or a header contains this text, ignoring ASCII case.", schema: {type: string, maxLength: 256}}
+        - {$ref: "#/components/parameters/decode"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/cursor"}
@@ -277,8 +278,47 @@ paths:
       operationId: getMessage
       summary: Reads one record without truncating it.
       tags: [topics]
+      parameters: [{$ref: "#/components/parameters/decode"}]
       responses:
         "200": {description: The record., content: {application/json: {schema: {$ref: "#/components/schemas/Message"}}}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /subjects:
+    get:
+      operationId: listSubjects
+      summary: Lists the schema registry's subjects by name, including soft-deleted ones.
+      description: Schemas are changed through Confluent's API at the root of the port.
+      tags: [schemas]
+      parameters:
+        - {$ref: "#/components/parameters/search"}
+        - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/cursor"}
+      responses:
+        "200":
+          description: A page of subjects.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/Subject"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{name}:
+    parameters: [{$ref: "#/components/parameters/name"}]
+    get:
+      operationId: getSubject
+      summary: Describes a subject's settings and versions.
+      tags: [schemas]
+      responses:
+        "200": {description: The subject., content: {application/json: {schema: {$ref: "#/components/schemas/Subject"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{name}/versions/{version}:
+    parameters:
+      - {$ref: "#/components/parameters/name"}
+      - {name: version, in: path, required: true, schema: {type: integer, minimum: 1, maximum: 2147483647}}
+    get:
+      operationId: getSubjectVersion
+      summary: Reads one version's schema, with its references and the versions that reference it.
+      tags: [schemas]
+      responses:
+        "200": {description: The version., content: {application/json: {schema: {$ref: "#/components/schemas/SubjectVersion"}}}}
         default: {$ref: "#/components/responses/Error"}
 
   /groups:
@@ -444,6 +484,107 @@ paths:
                   duration_ms: {type: integer}
         default: {$ref: "#/components/responses/Error"}
 
+  /flag-sets:
+    get:
+      operationId: listFlagSets
+      summary: Lists the current version of each flag set that the caller may describe.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/search"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
+      responses:
+        "200": {$ref: "#/components/responses/FlagVersions"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: getFlagSet
+      summary: Returns a version of a flag set with its definition, and an ETag.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/flagVersion"}]
+      responses:
+        "200": {description: The flag set., content: {application/json: {schema: {$ref: "#/components/schemas/FlagSet"}}}}
+        "304": {description: "The `ETag` is the one in `If-None-Match`."}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      operationId: applyFlagSet
+      summary: Creates a flag set, or replaces its definition. An invalid one is rejected with the path of the fault.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}, {$ref: "#/components/parameters/flagComment"}, {$ref: "#/components/parameters/flagDryRun"}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/FlagDefinition"}}}}
+      responses:
+        "200": {$ref: "#/components/responses/FlagChange"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteFlagSet
+      summary: Deletes a flag set and its history.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/definition:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: getFlagDefinition
+      summary: Returns only the definition, as flagd reads it, and an ETag.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/flagVersion"}]
+      responses:
+        "200": {description: The definition., content: {application/json: {schema: {$ref: "#/components/schemas/FlagDefinition"}}}}
+        "304": {description: "The `ETag` is the one in `If-None-Match`."}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/flags/{key}:
+    parameters: [{$ref: "#/components/parameters/flagSet"}, {name: key, in: path, required: true, description: Percent-encoded., schema: {type: string, minLength: 1}}]
+    patch:
+      operationId: setFlagState
+      summary: Enables or disables one flag.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}, {$ref: "#/components/parameters/flagComment"}, {$ref: "#/components/parameters/flagDryRun"}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [enabled], properties: {enabled: {type: boolean}}}}}}
+      responses:
+        "200": {$ref: "#/components/responses/FlagChange"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/history:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: listFlagSetVersions
+      summary: Lists all versions that are kept, newest first.
+      tags: [flags]
+      responses:
+        "200": {$ref: "#/components/responses/FlagVersions"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/rollback:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    post:
+      operationId: rollBackFlagSet
+      summary: Adds a version with the definition of an earlier one.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/ifFlagVersion"}, {$ref: "#/components/parameters/flagComment"}, {$ref: "#/components/parameters/flagDryRun"}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [version], properties: {version: {type: integer, minimum: 1}}}}}}
+      responses:
+        "200": {$ref: "#/components/responses/FlagChange"}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/changes:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    get:
+      operationId: followFlagSet
+      summary: Returns the set as soon as its ETag is not the one in If-None-Match. A set that does not exist has an ETag too.
+      tags: [flags]
+      parameters: [{$ref: "#/components/parameters/wait"}]
+      responses:
+        "200": {description: "The set, which is omitted if it does not exist.", content: {application/json: {schema: {type: object, properties: {flag_set: {$ref: "#/components/schemas/FlagSet"}}}}}}
+        "304": {description: "The `ETag` is the one in `If-None-Match`."}
+        default: {$ref: "#/components/responses/Error"}
+  /flag-sets/{name}/evaluate:
+    parameters: [{$ref: "#/components/parameters/flagSet"}]
+    post:
+      operationId: evaluateFlagSet
+      summary: Evaluates all flags, with the request and response of OFREP's bulk evaluation.
+      tags: [flags]
+      requestBody: {content: {application/json: {schema: {type: object, properties: {context: {type: [object, 'null'], properties: {targetingKey: {type: [string, 'null']}}}}}}}}
+      responses:
+        "200": {description: The results., content: {application/json: {schema: {type: object, required: [flags, metadata], properties: {flags: {type: array, items: {type: object, required: [key]}}, metadata: {type: object}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+
   /keyspaces:
     get:
       operationId: listKeyspaces
@@ -585,6 +726,140 @@ paths:
                     items: {$ref: "#/components/schemas/KeyValue", required: [type], properties: {type: {type: string, enum: [put, delete]}}}
         default: {$ref: "#/components/responses/Error"}
 
+  /cache:
+    get:
+      operationId: getCache
+      summary: Lists the nodes that hold the cache, with the tenant's keys and memory on each.
+      tags: [cache]
+      responses:
+        "200":
+          description: No nodes if none has a cache listener.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [nodes]
+                properties:
+                  nodes:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, partitions, keys, bytes]
+                      properties: {name: {type: string}, partitions: {type: integer}, keys: {type: integer}, bytes: {type: integer}}
+        default: {$ref: "#/components/responses/Error"}
+  /cache/keys:
+    get:
+      operationId: listCachedKeys
+      summary: Scans the cached keys. As with SCAN, a page may be empty or exceed `limit`, and a key may repeat.
+      tags: [cache]
+      parameters:
+        - {name: match, in: query, description: "A pattern such as `user:*`.", schema: {type: string}}
+        - {$ref: "#/components/parameters/limit"}
+        - {$ref: "#/components/parameters/cursor"}
+      responses:
+        "200":
+          description: A page of keys.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/Bytes"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: flushCache
+      summary: Drops the tenant's cached keys, and changes no keyspace.
+      tags: [cache]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+  /cache/key:
+    parameters: [{name: key, in: query, required: true, schema: {type: string}}, {$ref: "#/components/parameters/encoding"}]
+    get:
+      operationId: getCachedKey
+      summary: Reads a string or a hash, through to the keyspace if its prefix is backed.
+      tags: [cache]
+      responses:
+        "200":
+          description: The key.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [key, type]
+                properties:
+                  key: {$ref: "#/components/schemas/Bytes"}
+                  type: {enum: [string, hash]}
+                  ttl_ms: {type: integer}
+                  value: {$ref: "#/components/schemas/Bytes"}
+                  fields:
+                    type: array
+                    items: {type: object, required: [name, value], properties: {name: {$ref: "#/components/schemas/Bytes"}, value: {$ref: "#/components/schemas/Bytes"}}}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      operationId: setCachedKey
+      summary: Stores a string.
+      tags: [cache]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [value]
+              properties: {value: {$ref: "#/components/schemas/BytesInput"}, ttl_ms: {type: integer, minimum: 1}}
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteCachedKey
+      summary: Deletes a key, also from the keyspace if its prefix is backed.
+      tags: [cache]
+      responses:
+        "200":
+          description: Whether the key existed, as 1 or 0.
+          content: {application/json: {schema: {type: object, required: [deleted], properties: {deleted: {type: integer}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /cache/prefixes:
+    get:
+      operationId: listCachePrefixes
+      summary: Lists the backed prefixes; all other keys are volatile.
+      tags: [cache]
+      responses:
+        "200":
+          description: All that the caller may describe.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/CachePrefix"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /cache/prefix:
+    parameters: [{name: prefix, in: query, required: true, schema: {type: string, minLength: 1}}]
+    put:
+      operationId: backCachePrefix
+      summary: Backs a prefix with a keyspace, and returns once all nodes do so. It needs a tenant admin.
+      tags: [cache]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [mode, keyspace]
+              properties:
+                mode: {enum: [write-through, write-back]}
+                keyspace: {type: string}
+                delay_ms: {type: integer, minimum: 10, maximum: 60000, description: "For write-back only; 1000 by default."}
+      responses:
+        "200":
+          description: The prefix.
+          content: {application/json: {schema: {$ref: "#/components/schemas/CachePrefix"}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: unbackCachePrefix
+      summary: Makes a backed prefix volatile; its keyspace keeps the keys.
+      tags: [cache]
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
   /tenants:
     get:
       operationId: listTenants
@@ -1165,8 +1440,14 @@ components:
 
   parameters:
     name: {name: name, in: path, required: true, description: Percent-encoded., schema: {type: string, minLength: 1}}
+    flagSet: {name: name, in: path, required: true, schema: {type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$"}}
+    flagVersion: {name: version, in: query, description: A version from the history; by default the current one., schema: {type: integer, minimum: 1, maximum: 9007199254740991}}
+    ifFlagVersion: {name: if_version, in: query, description: "Fail with 409 unless this is the set's version; 0 means that the set must not exist.", schema: {type: integer, minimum: 0, maximum: 9007199254740991}}
+    flagComment: {name: comment, in: query, description: "The reason for the change, in at most 512 bytes.", schema: {type: string, maxLength: 512}}
+    flagDryRun: {name: dry_run, in: query, description: Only report what would change., schema: {type: boolean, default: false}}
     tenant: {name: tenant, in: query, description: "A tenant other than the caller's, which only a cluster admin may name.", schema: {type: string, minLength: 1}}
     search: {name: search, in: query, description: "Return only items that contain this text, ignoring ASCII case.", schema: {type: string, maxLength: 256}}
+    decode: {name: decode, in: query, description: "`schema` adds `decoded_key` and `decoded_value`.", schema: {type: string, enum: [raw, schema], default: raw}}
     limit: {name: limit, in: query, description: The most items to return., schema: {type: integer, minimum: 1, maximum: 500, default: 50}}
     cursor: {name: cursor, in: query, description: "The `next_cursor` of the previous page.", schema: {type: string}}
     wait: {name: wait_ms, in: query, description: How long to wait if there is nothing to return., schema: {type: integer, minimum: 0, maximum: 30000, default: 0}}
@@ -1212,6 +1493,12 @@ components:
                 type: string
                 enum: [invalid_request, unauthenticated, forbidden, not_found, method_not_allowed, conflict, compacted, too_large, unsupported_media_type, unknown_host, throttled, internal, unavailable, timeout]
               message: {type: string}
+    FlagVersions:
+      description: Versions of flag sets.
+      content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/FlagSetVersion"}}}}}}
+    FlagChange:
+      description: "The resulting version; `changed` is false if the set already had this definition."
+      content: {application/json: {schema: {$ref: "#/components/schemas/FlagSetVersion", required: [changed], properties: {changed: {type: boolean}}}}}
     Created:
       description: The resource was created.
       content: {application/json: {schema: {type: object, required: [name], properties: {name: {type: string}}}}}
@@ -1256,11 +1543,39 @@ components:
         encoding: {type: string, enum: [utf8, base64]}
         size: {type: integer, description: The whole size in bytes.}
         truncated: {type: boolean}
+    FlagSetVersion:
+      type: object
+      required: [name, version, time, changes, flags]
+      properties:
+        name: {type: string}
+        version: {type: integer, description: Starts at 1 and rises with each change.}
+        time: {type: integer}
+        user: {type: string}
+        changes: {type: string, description: "What changed, for people to read."}
+        comment: {type: string}
+        flags: {type: integer, description: The number of flags.}
+    FlagSet: {$ref: "#/components/schemas/FlagSetVersion", required: [definition], properties: {definition: {$ref: "#/components/schemas/FlagDefinition"}}}
+    FlagDefinition:
+      type: object
+      description: A definition in flagd's format.
+      required: [flags]
+      properties:
+        flags: {type: [object, array]}
+        $evaluators: {type: object}
+        metadata: {type: [object, 'null']}
     BytesInput:
       type: object
       additionalProperties: false
       required: [data]
       properties: {data: {type: string}, encoding: {type: string, enum: [utf8, base64], default: utf8}}
+    CachePrefix:
+      type: object
+      required: [prefix, mode, keyspace]
+      properties:
+        prefix: {type: string}
+        mode: {enum: [write-through, write-back]}
+        keyspace: {type: string}
+        delay_ms: {type: integer}
     ServiceName: {type: string, pattern: "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}
     ServiceMilliseconds: {type: integer, minimum: 1, maximum: 86400000}
     ServiceLabels:
@@ -1465,10 +1780,42 @@ components:
         time_ms: {type: integer}
         key: {$ref: "#/components/schemas/Bytes"}
         value: {$ref: "#/components/schemas/Bytes"}
+        decoded_key: {$ref: "#/components/schemas/DecodedField"}
+        decoded_value: {$ref: "#/components/schemas/DecodedField"}
         headers:
           type: array
           description: Lists return at most 32 headers.
           items: {type: object, required: [name], properties: {name: {type: string}, value: {$ref: "#/components/schemas/Bytes"}}}
+    DecodedField:
+      type: object
+      description: A key or value that starts with the ID of a registered schema, as JSON text or with the reason why it was not decoded.
+      required: [schema_id]
+      properties: {schema_id: {type: integer}, json: {$ref: "#/components/schemas/Bytes"}, error: {type: string}}
+    Subject:
+      type: object
+      required: [name, compatibility, mode, deleted]
+      properties:
+        name: {type: string}
+        type: {type: string, enum: [AVRO, PROTOBUF, JSON]}
+        latest_version: {type: integer}
+        compatibility: {type: string, description: "The level in effect, such as BACKWARD."}
+        mode: {type: string, enum: [READWRITE, READONLY, READONLY_OVERRIDE, IMPORT]}
+        deleted: {type: boolean, description: Whether all versions are soft-deleted.}
+        versions:
+          type: array
+          description: Oldest first; lists omit it.
+          items: {type: object, required: [version, id, deleted], properties: {version: {type: integer}, id: {type: integer}, deleted: {type: boolean}}}
+    SubjectVersion:
+      type: object
+      required: [version, id, deleted, type, schema, references, referenced_by]
+      properties:
+        version: {type: integer}
+        id: {type: integer}
+        deleted: {type: boolean}
+        type: {type: string, enum: [AVRO, PROTOBUF, JSON]}
+        schema: {type: string}
+        references: {type: array, items: {type: object, required: [name, subject, version], properties: {name: {type: string}, subject: {type: string}, version: {type: integer}}}}
+        referenced_by: {type: array, items: {type: object, required: [subject, version], properties: {subject: {type: string}, version: {type: integer}}}}
     MessagePage:
       type: object
       required: [items, scanned, tail_cursor, unavailable_partitions]

@@ -1,3 +1,4 @@
+internal import MartletCacheFront
 internal import MartletDiscovery
 internal import MartletHTTPFront
 internal import MartletNodeSettings
@@ -164,7 +165,17 @@ struct Listeners: Sendable {
         case .http:
             try http.accept(channel, from: HTTPConnection(channel, on: listener))
         case .resp:
-            channel.close(promise: nil)
+            let cache = CacheListener(
+                isEncrypted: tls != nil,
+                requiresPassword: listener.requiresPassword
+            )
+            let session = CacheSession(shard.front(CacheFront.self), listener: cache)
+            try pipeline.addHandler(
+                SessionHandler(
+                    session,
+                    certificateName: { [weak identifying] in identifying?.peerCommonName }
+                )
+            )
         case .dns:
             try services.discovery.dns.accept(channel)
         case .xds:

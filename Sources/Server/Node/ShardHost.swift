@@ -1,7 +1,9 @@
 internal import MartletBackupService
+internal import MartletCacheFront
 internal import MartletDiagnostics
 internal import MartletDiscovery
 internal import MartletEnvironment
+internal import MartletFeatureFlags
 internal import MartletGroups
 internal import MartletHTTPFront
 internal import MartletKafkaFront
@@ -11,6 +13,7 @@ internal import MartletNodeRuntime
 internal import MartletNodeSettings
 internal import MartletOIDC
 internal import MartletOTLP
+internal import MartletSchemaRegistry
 internal import MartletSessions
 internal import MartletSystemEnvironment
 internal import MartletTelemetry
@@ -41,6 +44,7 @@ final class ShardHost: Sendable {
     private let watermarks: JournalWatermarks?
     private let exporter: OTLPExporter?
     private let isolation: PeerIsolation?
+    private let schemaIDs = SchemaIDLookup()
     private let watch = LoopWatch()
     private let workers = WorkerPool(name: "work")
     private let codecWorkers = WorkerPool(name: "codec", isBackground: false)
@@ -82,20 +86,22 @@ final class ShardHost: Sendable {
             storage: recovered,
             workers: reportWorkers
         )
+        let cache = configuration.cacheNode()
         runtime = NodeRuntime(
             settings,
             shardCount: shards.count,
-            fronts: configuration.fronts(with: diagnostics, tiering: tiering) + [
-                backupMetrics.front, serviceMetrics.front,
-            ] + configuration.xdsFronts
+            fronts: configuration.fronts(with: diagnostics, tiering: tiering, schemas: schemaIDs)
+                + [backupMetrics.front, serviceMetrics.front, cache.front] + configuration.xdsFronts
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
         let node = configuration.localNode(home: home, gates: gates)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
-        services = NodeServices(configuration, node: node, runtime: runtime, log: log)
+        services = NodeServices(configuration, node: node, runtime: runtime, cache: cache, log: log)
+        serviceMetrics.add(services.flags.writeMetrics)
         serviceMetrics.add(services.discovery.writeMetrics)
         xds = configuration.xdsServer(services, home: home, metrics: serviceMetrics, log: log)
+        schemaIDs.attach(services.schemas)
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),
             services: configuration.httpServices(services, backups: backups),
@@ -168,6 +174,7 @@ final class ShardHost: Sendable {
     /// Transfers leadership if asked to, and answers pending requests.
     func drain(transfersLeadership: Bool) async {
         await backups.stop()
+        await services.cache.leave()
         await withCheckedContinuation { continuation in
             runtime.beginShutdown(transfersLeadership: transfersLeadership) {
                 continuation.resume()
@@ -181,6 +188,7 @@ final class ShardHost: Sendable {
     func stop(freesShards: Bool) async {
         await backups.stop()
         await xds?.stop()
+        await schemaIDs.stop()
         await services.stop()
         await http.shutdown()
         for shard in shards { await shard.stopTicking() }

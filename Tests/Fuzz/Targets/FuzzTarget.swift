@@ -53,9 +53,10 @@ public struct FuzzTarget: Sendable {
         + storageTargets
         + recordImportTargets + importTargets + shareTargets
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
-        + backupTargets + dnsTargets
+        + backupTargets + dnsTargets + cacheTargets
         + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets
-        + diagnosticsTargets + xmlTargets + xdsTargets
+        + diagnosticsTargets + xmlTargets + xdsTargets + flagTargets
+        + schemaTargets + schemaFrameTargets
 }
 
 /// Measures what a piece of code holds; only the fuzzer's process can.
