@@ -11,13 +11,28 @@ import fastavro
 from .admin import AdminAPI
 from .avro_schemas import Generator, apache_can_read
 from .kafka import create_topic, produce
+from .system import wait_until
+
+
+def start_registry(make_cluster):
+    """One node whose registry takes anonymous writes."""
+    cluster = make_cluster(1, flags=["--admin-api", "anonymous"])
+    # A new cluster rejects writes until it has raised its feature level.
+    wait_until(
+        lambda: send(cluster, "PUT", "/config", {"compatibility": "BACKWARD"})[0] == 200, "the registry"
+    )
+    return cluster
+
+
+def send(cluster, method, path, body=None):
+    headers = {"Content-Type": "application/vnd.schemaregistry.v1+json"}
+    payload = None if body is None else json.dumps(body)
+    return AdminAPI(f"http://{cluster.nodes[0].http}").send(method, path, payload, headers)
 
 
 def call(cluster, method, path, body=None):
-    headers = {"Content-Type": "application/vnd.schemaregistry.v1+json"}
-    payload = None if body is None else json.dumps(body)
-    status, _, data = AdminAPI(cluster.nodes[0].url).send(method, path, payload, headers)
-    assert status == 200, f"{method} {path} {payload}: {status} {data}"
+    status, _, data = send(cluster, method, path, body)
+    assert status == 200, f"{method} {path}: {status} {data}\n{body}"
     return json.loads(data)
 
 
@@ -33,7 +48,9 @@ def framed(schema_id, payload):
 def decoded(cluster, topic, records, **json_options):
     """Produce records, and return their values as `martlet consume` decodes them."""
     produce(cluster, create_topic(cluster, topic), records)
-    output = cluster.cli("consume", topic, "-o", "json").stdout
+    output = cluster.cli(
+        "consume", topic, "--decode", "--registry", cluster.nodes[0].http, "-o", "json"
+    ).stdout
     return [json.loads(line, **json_options)["value"] for line in output.split("\n") if line]
 
 
