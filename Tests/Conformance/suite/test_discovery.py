@@ -67,6 +67,29 @@ def app(tenants, acme):
     return account
 
 
+@pytest.fixture(scope="module")
+def prometheus(api, app, node, tmp_path_factory):
+    """Runs the manual's job, with one registered instance."""
+    folder = tmp_path_factory.mktemp("prometheus")
+    register(api, "app-metrics", "a", "127.0.0.1", node.ports["http"], labels={"version": "v1"})
+    (folder / "password").write_text(app.password)
+    config = PROMETHEUS_JOB
+    for old, new in {
+        "https://martlet.example.com:8443": console_url(node),
+        # Only this instance may be scraped: the other tests register addresses that are not ours.
+        "/targets": "/targets?service=app-metrics",
+        "15s": "1s",
+        "acme/prometheus": app.login,
+        "/etc/prometheus/martlet/password": folder / "password",
+        "/etc/prometheus/martlet/ca.pem": app.ca.cert,
+    }.items():
+        assert old in config
+        config = config.replace(old, str(new))
+    (folder / "prometheus.yml").write_text("global: {scrape_interval: 1s}\n" + config)
+    with PrometheusServer(folder) as server:
+        yield server
+
+
 def register(api, name, id, address="10.0.0.1", port=80, **fields):
     body = {"address": address, "port": port, "ttl_seconds": 3600} | fields
     return api.put(f"services/{name}/instances/{id}", body)
@@ -188,6 +211,8 @@ def test_invalid_input_changes_nothing(api, acme):
     assert api.get("services/strict") == before
 
 
+# Prometheus applies discovered targets every 5 s, so it starts two tests early.
+@pytest.mark.usefixtures("prometheus")
 def test_a_killed_instance_disappears(api, app, node, tmp_path):
     api.put("services/app-killed/policy", {"dns": True})
     arguments = ("run", "app-killed", "--address", "10.0.0.9:80", "--ttl", "2s")
@@ -231,25 +256,8 @@ def test_a_registration_follows_its_check_and_command(api, app, tmp_path):
     assert service(app, *arguments, "--", "sh", "-c", "exit 7", check=False).returncode == 7
 
 
-def test_prometheus_scrapes_registered_instances(api, app, node, tmp_path):
-    register(api, "app-metrics", "a", "127.0.0.1", node.ports["http"], labels={"version": "v1"})
-    (tmp_path / "password").write_text(app.password)
-    config = PROMETHEUS_JOB
-    for old, new in {
-        "https://martlet.example.com:8443": console_url(node),
-        # Only this instance may be scraped: the other tests register addresses that are not ours.
-        "/targets": "/targets?service=app-metrics",
-        "15s": "200ms",
-        "acme/prometheus": app.login,
-        "/etc/prometheus/martlet/password": tmp_path / "password",
-        "/etc/prometheus/martlet/ca.pem": app.ca.cert,
-    }.items():
-        assert old in config
-        config = config.replace(old, str(new))
-    (tmp_path / "prometheus.yml").write_text("global: {scrape_interval: 1s}\n" + config)
-    with PrometheusServer(tmp_path) as prometheus:
-        up = 'up{service="app-metrics", version="v1"}'
-        wait_until(lambda: prometheus.query(up) == [1], "a scrape", interval=0.25)
+def test_prometheus_scrapes_registered_instances(prometheus, app):
+    wait_until(lambda: prometheus.query('up{service="app-metrics", version="v1"}') == [1], "a scrape")
     listed = AdminAPI.of(app).get("prometheus/targets")
     assert {group["labels"]["__meta_martlet_service"][:4] for group in listed} == {"app-"}
 

@@ -40,7 +40,7 @@ struct CatalogStore: Sendable {
     /// Restarts an instance's TTL.
     ///
     /// The lease is taken from the node's view if possible, which makes a heartbeat a single renewal.
-    /// Those are exempt from request quotas, so a busy tenant does not lose its instances.
+    /// Those have a quota of their own, so a busy tenant does not lose its instances.
     func renew(_ id: String, session: String?) async throws -> Renewal {
         let cached = try await catalogs.cached(of: caller.identity.tenant)
         let known = cached.view.services[service]?.records[id]
