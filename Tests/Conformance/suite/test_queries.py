@@ -83,7 +83,7 @@ def test_a_query_reads_one_snapshot_while_a_node_dies(cluster, name):
     produce(acme, name, [(f"{number}", padding) for number in range(1200)])
     etcd = acme.etcd()
     for number in range(100):
-        etcd.put(f"/snapshot/{number:03}", padding * 4)
+        etcd.put(b"/snapshot/%03d" % number, padding.encode() * 4)
     sqls = [f'SELECT key, value FROM "{name}"', "SELECT key, value FROM keys WHERE key LIKE '/snapshot/%'"]
     # Both read from the node that dies first, and a full pipe holds them up until it has.
     cluster.cluster.nodes.reverse()
@@ -91,7 +91,7 @@ def test_a_query_reads_one_snapshot_while_a_node_dies(cluster, name):
         cluster.cluster.nodes.reverse()
         firsts = [records.stdout.readline(), keys.stdout.readline()]
         produce(acme, name, [("late", "late")] * 6)
-        etcd.put("/snapshot/099", "late")
+        etcd.put(b"/snapshot/099", b"late")
         cluster.degrade()
         results = [[first, *process.stdout] for first, process in zip(firsts, (records, keys), strict=True)]
         assert [records.wait(), keys.wait()] == [0, 0], records.stderr.read() + keys.stderr.read()

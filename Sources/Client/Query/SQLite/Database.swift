@@ -13,6 +13,8 @@ final class Database {
     /// The error of a callback, of which SQLite passes on only that there was one.
     var callbackError: (any Error)?
 
+    private var isDeclaringTable = false
+
     /// What SQLite has pointers to; it is released after the connection has closed.
     private var callbacks: [AnyObject] = []
 
@@ -64,11 +66,13 @@ final class Database {
     /// Lets later statements only select, and call any function but the denied ones.
     func allowOnlyReading(deniedFunctions: Set<String>) {
         limit(SQLITE_LIMIT_ATTACHED, to: 0)
-        let isAllowed = Callback<(action: Int32, names: [String]), Bool> { action, names in
-            switch action {
+        let isAllowed = Callback<(action: Int32, names: [String]), Bool> { [unowned self] request in
+            let (action, names) = request
+            return switch action {
+            case _ where isDeclaringTable: true
             case SQLITE_SELECT, SQLITE_READ, SQLITE_RECURSIVE: true
             case SQLITE_FUNCTION: !deniedFunctions.contains(names[1].lowercased())
-            // Declaring a virtual table compiles an update of the schema that never runs.
+            // Declaring `json_each` compiles an update of the schema that never runs.
             case SQLITE_UPDATE: names[0] == "sqlite_master"
             default: false
             }
@@ -82,6 +86,13 @@ final class Database {
             },
             context(for: isAllowed)
         )
+    }
+
+    /// Declares the virtual table that is being connected, which the authorizer sees as a schema change.
+    func declareTable(_ sql: String) -> Int32 {
+        isDeclaringTable = true
+        defer { isDeclaringTable = false }
+        return sqlite3_declare_vtab(handle, sql)
     }
 
     /// Interrupts a running statement once `check` throws.

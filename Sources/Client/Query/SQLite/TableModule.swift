@@ -90,9 +90,9 @@ final class TableModule {
     }
 
     private static func addTableMethods(to methods: inout sqlite3_module) {
-        methods.xConnect = { handle, context, _, _, result, _ in
+        methods.xConnect = { _, context, _, _, result, _ in
             let module: TableModule = object(at: context)
-            let code = sqlite3_declare_vtab(handle, module.declaration)
+            let code = module.database.declareTable(module.declaration)
             guard code == SQLITE_OK, let context else { return code }
             let table = UnsafeMutablePointer<martlet_sqlite_table>.allocate(capacity: 1)
             table.initialize(to: martlet_sqlite_table(base: sqlite3_vtab(), object: context))
