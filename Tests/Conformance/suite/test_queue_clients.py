@@ -9,6 +9,7 @@ from playwright.sync_api import expect
 from harness import Process, create_topic, produce, wait_until
 from harness.admin import AdminAPI, console_url, with_admin_api
 from harness.console import Console, chromium
+from harness.runbook import Runbook
 from harness.sdk import run_swift_tests
 
 
@@ -97,6 +98,12 @@ def test_a_consumer_group_is_not_a_queue(acme, name):
         assert queue(acme, *words, check=False).returncode == 1
     assert AdminAPI.of(acme).status("DELETE", f"queues/{name}") == 404
     assert name in acme.cli("group", "list").stdout
+
+
+def test_the_manual(acme):
+    with Runbook(acme.cluster, "docs/services/queues.md", "From the command line") as page:
+        for command in ("topic create", "produce", "reset", "settings", "consume", "describe"):
+            page.run(command)
 
 
 def test_the_sdk(acme):
