@@ -172,6 +172,9 @@ final class ServiceConnectionPool: Sendable {
         case .success(let response):
             if response.status >= 500 {
                 leave(link.node)
+            } else if response.headers["connection"]?.lowercased() == "close" {
+                // With TLS it still looks open until the node has answered the close.
+                link.connection.close()
             } else if link.isPrivate || response.status != 401 {
                 // Otherwise the cluster was secured after the probe, which the next one will show.
                 keep(link)
