@@ -294,6 +294,10 @@ pipeline-faults: setup build debug-products ## the exactly-once example while no
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
 
+.PHONY: schema-registry-faults
+schema-registry-faults: setup build ## register schemas while nodes are killed, and restore a tenant's registry
+	$(PYTHON) -m pytest $(SUITE)/schema_registry_faults.py
+
 schema-comparison: setup build ## 20,000 Avro verdicts against Apache Avro's, and records from fastavro
 	$(PYTHON) -m pytest $(SUITE)/schema_comparison.py
 

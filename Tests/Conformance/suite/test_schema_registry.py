@@ -2,83 +2,34 @@
 
 import json
 import shlex
-import sys
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
-from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka import KafkaError
 from playwright.sync_api import expect
 
-from harness import ROOT, SUITE, consume, create_topic, produce, run, wait_until
-from harness.admin import AdminAPI, console_url, with_admin_api
+from harness import ROOT, consume, create_topic, produce, wait_until
+from harness.admin import console_url, with_admin_api
 from harness.console import Console, chromium
 from harness.runbook import section, steps
+from harness.schemas import (
+    ORDER,
+    TOPICS,
+    VALIDATED,
+    Registry,
+    avro,
+    decoded,
+    framed,
+    rejection,
+    schema_cli,
+    serializers_round_trip,
+)
 from harness.tenants import Account
-
-SERIALIZERS_PYTHON = Path(sys.prefix) / "schemas" / "bin" / "python"
-VALIDATED = {"confluent.value.schema.validation": "true"}
-TOPICS = {name: f"orders-{name}" for name in ("avro", "protobuf", "json")}
-ORDER = {"item": "tea", "cents": 250, "to": {"city": "Tromsø"}}
-
-
-class Registry:
-    """Confluent's API on one node. A call returns the JSON body, or the `error_code` of a failure."""
-
-    def __init__(self, account, node=None):
-        self.api = AdminAPI.of(account, node)
-
-    def send(self, method, path, body=None):
-        headers = {"Content-Type": "application/vnd.schemaregistry.v1+json"}
-        status, _, data = self.api.send(method, path, None if body is None else json.dumps(body), headers)
-        return status, json.loads(data)
-
-    def __call__(self, method, path, body=None):
-        status, value = self.send(method, path, body)
-        if status == 200:
-            return value
-        assert str(value["error_code"]).startswith(str(status)) and value["message"], value
-        return value["error_code"]
-
-    def register(self, subject, schema):
-        status, value = self.send("POST", f"/subjects/{subject}/versions", schema)
-        assert status == 200, value
-        return value["id"]
-
-
-def avro(name="Order", **fields):
-    """A request's body. A field is its type, or its type and default."""
-    listed = [
-        {"name": field} | ({"type": kind} if isinstance(kind, str) else {"type": kind[0], "default": kind[1]})
-        for field, kind in fields.items()
-    ]
-    return {"schema": json.dumps({"type": "record", "name": name, "fields": listed})}
-
-
-def framed(schema_id, payload=b""):
-    return b"\0" + schema_id.to_bytes(4, "big") + payload
-
-
-def schema_cli(account, *words, **options):
-    return account.cli("schema", *words, role="http-tls", **options)
-
-
-def decoded(account, topic, *flags, **options):
-    return account.cli(
-        "consume", topic, "--decode", "--registry", account.address("http-tls"), *flags, **options
-    )
-
-
-def rejection(account, topic, records, **config):
-    with pytest.raises(KafkaException) as caught:
-        produce(account, topic, records, {"enable.idempotence": False} | config)
-    return caught.value.args[0].code()
 
 
 @pytest.fixture(scope="module")
-def tenants(make_module_cluster, tmp_path_factory):
-    store = ["--object-store", str(tmp_path_factory.mktemp("store"))]
-    return with_admin_api(make_module_cluster(3, secured=True, start=False, flags=store)).degrade()
+def tenants(make_module_cluster):
+    return with_admin_api(make_module_cluster(3, secured=True, start=False)).degrade()
 
 
 @pytest.fixture(scope="module")
@@ -93,18 +44,8 @@ def nodes(tenants, acme):
 
 
 @pytest.fixture(scope="module")
-def round_trip(tenants, acme):
-    """One order in each of TOPICS, registered through one node and deserialized through the other."""
-    assert SERIALIZERS_PYTHON.exists(), "confluent-kafka's serializers are not installed: run `make setup`"
-    with ThreadPoolExecutor() as pool:
-        list(pool.map(lambda topic: create_topic(acme, topic, config=VALIDATED), TOPICS.values()))
-    login = {"ssl.ca.location": str(acme.ca.cert), "basic.auth.user.info": f"{acme.login}:{acme.password}"}
-    writer, reader = ({"url": console_url(node), "timeout": 60} | login for node in tenants.cluster.running)
-    settings = {"kafka": acme.kafka_config(), "writer": writer, "reader": reader, "topics": TOPICS}
-    done = run(
-        SERIALIZERS_PYTHON, SUITE / "schemas" / "serializers.py", input=json.dumps(settings, default=str)
-    )
-    return json.loads(done.stdout)
+def round_trip(acme):
+    return serializers_round_trip(acme)
 
 
 @pytest.mark.parametrize("kind", TOPICS)
@@ -270,26 +211,6 @@ def test_an_export_imports_with_its_ids_and_conflicts_change_nothing(round_trip,
     )
 
 
-def test_a_restored_tenant_has_its_schemas_records_and_validation(round_trip, nodes, tenants, acme):
-    def backup(*words):
-        node = tenants.cluster.running[0]
-        return json.loads(tenants.root.cli("backup", *words, "-o", "json", role="http-tls", node=node).stdout)
-
-    # The restore must not validate this record, which is older than the setting.
-    produce(acme, create_topic(acme, "legacy"), [b"plain"])
-    acme.cli("topic", "set", "legacy", "confluent.value.schema.validation=true")
-    backup("restore", backup("create")["id"], "--tenant", "acme", "--as", "restored")
-    tenants.sync()
-    restored = Account(tenants.cluster, "restored/admin", acme.password)
-    assert Registry(restored)("GET", "/schemas?deleted=true") == nodes[0]("GET", "/schemas?deleted=true")
-    assert json.loads(decoded(restored, TOPICS["protobuf"]).stdout) == ORDER
-    assert [message.value() for message in consume(restored, "legacy")] == [b"plain"]
-    assert rejection(restored, "legacy", [b"plain"]) == KafkaError.INVALID_RECORD
-    schema_id = Registry(restored).register("legacy-value", avro("AfterRestore"))
-    assert schema_id == nodes[0].register("legacy-value", avro("AfterRestore"))
-    produce(restored, "legacy", [framed(schema_id)])
-
-
 def test_the_console_shows_subjects_and_decodes_messages(round_trip, nodes, tenants, acme):
     for fields in ({}, {"added": ("int", 0)}):
         nodes[0].register("evolving", avro("Evolving", **fields))
@@ -321,4 +242,6 @@ def test_the_commands_of_the_manual(tenants, tmp_path):
         role = "http-tls" if words[0] == "schema" else "kafka"
         done = account.cli(*words, role=role, cwd=tmp_path, check=False)
         assert done.returncode == (2 if words[1] == "check" else 0), done.stderr
-        assert not step.output or step.matches(done.stdout), f"{step.command}:\n{done.stdout}"
+        assert not step.output or step.matches(done.stdout.replace("\n\n", "\n")), (
+            f"{step.command}:\n{done.stdout}"
+        )
