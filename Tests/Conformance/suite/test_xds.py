@@ -38,7 +38,7 @@ def acme(tenants):
 @pytest.fixture(scope="module")
 def reader(tenants, acme):
     """A certificate that may read the services that start with app-."""
-    tenants.allow("acme/reader", "--service-prefix", "app-", "--operation", "read")
+    tenants.allow("acme/reader", "--service", "app-", "--prefix", "--operation", "read")
     return tenants.certificate("acme/reader")
 
 
@@ -231,4 +231,4 @@ def test_bootstrap_rejects_invalid_options(words, message):
     done = run(
         MARTLET, "service", "bootstrap", *words.split(), "--xds", f"localhost:{free_port()}", check=False
     )
-    assert (done.returncode, done.stdout) == (2, "") and message in done.stderr, done.stderr
+    assert (done.returncode, done.stdout) == (64, "") and message in done.stderr, done.stderr
