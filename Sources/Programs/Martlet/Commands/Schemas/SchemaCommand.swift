@@ -244,8 +244,10 @@ struct SchemaCommand: AsyncParsableCommand {
         }
 
         private func affected(_ schemas: SchemaRegistryClient) async throws -> [Int32] {
-            try await schemas.versions(of: subject, includingDeleted: permanent)
-                .filter { at == nil || $0 == at }
+            guard let at else {
+                return try await schemas.versions(of: subject, includingDeleted: permanent)
+            }
+            return [try await schemas.version(at, of: subject, includingDeleted: permanent).version]
         }
     }
 }
