@@ -150,14 +150,14 @@ public actor ViewCache<View: KeyspaceView> {
         entries[tenant]?.follower = follow(tenant, after: entry.follower)
     }
 
-    private func follow(
+    private nonisolated func follow(
         _ tenant: TenantID,
         after previous: Task<Void, Never>? = nil
     ) -> Task<Void, Never> {
         let follower = ViewFollower<View>(keyspace: keyspace, tenant: tenant) {
             await self.publish($0, of: tenant)
         }
-        return Task.detached {
+        return Task {
             await previous?.value
             await follower.run()
         }
