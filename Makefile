@@ -83,6 +83,7 @@ HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 
 .PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
 .PHONY: bench-xds xds-faults
+.PHONY: static-archives release-programs
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-discovery bench-capacity robustness failover \
 	bench-data bench-sdk bench-cache cache-faults bench-queues backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
@@ -102,10 +103,16 @@ libraries: ## install the C libraries that the server links, if they are missing
 build test scenarios simulate mutants model-mutants sanitize-address sanitize-thread leaks fuzz-build fuzz-samples \
 	audit: libraries
 
-build: ## build the release binary, bin/martlet
-	@# The linker searches the products' folder first, so it takes the archives there, not shared libraries.
+# The linker searches the products' folder first, so it takes the archives there, not shared libraries.
+static-archives: libraries
 	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
 		&& for name in $(STATIC_LIBRARIES); do ln -sf "$$(clang -print-file-name=lib$$name.a)" "$$products/"; done
+
+# One build of everything that CI runs keeps both cores busy; each program alone ends in a chain of modules.
+release-programs: static-archives
+	MARTLET_MODULES=HistoryCheck,Martlet,Simulator swift build $(RELEASE)
+
+build: static-archives ## build the release binary, bin/martlet
 	swift build $(RELEASE) --product Martlet
 	@mkdir -p bin
 	@strip -o bin/martlet.new $(BUILT)/Martlet

@@ -1,5 +1,6 @@
 """Shared fixtures. $MARTLET names the binary under test; the default is bin/martlet."""
 
+import os
 import re
 import shutil
 import signal
@@ -101,6 +102,12 @@ def java(tmp_path_factory):
 def name(request):
     """A unique name that is valid for a topic, a group or a keyspace."""
     return re.sub("[^a-z0-9]+", "-", request.node.name.lower())[5:40] + "-" + uuid.uuid4().hex[:6]
+
+
+def pytest_collection_modifyitems(config, items):
+    if os.environ.get("FULL_TESTS") != "1":
+        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("long")])
+        items[:] = [item for item in items if not item.get_closest_marker("long")]
 
 
 @pytest.hookimpl(wrapper=True)
