@@ -83,6 +83,7 @@ HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 
 .PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
 .PHONY: bench-xds xds-faults
+.PHONY: static-archives release-programs
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-discovery bench-capacity robustness failover \
 	bench-data bench-sdk bench-cache cache-faults bench-queues backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
@@ -102,10 +103,16 @@ libraries: ## install the C libraries that the server links, if they are missing
 build test scenarios simulate mutants model-mutants sanitize-address sanitize-thread leaks fuzz-build fuzz-samples \
 	audit: libraries
 
-build: ## build the release binary, bin/martlet
-	@# The linker searches the products' folder first, so it takes the archives there, not shared libraries.
+# The linker searches the products' folder first, so it takes the archives there, not shared libraries.
+static-archives: libraries
 	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
 		&& for name in $(STATIC_LIBRARIES); do ln -sf "$$(clang -print-file-name=lib$$name.a)" "$$products/"; done
+
+# One build of everything that CI runs keeps both cores busy; each program alone ends in a chain of modules.
+release-programs: static-archives
+	MARTLET_MODULES=HistoryCheck,Martlet,Simulator swift build $(RELEASE)
+
+build: static-archives ## build the release binary, bin/martlet
 	swift build $(RELEASE) --product Martlet
 	@mkdir -p bin
 	@strip -o bin/martlet.new $(BUILT)/Martlet
@@ -157,7 +164,7 @@ publish: chart ## publish the images, the charts and dist/ as a release; the rel
 	$(MAKE) checksums
 	@$(HELM_PATH) Packaging/publish $(REGISTRY) $(VERSION) martlet martlet-operator
 
-.PHONY: bench-flags flags-against-flagd
+.PHONY: bench-flags flags-long
 .PHONY: provider terraform-faults
 provider: libraries ## build the Terraform provider as dist/*.zip, and into the filesystem mirror dist/terraform
 	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
@@ -294,6 +301,10 @@ pipeline-faults: setup build debug-products ## the exactly-once example while no
 console-at-scale: setup build ## the web console with 10,000 topics
 	$(PYTHON) -m pytest $(SUITE)/console_at_scale.py
 
+.PHONY: schema-registry-faults
+schema-registry-faults: setup build ## register schemas while nodes are killed, and restore a tenant's registry
+	$(PYTHON) -m pytest $(SUITE)/schema_registry_faults.py
+
 schema-comparison: setup build ## 20,000 Avro verdicts against Apache Avro's, and records from fastavro
 	$(PYTHON) -m pytest $(SUITE)/schema_comparison.py
 
@@ -306,8 +317,8 @@ backup-faults: setup build ## backups with killed nodes, tiered topics, Java's t
 cache-faults: setup build ## the cache under faults, with quotas, limits, its console page and more seeds against Valkey
 	$(PYTHON) -m pytest $(SUITE)/cache_faults.py
 
-flags-against-flagd: setup build ## compare feature flags with flagd's evaluator on 10,000 contexts
-	$(PYTHON) -m pytest $(SUITE)/flags_against_flagd.py
+flags-long: setup build ## feature flags against flagd on 10,000 contexts, and subscribers of failed nodes
+	$(PYTHON) -m pytest $(SUITE)/flags_long.py
 
 .PHONY: query-faults bench-queries
 query-faults: setup build ## queries with a frozen leader, a sort that spills, and the console's time limit
