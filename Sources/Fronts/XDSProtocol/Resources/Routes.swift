@@ -91,12 +91,16 @@ extension RetryPolicy {
     /// How often Envoy draws a host for a retry before it accepts one that has already failed.
     private static let hostDraws: Int64 = 5
 
+    /// With a backoff of 1 ms, a call of grpcio 1.86 hangs until its deadline instead of being retried.
+    private static let grpcBackoffMin = 5
+
     fileprivate init(_ retries: ServicePolicy.Retries, for client: ClientContext) {
+        let backoffMin = client.isEnvoy ? 1 : Self.grpcBackoffMin
         self.init(
             retryOn: retries.on.joined(separator: ","),
             numRetries: UInt32Value(retries.attempts),
             retryBackOff: retries.backoffMs.map {
-                RetryBackOff(baseInterval: ProtoDuration(milliseconds: $0))
+                RetryBackOff(baseInterval: ProtoDuration(milliseconds: max($0, backoffMin)))
             }
         )
         guard client.isEnvoy else { return }
