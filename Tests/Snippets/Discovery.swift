@@ -39,7 +39,7 @@ struct DiscoveryGuide {
 
     @Test func aFollowerSeesAnInstanceRegisterDrainAndLeave() async throws {
         try await TestCluster.withCluster(settings: ["admin-api": "anonymous"]) { cluster in
-            let configuration = ClientConfiguration(endpoints: cluster.nodes.map(\.httpEndpoint))
+            let configuration = cluster.servicesConfiguration
             try await ServicesClient.withClient(configuration: configuration) { client in
                 let (balancer, discovery) = (Balancer(), client.discovery)
                 let following = Task { try await follow(client, balancer) }

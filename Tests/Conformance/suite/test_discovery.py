@@ -304,17 +304,18 @@ def test_the_console_drains_an_instance_and_edits_a_policy(api, acme, node):
     assert instances(api, "shown")["a"]["draining"]
 
 
-def test_a_restore_keeps_policies_and_drops_instances(tenants, api, acme):
+def test_a_restore_keeps_policies_and_only_running_instances(tenants, api, app, tmp_path):
     def backup(*words):
         return tenants.root.cli("backup", *words, "-o", "json", role="http-tls").stdout
 
-    register(api, "kept", "a")
-    api.put("services/kept/policy", {"dns": True})
-    backup_id = json.loads(backup("create"))["id"]
-    tenants.admin.cli("keyspace", "drop", "acme/__martlet_services", "--yes")
-    backup("restore", backup_id, "--keyspace", "acme/__martlet_services")
-    restored = wait_until(lambda: api.get("services/kept"), "the catalogue", ignore=APIError)
-    assert (restored["policy"]["dns"], restored["instances"]) == (True, [])
-    assert api.status("POST", "services/kept/instances/a/heartbeat") == 404
-    register(api, "kept", "a")
-    assert list(instances(api, "kept")) == ["a"]
+    register(api, "app-kept", "stale")
+    api.put("services/app-kept/policy", {"dns": True})
+    arguments = ("run", "app-kept", "--address", "10.0.0.9:80", "--id", "live", "--ttl", "2s")
+    with running(app, tmp_path / "log", *arguments) as process:
+        wait_until(lambda: "registered instance" in process.log, "the registration")
+        backup_id = json.loads(backup("create"))["id"]
+        tenants.admin.cli("tenant", "delete", "acme", "--yes")
+        backup("restore", backup_id, "--tenant", "acme")
+        listed = wait_until(lambda: instances(api, "app-kept"), "a new registration", ignore=APIError)
+    assert list(listed) == ["live"]
+    assert api.get("services/app-kept")["policy"]["dns"]

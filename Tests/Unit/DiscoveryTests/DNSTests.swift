@@ -46,7 +46,7 @@ import Testing
         [0, 0, 41, UInt8(payload >> 8), UInt8(payload & 0xff), 0, version, 0, 0, 0, 0]
     }
 
-    private func query(_ bytes: [UInt8]) throws -> DNSQuery {
+    private func decoded(_ bytes: [UInt8]) throws -> DNSQuery {
         try #require(DNSQuery(decoding: ByteSlice(bytes)))
     }
 
@@ -65,7 +65,7 @@ import Testing
 
     @Test func namesResolve() async throws {
         for (name, type, code, count) in Self.cases {
-            let response = await zone.response(to: try query(bytes(name, type)))
+            let response = await zone.response(to: try decoded(bytes(name, type)))
             #expect(response.code == code && response.answers.count == count, "\(name)")
             let isNegative = count == 0 && (code == .noError || code == .nameError)
             #expect(response.authorities.map(\.type) == (isNegative ? [.soa] : []), "\(name)")
@@ -74,7 +74,7 @@ import Testing
 
     @Test func anAnswerIsCompressedAndEchoesTheQuestion() async throws {
         let sent = bytes("wEb.acme.z", .a)
-        let query = try query(sent)
+        let query = try decoded(sent)
         let header: [UInt8] = [0, 7, 0x85, 0, 0, 1, 0, 1, 0, 0, 0, 0]
         let answer: [UInt8] = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4, 10, 0, 0, 1]
         let message = await zone.response(to: query).datagram(for: query)
@@ -84,7 +84,7 @@ import Testing
     @Test(arguments: [(0, 512), (100, 512), (800, 800), (65_535, 1_232)])
     func aLargeAnswerIsTruncatedAtTheClientsLimit(_ payload: Int, _ limit: Int) async throws {
         let sent = bytes("big.acme.z", .a, opt: payload == 0 ? [] : opt(payload: UInt16(payload)))
-        let query = try query(sent)
+        let query = try decoded(sent)
         let response = await zone.response(to: query, answersMax: ServiceZone.datagramAnswersMax)
         let message = response.datagram(for: query)
         #expect(message.isTruncated && (limit - 15...limit).contains(message.bytes.count))
@@ -101,24 +101,24 @@ import Testing
             bytes[position] = byte
             return bytes
         }
-        #expect(try query(valid).rejection == nil)
+        #expect(try decoded(valid).rejection == nil)
         #expect(DNSQuery(decoding: ByteSlice(changed(2, to: 0x81, in: valid))) == nil)
         #expect(DNSQuery(decoding: ByteSlice(Array(valid[..<11]))) == nil)
-        #expect(try query(changed(2, to: 0x28, in: valid)).rejection == .notImplemented)
-        #expect(try query(bytes("z", .a, opt: opt(version: 1))).rejection == .badVersion)
+        #expect(try decoded(changed(2, to: 0x28, in: valid)).rejection == .notImplemented)
+        #expect(try decoded(bytes("z", .a, opt: opt(version: 1))).rejection == .badVersion)
         let malformed = [
             Array(valid.dropLast()), valid + [0], changed(5, to: 2, in: valid),
             changed(12, to: 0xc0, in: valid), bytes(String(repeating: "a.", count: 128), .a),
             changed(11, to: 2, in: bytes("z", .a, opt: opt() + opt())),
         ]
-        for bytes in malformed { #expect(try query(bytes).rejection == .formatError) }
-        #expect(try query(bytes(String(repeating: "a.", count: 127), .a)).rejection == nil)
+        for bytes in malformed { #expect(try decoded(bytes).rejection == .formatError) }
+        #expect(try decoded(bytes(String(repeating: "a.", count: 127), .a)).rejection == nil)
     }
 
     @Test(arguments: [("192.0.2.1", "::ffff:192.0.2.200"), ("2001:db8:0:1::1", "2001:db8:0:ff::2")])
-    func aNetworkSharesOneBudgetPerSecond(_ first: String, _ second: String) throws {
+    func aNetworkSharesOneBudgetPerSecond(_ one: String, _ other: String) throws {
         var budget = AmplificationBudget()
-        let (first, second) = (try #require(IPAddress(first)), try #require(IPAddress(second)))
+        let (first, second) = (try #require(IPAddress(one)), try #require(IPAddress(other)))
         let all = Limits.amplificationBytesPerSecond
         let spent = [
             budget.spend(all, on: first, inSecond: 5), budget.spend(1, on: second, inSecond: 5),

@@ -24,12 +24,19 @@ struct AccessRestorer {
         }
     }
 
-    /// Restores what must exist before the tenant's data does.
+    /// Creates the tenant, or adds its admins and regions.
+    func restoreRecord(of tenant: BackupCatalog.Tenant) async throws {
+        try await cluster.retrying {
+            let existing = try await cluster.metadata().tenancy[name: tenant.name]
+            try await cluster.withEtcd { try await restoreRecord(of: tenant, existing, $0) }
+        }
+    }
+
+    /// Restores the users and ACLs, after which the tenant's clients can connect.
     func restoreIdentities(of tenant: BackupCatalog.Tenant) async throws {
         try await cluster.retrying {
             let image = try await cluster.metadata()
             try await cluster.withEtcd { client in
-                try await restoreRecord(of: tenant, image.tenancy[name: tenant.name], client)
                 try await restoreUsers(of: tenant, image, client)
                 for start in stride(from: 0, to: tenant.acls.count, by: Self.aclsPerRequest) {
                     let acls = tenant.acls[start...].prefix(Self.aclsPerRequest)

@@ -43,12 +43,19 @@ struct Restorer: Sendable {
         let access = AccessRestorer(cluster: cluster, job: job)
         try await access.restore(settings: plan.catalog.settings)
         for tenant in plan.catalog.tenants {
-            if plan.includesAccess { try await access.restoreIdentities(of: tenant) }
+            if plan.includesAccess { try await access.restoreRecord(of: tenant) }
             guard let id = try await cluster.metadata().tenancy[name: tenant.name]?.id else {
                 throw missing(tenant.name)
             }
+            // Running instances register as soon as they can log in, which would create the catalogue.
+            let catalogue = SystemKeyspaceName.services.rawValue
+            for keyspace in tenant.keyspaces where keyspace.name == catalogue {
+                try await restore(keyspace, as: tenant.qualify(catalogue))
+            }
+            if plan.includesAccess { try await access.restoreIdentities(of: tenant) }
             try await TopicRestorer(self, in: id).restore(tenant)
-            _ = try await tenant.keyspaces.concurrentMap(limit: BackupLimits.parallelTransfers) {
+            let others = tenant.keyspaces.filter { $0.name != catalogue }
+            _ = try await others.concurrentMap(limit: BackupLimits.parallelTransfers) {
                 try await restore($0, as: tenant.qualify($0.name))
             }
             if plan.includesAccess { try await access.restoreLimits(of: tenant) }
