@@ -65,6 +65,9 @@ public final class CacheNode: Sendable {
 
     public var front: FrontFactory { { CacheFront($0, node: self) } }
 
+    /// See `Store.allocatedBytes`.
+    public var allocatedBytes: Int { state.withLock { $0.store.allocatedBytes } }
+
     /// Connects the cache to the keyspaces; it must be called before the shards start.
     public func start(with keyspaces: SystemKeyspaces) {
         let views = keyspaces.cache(of: PrefixView.self, in: .cache)

@@ -1,3 +1,4 @@
+internal import MartletCacheFront
 internal import MartletGroups
 internal import MartletHTTPFront
 internal import MartletModel
@@ -17,6 +18,10 @@ final class ServerObserver: ShardObserver {
         let http: HTTPFront
         let certificates: CertificateStore
         var trimmer: HeapTrimmer
+        let cache: CacheNode
+
+        /// Each shard's thread has its own heap, so what one evicts may be of no use to another.
+        var cacheTrimmer: HeapTrimmer
         var memory: MemoryMonitor
         var exposure: ExposureWarning
     }
@@ -50,6 +55,12 @@ final class ServerObserver: ShardObserver {
         // Trimming blocks the loop, which would otherwise wait for the allocator's lock anyway.
         housekeeping?.trimmer.passTick(
             recordBytes: shard.recordBytes,
+            residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
+            trim: Heap.trim
+        )
+        let cacheBytes = housekeeping?.cache.allocatedBytes ?? 0
+        housekeeping?.cacheTrimmer.passTick(
+            recordBytes: cacheBytes,
             residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
             trim: Heap.trim
         )

@@ -216,6 +216,8 @@ final class ShardHost: Sendable {
             http: http,
             certificates: certificates,
             trimmer: HeapTrimmer(recordMemoryBytes: configuration.recordMemoryBytes),
+            cache: services.cache,
+            cacheTrimmer: HeapTrimmer(allowedBytes: configuration.cache.memoryBytes),
             memory: MemoryMonitor(configuration.memory),
             exposure: ExposureWarning(configuration)
         )

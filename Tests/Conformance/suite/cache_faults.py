@@ -295,3 +295,23 @@ def test_the_console(tenants):
         console.click("Delete key")
         console.confirm()
         expect(console.stat("Keys")).to_have_text("0")
+
+
+def test_memory_that_one_shard_wrote_is_returned_when_another_evicts_it(make_cluster):
+    cluster = make_cluster(1, start=False, flags=["--shards", "3", "--cache-memory", "32MiB"])
+    node = cluster.nodes[0]
+    add_listeners(node)
+    cluster.start()
+    caches = [connect("127.0.0.1", node.ports["resp"]) for _ in range(3)]
+    for cache in caches:
+        wait_until(cache.flushdb, "the cache", ignore=UNAVAILABLE)
+    idle, numbers = node.metric("process_resident_memory_bytes"), itertools.count()
+
+    def write(cache, batches):
+        for _ in range(batches):
+            cache.mset({f"k{next(numbers)}": b"x" * 8000 for _ in range(50)})
+        return node.metric("process_resident_memory_bytes") - idle
+
+    for cache in caches:
+        write(cache, 250)
+        wait_until(lambda cache=cache: write(cache, 10) < 1.2 * (32 << 20), "the memory to be returned", 15)

@@ -46,6 +46,9 @@ public final class Store {
 
     /// The keys, values and indexes, including dropped tables that are not freed yet.
     public private(set) var usedBytes = 0
+
+    /// All that the store has ever grown by, whatever it has freed since.
+    public private(set) var allocatedBytes = 0
     public internal(set) var counters = Counters()
 
     var policy: EvictionPolicy
@@ -158,7 +161,9 @@ public final class Store {
         let space = space(of: tenant)
         let formerBytes = space.byteCount
         let result = space.withTable(partition) { body(space, $0) }
-        usedBytes += space.byteCount - formerBytes
+        let growth = space.byteCount - formerBytes
+        usedBytes += growth
+        if growth > 0 { allocatedBytes &+= growth }
         while usedBytes > limitBytes, makeRoom() { continue }
         return result
     }

@@ -23,6 +23,8 @@ struct HeapTrimmer {
 
     init(recordMemoryBytes: Int) { allowedBytes = Self.recordMemoryMultiple * recordMemoryBytes }
 
+    init(allowedBytes: Int) { self.allowedBytes = allowedBytes }
+
     /// Calls `trim` if records come and go, and the process has more than it should need.
     mutating func passTick(recordBytes: Int, residentBytes: () -> Int, trim: () -> Void) {
         guard ticksPaused == 0 else { return ticksPaused -= 1 }
