@@ -84,6 +84,7 @@ public final class KafkaFront: ProtocolFront {
         }
         for completion in effects.streamCompletions { context.complete(completion) }
         reader.notifySubscribers(of: effects.advancedGroups, dropped: effects.droppedGroups)
+        context.shares.forget(effects.droppedGroups)
         wakeFetches(of: effects.advancedGroups)
         flush()
     }

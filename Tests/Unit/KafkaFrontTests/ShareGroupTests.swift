@@ -81,6 +81,14 @@ import Testing
         #expect(try queue.admin.progress() == [1, 8])
     }
 
+    @Test func aMemberThatPollsRarelyAndNeverWaitsGetsRecords() throws {
+        let queue = try Queue()
+        let member = try ShareClient(queue.broker)
+        try queue.produce(1)
+        queue.broker.pass(milliseconds: 5_000)
+        #expect(try member.fetch() == ["0-0#1"])
+    }
+
     @Test func aWaitingFetchWakesForNewAndReleasedRecords() throws {
         let queue = try Queue(partitions: 3)
         let (a, b) = (try ShareClient(queue.broker), try ShareClient(queue.broker, "b"))
@@ -296,7 +304,8 @@ import Testing
 
     @Test func aConnectionHasALimitedNumberOfSessions() throws {
         let queue = try Queue()
-        let limit = MartletKafkaFront.Limits.shareSessionsPerConnectionMax * queue.broker.fronts.count
+        let limit =
+            MartletKafkaFront.Limits.shareSessionsPerConnectionMax * queue.broker.fronts.count
         let codes = try (0...limit).map { number in
             let request = ShareFetchRequest(groupID: "workers", memberID: ByteSlice("\(number)"))
             return (try queue.admin.ask(request, version: 1) as ShareFetchResponse).errorCode

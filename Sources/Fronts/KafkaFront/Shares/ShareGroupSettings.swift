@@ -191,32 +191,3 @@ extension HandlerContext {
     /// Whether every node can apply the commands of share groups.
     var supportsShareGroups: Bool { shard.metadata?.level ?? .newest >= .services }
 }
-
-/// A group's settings for a partition's leader, which may have been elected while its metadata was behind.
-final class ShareSettingsCache: RequestHandler {
-    unowned let context: HandlerContext
-    private let group: ByteSlice
-    private var cached: (version: UInt64, settings: ShareGroupSettings)?
-
-    /// Whether the first linearizable read has ended; if it fails, queues go on with the local metadata.
-    private var isSynced = false
-    private var isSyncing = false
-
-    init(of group: ByteSlice, context: HandlerContext) {
-        self.context = context
-        self.group = group
-    }
-
-    /// Nil until the metadata has caught up once.
-    var current: ShareGroupSettings? {
-        if !isSynced, !isSyncing {
-            isSyncing = true
-            context.syncMetadata { [self] _ in isSynced = true }
-        }
-        guard isSynced else { return nil }
-        if cached?.version != shard.metadataVersion {
-            cached = (shard.metadataVersion, ShareGroupSettings(of: group, on: shard))
-        }
-        return cached?.settings
-    }
-}

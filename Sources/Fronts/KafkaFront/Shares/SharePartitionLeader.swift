@@ -44,15 +44,14 @@ final class SharePartitionLeader: RequestHandler {
     private final class Share {
         let proposer: ShareProposer
         let initializer: ShareInitializer
-        let settings: ShareSettingsCache
         let records: ShareRecordCache
         let deadLetters: DeadLetterWriter
+        var settings: (metadataVersion: UInt64, value: ShareGroupSettings)?
         var lastUsed = Instant.zero
 
         init(_ proposer: ShareProposer) {
             self.proposer = proposer
             initializer = ShareInitializer(proposer)
-            settings = ShareSettingsCache(of: proposer.group, context: proposer.context)
             records = ShareRecordCache(of: proposer.partitionID, context: proposer.context)
             deadLetters = DeadLetterWriter(proposer)
         }
@@ -66,13 +65,16 @@ final class SharePartitionLeader: RequestHandler {
     private var sharesByKey: [Key: Share] = [:]
     private var nextCheck = Instant.zero
 
+    /// For each partition that has served a share group, the term whose metadata read has started or ended.
+    private var metadataReads: [GroupID: (term: Term, hasEnded: Bool)] = [:]
+
     init(context: HandlerContext) { self.context = context }
 
     func probe(_ id: GroupID, for caller: ShareCaller) -> ShareProbe {
         guard let (share, partition) = find(caller.group, in: id) else {
             return shard.status(id)?.isLeader == true ? .pending : .failed(notLeader(id, caller))
         }
-        let settings = share.settings.current
+        let settings = currentSettings(of: share)
         if let forecast = share.proposer.forecast(in: partition) {
             guard let settings else { return .pending }
             let end = partition.end(for: settings.isolation)
@@ -97,7 +99,7 @@ final class SharePartitionLeader: RequestHandler {
         guard let id, let (share, partition) = find(caller.group, in: id) else {
             return completion(.failed(notLeader(id, caller)))
         }
-        guard !caller.call.client.isClosed, let settings = share.settings.current,
+        guard !caller.call.client.isClosed, let settings = currentSettings(of: share),
             let forecast = share.proposer.forecast(in: partition)
         else { return completion(.nothing) }
         let (isolation, rules) = (settings.isolation, settings.rules)
@@ -207,6 +209,9 @@ final class SharePartitionLeader: RequestHandler {
         }.min()
     }
 
+    /// Forgets the partitions that this node no longer has.
+    func forget(_ dropped: [GroupID]) { for id in dropped { metadataReads[id] = nil } }
+
     /// Expires locks, writes dead letters, and forgets the groups that are not in use.
     func tick() {
         guard !sharesByKey.isEmpty, now >= nextCheck else { return }
@@ -241,6 +246,25 @@ final class SharePartitionLeader: RequestHandler {
         share.lastUsed = now
         sharesByKey[Key(partition: id, group: share.proposer.group)] = share
         return (share, replica.partition)
+    }
+
+    /// Nil until one linearizable read in this term has ended, as a leader's metadata may be behind.
+    ///
+    /// If the read fails, queues go on with the local metadata.
+    private func currentSettings(of share: Share) -> ShareGroupSettings? {
+        let (id, term) = (share.proposer.partitionID, share.proposer.term)
+        if metadataReads[id]?.term != term {
+            metadataReads[id] = (term, false)
+            context.syncMetadata { [self] _ in
+                if metadataReads[id]?.term == term { metadataReads[id] = (term, true) }
+            }
+        }
+        guard metadataReads[id]?.hasEnded == true else { return nil }
+        if share.settings?.metadataVersion != shard.metadataVersion {
+            let value = ShareGroupSettings(of: share.proposer.group, on: shard)
+            share.settings = (shard.metadataVersion, value)
+        }
+        return share.settings?.value
     }
 
     private func notLeader(_ id: GroupID?, _ caller: ShareCaller) -> ShareError {
