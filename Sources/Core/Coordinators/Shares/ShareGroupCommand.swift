@@ -151,9 +151,9 @@ extension ByteReader {
         var record = ShareGroupRecord()
         record.epoch = try integer()
         record.stamp = try integer()
-        let members = try list { (reader) throws(DecodeError) in try reader.shareMember() }
+        let listed = try list { (reader) throws(DecodeError) in try reader.shareMember() }
         let topics = try list { (reader) throws(DecodeError) in try reader.shareTopic() }
-        for member in members { record.membersByID[member.id] = member }
+        for member in listed { record.membersByID[member.id] = member }
         for topic in topics { record.topicsByName[topic.name] = topic }
         guard isAtEnd, record.epoch >= 0 else { throw .malformed("invalid share group") }
         return (id, record)
