@@ -14,6 +14,9 @@ final class RequestValidationHandler: ChannelDuplexHandler {
     private enum State: Equatable {
         case open
 
+        /// The head of a request with a small body has been forwarded, but not its end.
+        case readingBody
+
         /// The head of the last request has been forwarded, but not its end.
         case readingLastRequest
 
@@ -22,25 +25,30 @@ final class RequestValidationHandler: ChannelDuplexHandler {
         case closed
     }
 
+    /// The largest body after which a connection stays open, as OFREP's many small requests need.
+    private static let keptBodyBytesMax = 64 << 10
+
     private var state = State.open
     private var unansweredCount = 0
 
     /// Whether the client waits for `100 Continue` before it sends the last request's body.
     private var awaitsContinue = false
 
-    /// Whether another request may follow.
-    ///
-    /// While it may, no request has a body.
+    /// Whether the next input belongs to a request's head.
     var acceptsRequests: Bool { state == .open }
 
-    private var isReading: Bool { state == .open || state == .readingLastRequest }
+    private var isReading: Bool { [.open, .readingBody, .readingLastRequest].contains(state) }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard isReading else { return }
         switch unwrapInboundIn(data) {
         case .head(let head):
             if let status = Self.rejection(of: head) { return endInput(context, rejection: status) }
-            if Self.isLast(head) { state = .readingLastRequest }
+            if Self.isLast(head) {
+                state = .readingLastRequest
+            } else if Self.bodyBytes(of: head) > 0 {
+                state = .readingBody
+            }
             unansweredCount += 1
             awaitsContinue = Self.expectsContinue(head)
             continueIfNext(context)
@@ -50,6 +58,7 @@ final class RequestValidationHandler: ChannelDuplexHandler {
             context.fireChannelRead(data)
         case .end:
             context.fireChannelRead(data)
+            if state == .readingBody { state = .open }
             if state == .readingLastRequest { endInput(context, rejection: nil) }
         }
     }
@@ -59,7 +68,7 @@ final class RequestValidationHandler: ChannelDuplexHandler {
         case .open:
             let isTooLarge = error as? HTTPParserError == .headerOverflow
             endInput(context, rejection: isTooLarge ? .requestHeaderFieldsTooLarge : .badRequest)
-        case .readingLastRequest:
+        case .readingBody, .readingLastRequest:
             // A route that reads the body must fail, instead of seeing a shorter body.
             state = .answering(rejection: nil)
             context.fireErrorCaught(error)
@@ -86,6 +95,8 @@ final class RequestValidationHandler: ChannelDuplexHandler {
         }
         switch unwrapOutboundIn(data) {
         case .head(var head):
+            // The route has not waited for the body, which the client may now stop sending.
+            if unansweredCount == 1, state == .readingBody { state = .readingLastRequest }
             if unansweredCount == 1,
                 [.readingLastRequest, .answering(rejection: nil)].contains(state)
             {
@@ -116,7 +127,7 @@ final class RequestValidationHandler: ChannelDuplexHandler {
     }
 
     private func closeIfAnswered(_ context: ChannelHandlerContext) {
-        guard unansweredCount == 0, state != .open, state != .closed else { return }
+        guard unansweredCount == 0, ![.open, .readingBody, .closed].contains(state) else { return }
         if case .answering(let rejection?) = state { write(rejection, context) }
         state = .closed
         context.close(mode: .output, promise: nil)
@@ -153,12 +164,16 @@ final class RequestValidationHandler: ChannelDuplexHandler {
 
     /// Returns whether the connection must close after this request's response.
     ///
-    /// Closing after a request with a body avoids reading a body of any size that no route wants. NIO's
+    /// Closing after a large or unsized body avoids reading one that no route wants. NIO's
     /// decoder parses nothing after a request for another protocol.
     private static func isLast(_ head: HTTPRequestHead) -> Bool {
         head.version == .http1_0 || !head.isKeepAlive || head.method == .CONNECT
             || head.headers.contains(name: "upgrade")
             || head.headers.contains(name: "transfer-encoding")
-            || head.headers["content-length"].contains { Int($0) != 0 }
+            || bodyBytes(of: head) > (expectsContinue(head) ? 0 : keptBodyBytesMax)
+    }
+
+    private static func bodyBytes(of head: HTTPRequestHead) -> Int {
+        head.headers["content-length"].map { Int($0) ?? Int.max }.max() ?? 0
     }
 }

@@ -117,6 +117,7 @@ def test_ofrep_tags_depend_on_the_results_and_errors_have_codes(acme, api, name)
     wish_a, wish_b = (json.dumps({"context": {"wish": wish}}) for wish in "ab")
     known = {"If-None-Match": ofrep(api, name, body=wish_a)[1]["ETag"]}
     assert ofrep(other, name, body=wish_a, headers=known)[::2] == (304, None)
+    assert "Connection" not in ofrep(api, name, body=wish_a)[1], "each evaluation would need a TLS handshake"
     assert ofrep(other, name, body=wish_b, headers=known)[2]["flags"][0]["value"] == 2
     api.patch(f"flag-sets/{name}/flags/f", {"enabled": False})
     assert ofrep(other, name, body=wish_a, headers=known)[2]["flags"][0]["reason"] == "DISABLED"

@@ -60,6 +60,26 @@ import Testing
         }
     }
 
+    /// The body looks like a request, and its line feeds must stay as they are.
+    @Test func aSmallBodyLeavesTheConnectionOpen() async throws {
+        let body = "GET /version HTTP/1.1\nHost: h\n\n"
+        let post = Self.request("POST /health", "Content-Length: \(body.utf8.count)") + body
+        try await TestServer.run { server in
+            let output = try await server.exchange(post + post + Self.get, halfCloses: true)
+            #expect(statuses(in: output) == [200, 200, 200])
+            #expect(!output.contains("/version"))
+        }
+    }
+
+    @Test func aResponseBeforeTheEndOfASmallBodyIsTheLast() async throws {
+        try await TestServer.run { server in
+            let input = Self.request("POST /health", "Content-Length: 9") + "part"
+            let output = try await server.exchange(input)
+            #expect(statuses(in: output) == [200])
+            #expect(output.contains("Connection: close"))
+        }
+    }
+
     @Test(arguments: [
         ("nonsense\r\n\r\n", 400), ("GET /hea", 400), ("GET /health HTTP/1.1\r\n\r\n", 400),
         ("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", 400), (request("GET /health", "Host: other"), 400),
