@@ -120,8 +120,9 @@ private final class ManualRegistry: SchemaIDVerifier {
     @Test func aKnownIDSurvivesAnOutageButNotItsDeletion() throws {
         let (broker, client) = try start()
         try send([framed(1)], by: client)
+        try send([nil], by: client)
         try registry.answer(registered: nil)
-        #expect(try result(of: client)?.errorCode == .notEnoughReplicas)
+        for _ in 0..<2 { #expect(try result(of: client)?.errorCode == .notEnoughReplicas) }
         try send([framed(1)], by: client)
         try registry.answer(registered: [1])
         #expect(try result(of: client)?.baseOffset == 0)

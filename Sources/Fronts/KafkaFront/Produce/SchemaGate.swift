@@ -58,7 +58,9 @@ final class SchemaGate: RequestHandler {
             let unknown = unknownIDs(of: first.validated, first.append)
             guard unknown.isEmpty else {
                 return verify(unknown, of: first.append.topic) { [self] answers in
-                    settleFirst(of: group, rejection(of: first.validated, unknown, answers))
+                    let rejection = Self.rejection(of: first.validated, unknown, answers)
+                    if rejection == nil, answers.contains(nil) { return failAll(of: group) }
+                    settleFirst(of: group, rejection)
                     advance(group)
                 }
             }
@@ -74,7 +76,14 @@ final class SchemaGate: RequestHandler {
         first.release(first.validated, first.append)
     }
 
-    private func rejection(
+    /// Later batches fail too: they would overtake the retry, or each wait for a lookup to time out.
+    private func failAll(of group: GroupID) {
+        // Every client retries this code, without looking for another leader.
+        let error = ProduceError.explained(.notEnoughReplicas, "the schema registry is unavailable")
+        for _ in 0..<(held[group]?.count ?? 0) { settleFirst(of: group, error) }
+    }
+
+    private static func rejection(
         of validated: ValidatedBatch,
         _ uses: [SchemaIDUse],
         _ answers: [Bool?]
@@ -85,10 +94,7 @@ final class SchemaGate: RequestHandler {
                 .schemaIDNotRegistered(use)
             )
         }
-        if !invalid.isEmpty { return .batch(.recordsInvalid(invalid)) }
-        guard answers.contains(nil) else { return nil }
-        // Every client retries this code, without looking for another leader.
-        return .explained(.notEnoughReplicas, "the schema registry is unavailable: retry")
+        return invalid.isEmpty ? nil : ProduceError.batch(.recordsInvalid(invalid))
     }
 
     /// Returns the IDs that are not cached, and refreshes those that are due.
