@@ -2,7 +2,10 @@ internal import MartletCSQLite
 
 /// Opens the connection in which a query runs: it can only read the tables that it is given.
 enum Sandbox {
-    private static let deniedFunctions: Set = ["load_extension", "fts3_tokenizer"]
+    /// Loading code, and the helpers of the table modules that are not available.
+    private static let deniedFunctions: Set = [
+        "load_extension", "fts3_tokenizer", "fts5", "rtreecheck", "rtreedepth", "rtreenode",
+    ]
 
     /// SQLite cannot interrupt a function, and these can run for minutes on short arguments.
     private static let unboundedFunctions: Set = ["printf", "format", "json_patch"]
