@@ -570,7 +570,7 @@ let modules: [Module] = [
         packages: [
             coreMetrics, deque, logging, nioCore, nioPosix, nioSSL, serviceLifecycle, tracing,
         ],
-        testUses: ["Testing"],
+        testUses: ["Query", "Testing"],
         testPackages: [inMemoryTracing]
     ),
     Module(name: "CSQLite", layer: .client, isC: true, hasTests: false),

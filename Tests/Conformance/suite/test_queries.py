@@ -40,15 +40,9 @@ def flags(account):
     _, kafka, *shared = account.connection_flags("kafka")
     nodes = account.cluster.running
     registry = ",".join(console_url(node).removeprefix("https://") for node in nodes)
-    return [
-        "--kafka-endpoints",
-        kafka,
-        "--etcd-endpoints",
-        account.endpoints,
-        "--registry",
-        registry,
-        *shared,
-    ]
+    # A query of keys starts at the last node, which is the one that dies.
+    etcd = ",".join(node.etcd for node in reversed(nodes))
+    return ["--kafka-endpoints", kafka, "--etcd-endpoints", etcd, "--registry", registry, *shared]
 
 
 def query(account, sql, *words, **options):
@@ -85,10 +79,8 @@ def test_a_query_reads_one_snapshot_while_a_node_dies(cluster, name):
     for number in range(100):
         etcd.put(b"/snapshot/%03d" % number, padding.encode() * 4)
     sqls = [f'SELECT key, value FROM "{name}"', "SELECT key, value FROM keys WHERE key LIKE '/snapshot/%'"]
-    # Both read from the node that dies first, and a full pipe holds them up until it has.
-    cluster.cluster.nodes.reverse()
+    # A full pipe holds both queries up until the node has died.
     with started(acme, sqls[0]) as records, started(acme, sqls[1]) as keys:
-        cluster.cluster.nodes.reverse()
         firsts = [records.stdout.readline(), keys.stdout.readline()]
         produce(acme, name, [("late", "late")] * 6)
         etcd.put(b"/snapshot/099", b"late")

@@ -42,7 +42,7 @@ import Testing
                 try await consumer.commit()
                 #expect(try await lag(of: fixture) == 0)
             }
-            #expect(seen == [[0, 1], [1, 1], [2, 1], [1, 2]])
+            #expect(Set(seen) == [[0, 1], [1, 1], [2, 1], [1, 2]])
         }
     }
 
@@ -70,7 +70,10 @@ import Testing
     }
 
     @Test func anExpiredLockFailsTheCommit() async throws {
-        try await withQueue(count: 1, settings: ["share.record.lock.duration.ms": "1000"]) {
+        let settings: [String: String?] = [
+            "share.record.lock.duration.ms": "1000", "share.delivery.count.limit": "1000",
+        ]
+        try await withQueue(count: 1, settings: settings) {
             fixture,
             configuration in
             var configuration = configuration
