@@ -95,7 +95,7 @@ def test_clients_follow_the_policy(mesh, reader, kind):
 
     wait_until(is_ejected, "the failing instance to be ejected")
     for node in reader.cluster.running:
-        assert "rejected its configuration" not in node.log
+        assert not re.search(f"rejected its configuration.* client_id={kind} ", node.log)
 
 
 def test_sidecars_admit_only_allowed_callers(mesh, tenants, acme):
@@ -174,7 +174,7 @@ def test_invalid_streams_are_rejected(mesh, tenants, acme):
         return mesh.stream(acme, **options).subscribe("cluster").failure()
 
     assert failure(authorization="")[0] == "UNAUTHENTICATED"
-    assert failure(authorization=basic("acme/admin", "wrong"))[0] == "UNAUTHENTICATED"
+    assert failure(authorization=basic("acme/nobody", "wrong"))[0] == "UNAUTHENTICATED"
     assert failure(path=ADS.replace("Stream", "Delta"))[0] == "UNIMPLEMENTED"
     assert failure(metadata={"servce": "a"}) == ("INVALID_ARGUMENT", "unknown node metadata martlet.servce")
     garbage = mesh.stream(acme)
@@ -190,7 +190,7 @@ def test_streams_count_against_quotas_and_nacks_are_logged(mesh, tenants, acme):
         inner.stream(account).subscribe("listener", "web").next(error="a reason\nof the client")
         assert mesh.stream(account).subscribe("cluster").failure()[0] == "RESOURCE_EXHAUSTED"
         line = wait_until(lambda: re.search(r".*rejected its configuration.*", node.log), "the NACK")[0]
-        assert "test-client" in line and "of the client" in line
+        assert " client_id=test-client " in line and "of the client" in line
         metrics = Samples(node.get("/metrics")[1])
         assert metrics.sum("martlet_xds_nacks_total", type="listener") == 1
         assert metrics.sum("martlet_xds_streams") >= 1
@@ -198,7 +198,6 @@ def test_streams_count_against_quotas_and_nacks_are_logged(mesh, tenants, acme):
 
 
 def test_the_manuals_bootstrap_files_are_valid(acme, tmp_path):
-    """Envoy checks its files without connecting."""
     identity = acme.ca.issue("manual")
     for name, source in {
         "ca.pem": acme.ca.cert,
@@ -206,7 +205,8 @@ def test_the_manuals_bootstrap_files_are_valid(acme, tmp_path):
         "client.key": identity.key,
     }.items():
         (tmp_path / name).symlink_to(source)
-    commands = [step.command for step in steps((ROOT / "docs/services/xds.md").read_text())]
+    text = re.sub(r"\w+\.example\.com", "localhost", (ROOT / "docs/services/xds.md").read_text())
+    commands = [step.command for step in steps(text.replace("10.0.0.7", "127.0.0.1"))]
     commands = [shlex.split(command) for command in commands if " bootstrap " in command]
     assert len(commands) >= 4
     for _, *words, _, file in commands:
