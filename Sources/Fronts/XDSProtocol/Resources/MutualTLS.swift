@@ -49,20 +49,20 @@ extension CommonTLSContext {
         self.init()
         guard client.isEnvoy else {
             let provider = CertificateProvider(instanceName: ResourceName.certificateProvider)
-            tlsCertificateProviderInstance = provider
+            tlsCertificateProvider = provider
             validationContext = ValidationContext(
                 matchSubjectAltNames: peers,
-                caCertificateProviderInstance: provider
+                caCertificateProvider: provider
             )
             return
         }
-        tlsCertificateSdsSecretConfigs = [
+        tlsCertificateSdsConfigs = [
             SDSSecretConfig(name: ResourceName.identity, sdsConfig: .aggregated)
         ]
         let names = peers.map { SANMatcher(sanType: Self.uri, matcher: $0) }
         combinedValidationContext = CombinedValidation(
             defaultValidationContext: ValidationContext(matchTypedSubjectAltNames: names),
-            validationContextSdsSecretConfig: SDSSecretConfig(
+            validationContextSdsConfig: SDSSecretConfig(
                 name: ResourceName.trustBundle,
                 sdsConfig: .aggregated
             )

@@ -2661,22 +2661,22 @@ extension DownstreamTLSContext: WireMessage {
 public struct CommonTLSContext: Sendable, Equatable {
     public var validationContext: ValidationContext?
     public var alpnProtocols: [String]
-    public var tlsCertificateSdsSecretConfigs: [SDSSecretConfig]
+    public var tlsCertificateSdsConfigs: [SDSSecretConfig]
     public var combinedValidationContext: CombinedValidation?
-    public var tlsCertificateProviderInstance: CertificateProvider?
+    public var tlsCertificateProvider: CertificateProvider?
 
     public init(
         validationContext: ValidationContext? = nil,
         alpnProtocols: [String] = [],
-        tlsCertificateSdsSecretConfigs: [SDSSecretConfig] = [],
+        tlsCertificateSdsConfigs: [SDSSecretConfig] = [],
         combinedValidationContext: CombinedValidation? = nil,
-        tlsCertificateProviderInstance: CertificateProvider? = nil
+        tlsCertificateProvider: CertificateProvider? = nil
     ) {
         self.validationContext = validationContext
         self.alpnProtocols = alpnProtocols
-        self.tlsCertificateSdsSecretConfigs = tlsCertificateSdsSecretConfigs
+        self.tlsCertificateSdsConfigs = tlsCertificateSdsConfigs
         self.combinedValidationContext = combinedValidationContext
-        self.tlsCertificateProviderInstance = tlsCertificateProviderInstance
+        self.tlsCertificateProvider = tlsCertificateProvider
     }
 }
 
@@ -2689,11 +2689,10 @@ extension CommonTLSContext: WireMessage {
                 case 26: validationContext = try ValidationContext(decoding: reader.slice())
                 case 34: try reader.read(&alpnProtocols)
                 case 50:
-                    tlsCertificateSdsSecretConfigs.append(try SDSSecretConfig(decoding: reader.slice()))
+                    tlsCertificateSdsConfigs.append(try SDSSecretConfig(decoding: reader.slice()))
                 case 66:
                     combinedValidationContext = try CombinedValidation(decoding: reader.slice())
-                case 114:
-                    tlsCertificateProviderInstance = try CertificateProvider(decoding: reader.slice())
+                case 114: tlsCertificateProvider = try CertificateProvider(decoding: reader.slice())
                 default: try reader.skip(tag)
                 }
             }
@@ -2704,31 +2703,31 @@ extension CommonTLSContext: WireMessage {
         var length = 0
         length += WireLength.field(1, validationContext)
         length += WireLength.field(1, alpnProtocols)
-        length += WireLength.field(1, tlsCertificateSdsSecretConfigs)
+        length += WireLength.field(1, tlsCertificateSdsConfigs)
         length += WireLength.field(1, combinedValidationContext)
-        length += WireLength.field(1, tlsCertificateProviderInstance)
+        length += WireLength.field(1, tlsCertificateProvider)
         return length
     }
 
     public func encode(into writer: inout ByteWriter) {
         writer.field(26, validationContext)
         writer.field(34, alpnProtocols)
-        writer.field(50, tlsCertificateSdsSecretConfigs)
+        writer.field(50, tlsCertificateSdsConfigs)
         writer.field(66, combinedValidationContext)
-        writer.field(114, tlsCertificateProviderInstance)
+        writer.field(114, tlsCertificateProvider)
     }
 }
 
 public struct CombinedValidation: Sendable, Equatable {
     public var defaultValidationContext: ValidationContext?
-    public var validationContextSdsSecretConfig: SDSSecretConfig?
+    public var validationContextSdsConfig: SDSSecretConfig?
 
     public init(
         defaultValidationContext: ValidationContext? = nil,
-        validationContextSdsSecretConfig: SDSSecretConfig? = nil
+        validationContextSdsConfig: SDSSecretConfig? = nil
     ) {
         self.defaultValidationContext = defaultValidationContext
-        self.validationContextSdsSecretConfig = validationContextSdsSecretConfig
+        self.validationContextSdsConfig = validationContextSdsConfig
     }
 }
 
@@ -2739,8 +2738,7 @@ extension CombinedValidation: WireMessage {
             while let tag = try reader.nextTag() {
                 switch tag {
                 case 10: defaultValidationContext = try ValidationContext(decoding: reader.slice())
-                case 18:
-                    validationContextSdsSecretConfig = try SDSSecretConfig(decoding: reader.slice())
+                case 18: validationContextSdsConfig = try SDSSecretConfig(decoding: reader.slice())
                 default: try reader.skip(tag)
                 }
             }
@@ -2750,13 +2748,13 @@ extension CombinedValidation: WireMessage {
     public var encodedLength: Int {
         var length = 0
         length += WireLength.field(1, defaultValidationContext)
-        length += WireLength.field(1, validationContextSdsSecretConfig)
+        length += WireLength.field(1, validationContextSdsConfig)
         return length
     }
 
     public func encode(into writer: inout ByteWriter) {
         writer.field(10, defaultValidationContext)
-        writer.field(18, validationContextSdsSecretConfig)
+        writer.field(18, validationContextSdsConfig)
     }
 }
 
@@ -2764,18 +2762,18 @@ public struct ValidationContext: Sendable, Equatable {
     public var trustedCa: DataSource?
     /// Only gRPC reads this; Envoy has deprecated it.
     public var matchSubjectAltNames: [StringMatcher]
-    public var caCertificateProviderInstance: CertificateProvider?
+    public var caCertificateProvider: CertificateProvider?
     public var matchTypedSubjectAltNames: [SANMatcher]
 
     public init(
         trustedCa: DataSource? = nil,
         matchSubjectAltNames: [StringMatcher] = [],
-        caCertificateProviderInstance: CertificateProvider? = nil,
+        caCertificateProvider: CertificateProvider? = nil,
         matchTypedSubjectAltNames: [SANMatcher] = []
     ) {
         self.trustedCa = trustedCa
         self.matchSubjectAltNames = matchSubjectAltNames
-        self.caCertificateProviderInstance = caCertificateProviderInstance
+        self.caCertificateProvider = caCertificateProvider
         self.matchTypedSubjectAltNames = matchTypedSubjectAltNames
     }
 }
@@ -2788,8 +2786,7 @@ extension ValidationContext: WireMessage {
                 switch tag {
                 case 10: trustedCa = try DataSource(decoding: reader.slice())
                 case 74: matchSubjectAltNames.append(try StringMatcher(decoding: reader.slice()))
-                case 106:
-                    caCertificateProviderInstance = try CertificateProvider(decoding: reader.slice())
+                case 106: caCertificateProvider = try CertificateProvider(decoding: reader.slice())
                 case 122: matchTypedSubjectAltNames.append(try SANMatcher(decoding: reader.slice()))
                 default: try reader.skip(tag)
                 }
@@ -2801,7 +2798,7 @@ extension ValidationContext: WireMessage {
         var length = 0
         length += WireLength.field(1, trustedCa)
         length += WireLength.field(1, matchSubjectAltNames)
-        length += WireLength.field(1, caCertificateProviderInstance)
+        length += WireLength.field(1, caCertificateProvider)
         length += WireLength.field(1, matchTypedSubjectAltNames)
         return length
     }
@@ -2809,7 +2806,7 @@ extension ValidationContext: WireMessage {
     public func encode(into writer: inout ByteWriter) {
         writer.field(10, trustedCa)
         writer.field(74, matchSubjectAltNames)
-        writer.field(106, caCertificateProviderInstance)
+        writer.field(106, caCertificateProvider)
         writer.field(122, matchTypedSubjectAltNames)
     }
 }
