@@ -289,6 +289,7 @@ def test_the_manuals_commands(tenants, node, tmp_path):
     assert policy["split"][1] == {"labels": {"version": "v2"}, "weight": 10}
 
 
+@pytest.mark.long
 def test_the_console_drains_an_instance_and_edits_a_policy(api, acme, node):
     register(api, "shown", "a", labels={"version": "v1"})
     with chromium() as browser, Console(browser, console_url(node)) as console:
