@@ -9,7 +9,7 @@ from confluent_kafka import KafkaError
 from playwright.sync_api import expect
 
 from harness import ROOT, consume, create_topic, produce, wait_until
-from harness.admin import console_url, with_admin_api
+from harness.admin import AdminAPI, console_url, with_admin_api
 from harness.console import Console, chromium
 from harness.runbook import section, steps
 from harness.schemas import (
@@ -211,6 +211,20 @@ def test_an_export_imports_with_its_ids_and_conflicts_change_nothing(round_trip,
     )
 
 
+def test_the_admin_api_decodes_only_with_schemas_that_the_caller_may_read(round_trip, tenants, acme):
+    def message(account, **query):
+        return AdminAPI.of(account).get(f"topics/{TOPICS['avro']}/messages", **query)["items"][0]
+
+    assert "decoded_value" not in message(acme)
+    assert json.loads(message(acme, decode="schema")["decoded_value"]["json"]["data"]) == ORDER
+    carol = tenants.create_user("acme/carol")
+    tenants.allow("acme/carol", "--topic", TOPICS["avro"], "--operation", "read")
+    tenants.allow("acme/carol", "--subject", f"{TOPICS['avro']}-value", "--operation", "read")
+    assert "its references" in message(carol, decode="schema")["decoded_value"]["error"]
+    assert [each["name"] for each in AdminAPI.of(carol).items("subjects")] == [f"{TOPICS['avro']}-value"]
+
+
+@pytest.mark.long
 def test_the_console_shows_subjects_and_decodes_messages(round_trip, nodes, tenants, acme):
     for fields in ({}, {"added": ("int", 0)}):
         nodes[0].register("evolving", avro("Evolving", **fields))
