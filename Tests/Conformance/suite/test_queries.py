@@ -129,6 +129,7 @@ def test_conditions_limit_the_bytes_read(acme, name):
     assert bytes_read(acme, count + "timestamp <= 10000", "--max-lateness", "5s") < whole / 20
 
 
+@pytest.mark.long
 def test_only_committed_records_are_rows(acme, name):
     create_topic(acme, name)
     producer = Producer(acme.kafka_config({"transactional.id": name}))
@@ -198,6 +199,7 @@ def test_a_query_has_its_callers_permissions(cluster, acme, name):
     assert rows(bob, sql) == AdminAPI.of(bob).post("query", {"sql": sql})["rows"] == [["secret"]]
 
 
+@pytest.mark.long
 def test_a_query_cannot_write_a_file(acme, tmp_path):
     for sql in (f"ATTACH '{tmp_path}/a.db' AS a", f"VACUUM INTO '{tmp_path}/b.db'"):
         done = query(acme, sql, check=False)

@@ -91,6 +91,7 @@ def test_the_commands(acme, name):
     assert "there is no share group" in queue(acme, "describe", name, check=False).stderr
 
 
+@pytest.mark.long
 def test_a_consumer_group_is_not_a_queue(acme, name):
     create_topic(acme, name)
     acme.cli("group", "reset", name, "--topic", name, "--to", "start")
@@ -106,10 +107,12 @@ def test_the_manual(acme):
             page.run(command)
 
 
+@pytest.mark.long
 def test_the_sdk(acme):
     run_swift_tests("ShareConsumerTests", acme)
 
 
+@pytest.mark.long
 def test_the_console(acme, name):
     fill(acme, name, 5)
     with chromium() as browser, Console(browser, console_url(acme.cluster.running[0])) as console:
