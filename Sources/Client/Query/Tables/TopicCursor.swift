@@ -102,9 +102,10 @@ final class TopicCursor: TableCursor {
     }
 
     private func fetch() throws {
+        // The first batch may begin with records that retention has deleted.
+        wanted = fetchOffset..<wanted.upperBound
         let page = try cache.page(PageKey(partition: partition, offset: fetchOffset)) {
-            let range = fetchOffset..<wanted.upperBound
-            let page = try session.fetch(partition, range, bytesMax: fetchBytes)
+            let page = try session.fetch(partition, wanted, bytesMax: fetchBytes)
             return (page, page.byteCount)
         }
         (batches, fetchOffset, pageBytes) = (page.batches[...], page.nextOffset, page.byteCount)
