@@ -31,7 +31,7 @@ import Testing
             home: { preconditionFailure() },
             admit: { _ in }
         )
-        let configuration = try Settings(flags: ["--data-dir=d"]).nodeConfiguration()
+        let configuration = try Settings(flags: ["--dev"]).nodeConfiguration()
         let runtime = NodeRuntime(configuration.runtimeSettings, shardCount: 1, fronts: []) { _ in }
         let log = configuration.log.open(node: "n1")
         let services = NodeServices(
