@@ -123,22 +123,54 @@ def test_every_route_needs_a_login_and_rights(tenants):
         "PATCH /users/{name}": {"password": "x"},
         "PATCH /acls": {"add": [acl]},
         "POST /apply": {"tenants": [{"acls": [acl]}]},
+        "POST /queues/{name}/offsets": {"topic": "guarded", "to": "start"},
+        "PATCH /queues/{name}/settings": {"settings": [{"name": "share.delivery.count.limit", "value": "3"}]},
+        "POST /query": {"sql": "SELECT value FROM guarded"},
+        "PUT /flag-sets/{name}": {"flags": {}},
+        "PATCH /flag-sets/{name}/flags/{key}": {"enabled": True},
+        "POST /flag-sets/{name}/rollback": {"version": 1},
+        "POST /flag-sets/{name}/evaluate": {},
+        "PUT /cache/key": {"value": {"data": "x"}},
+        "PUT /cache/prefix": {"mode": "write-through", "keyspace": "default"},
+        "PUT /services/{name}/instances/{id}": {"address": "127.0.0.1", "port": 1},
+        "PATCH /services/{name}/instances/{id}": {"draining": True},
+        "PUT /services/{name}/policy": {},
     }
     names = {"keyspaces": "default", "tenants": "acme", "users": "admin"}
+    # A list shows what the caller may see.
+    lists = ("topics", "groups", "keyspaces", "subjects", "queues", "flag-sets", "services")
+    allowed = {}
     for method, pattern in operations():
         if pattern == "/session":
             continue
         path = pattern[1:].format(
-            name=names.get(pattern.split("/")[1], "guarded"), id="1", partition=0, offset=0
+            name=names.get(pattern.split("/")[1], "guarded"),
+            id="1",
+            partition=0,
+            offset=0,
+            version=1,
+            key="a",
         )
-        query = {"key": "guarded"} if path.endswith(("/key", "/history")) else {}
-        query |= {"after": 0} if path.endswith("/changes") else {}
+        query = {
+            "/keyspaces/{name}/key": {"key": "guarded"},
+            "/keyspaces/{name}/history": {"key": "guarded"},
+            "/keyspaces/{name}/changes": {"after": 0},
+            "/cache/key": {"key": "guarded"},
+            "/cache/prefix": {"prefix": "guarded"},
+        }.get(pattern, {})
         body = bodies.get(f"{method} {pattern}")
         assert anonymous.status(method, path, body, **query) == 401, (method, path)
-        if method == "GET" and path in ("topics", "groups", "keyspaces"):
-            assert nobody.get(path) == {"items": [], "total": 0}
-        else:
-            assert nobody.status(method, path, body, **query) == 403, (method, path)
+        if method == "GET" and path in lists:
+            assert (page := nobody.get(path))["items"] == [] and page["total"] == 0, path
+        elif path == "cache/prefixes":
+            assert nobody.get(path)["items"] == []
+        elif path == "prometheus/targets":
+            assert nobody.get(path) == []
+        elif (status := nobody.status(method, path, body, **query)) != 403:
+            allowed[f"{method} {path}"] = status
+    # These nodes have no cache; test_cache.py checks the rights where there is one.
+    absent = ["GET cache/keys", "DELETE cache/keys", "GET cache/key", "PUT cache/key", "DELETE cache/key"]
+    assert allowed == {"GET cache": 200} | dict.fromkeys(absent, 409)
 
 
 def test_logins(tenants, root):

@@ -10,6 +10,7 @@ import redis
 from django.core.cache.backends.redis import RedisCache
 
 from harness import ROOT, wait_until
+from harness.admin import AdminAPI
 from harness.cache import (
     UNAVAILABLE,
     VALKEY_SERVER,
@@ -186,6 +187,17 @@ def test_acls_cover_keys_and_their_keyspace(tenants, acme):
         assert connection.call("SET", "through:kept", 4)[1].startswith(b"NOPERM")
         tenants.admin.cli("user", "delete", "acme/bob")
         assert connection.file.read() == b""
+
+
+def test_the_admin_api_applies_the_same_acls(tenants, acme):
+    nobody = AdminAPI.of(tenants.create_user("acme/nobody"))
+    client(acme).set("guarded", "secret")
+    for method, body in (("GET", None), ("PUT", {"value": {"data": "x"}}), ("DELETE", None)):
+        assert nobody.status(method, "cache/key", body, key="guarded") == 403, method
+    for method, path in (("GET", "cache"), ("GET", "cache/keys"), ("DELETE", "cache/keys")):
+        assert nobody.status(method, path, None) == 403, (method, path)
+    assert nobody.get("cache/prefixes")["items"] == []
+    assert client(acme).get("guarded") == b"secret"
 
 
 def test_backed_prefixes_follow_their_keyspace(tenants, acme):
