@@ -125,6 +125,7 @@ def test_a_members_database_is_read_and_damage_is_reported(saved, tmp_path):
 
 
 @pytest.mark.skipif(not KUBE_APISERVER, reason="needs kube-apiserver")
+@pytest.mark.long
 def test_kubernetes_restarts_on_martlet_with_identical_objects(make_cluster):
     cluster = make_cluster(3, start=False, secured=True, client_certs=True)
     first, identity = cluster.nodes[0], cluster.client_identity

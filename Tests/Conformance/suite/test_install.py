@@ -137,6 +137,7 @@ def test_tarball_serves(unpacked, root):
 
 
 @needs_root
+@pytest.mark.long
 def test_make_install_serves_from_any_prefix(checkout, root):
     prefix = "/opt/my tools"
     run(*MAKE, "install", f"DESTDIR={root.path}", f"PREFIX={prefix}", cwd=checkout)
@@ -182,6 +183,7 @@ def test_checksums_cover_both_packages(dist):
     assert run("sha256sum", "--check", "--strict", "SHA256SUMS", cwd=dist).stdout.count(": OK") == 2
 
 
+@pytest.mark.long
 def test_lintian_accepts_the_package(deb):
     # A debug build finds the Swift runtime through its RUNPATH. `make build` rejects such a binary.
     is_debug = any("libswiftCore" in library for library in shared_libraries())

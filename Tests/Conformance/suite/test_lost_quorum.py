@@ -164,6 +164,7 @@ def test_groups_on_other_nodes_are_reported_and_a_leftover_flag_is_harmless(make
     assert values(cluster, "orders") == [b"before", b"after"]
 
 
+@pytest.mark.long
 def test_an_interrupted_recovery_is_finished_with_the_uncommitted_tail(make_cluster, tmp_path):
     # The leader must still lead when the last write reaches it.
     cluster = make_cluster(3, flags=["--shards", "2", "--election-timeout", "3000"])
@@ -219,6 +220,7 @@ def test_the_flag_is_rejected_on_an_empty_directory_and_beside_a_quorum(make_clu
     assert member_count(cluster) == 3
 
 
+@pytest.mark.long
 def test_a_joined_survivor_with_a_damaged_journal_is_forced_twice(make_cluster):
     cluster = make_cluster(1)
     create_topic(cluster, "orders")

@@ -152,6 +152,7 @@ def test_growing_from_one_node_to_five_and_losing_a_rack(make_cluster):
     assert [kv.value for kv in cluster.etcd(keyspace="jobs").prefix(b"job")] == [b"queued"]
 
 
+@pytest.mark.long
 def test_removing_and_then_adding_a_node_restores_three_replicas(make_cluster):
     cluster = make_cluster(3, secured=True)
     create_topic(cluster, "mirrored", 6, 2)
@@ -191,6 +192,7 @@ def set_topic(cluster, topic, name, value):
     admin.incremental_alter_configs([resource])[resource].result(60)
 
 
+@pytest.mark.long
 def test_steering_placement_and_shrinking(make_cluster):
     cluster = make_cluster(5, secured=True, start=False)
     for node, region in zip(cluster.nodes, ["eu", "eu", "eu", "us", "us"], strict=True):

@@ -121,6 +121,7 @@ def test_a_directory_with_one_shard_grows(make_cluster):
     assert_holds(cluster, "new", "first")
 
 
+@pytest.mark.long
 def test_a_damaged_directory_does_not_grow_and_is_still_repaired(make_cluster):
     cluster = make_cluster(3, start=False)
     for node in cluster.nodes:

@@ -134,6 +134,7 @@ def test_max_compaction_lag_counts_from_the_first_dirty_batch(degraded, name):
     wait_until(lambda: b"SECOND" not in partition.fetch(), "the overdue compaction")
 
 
+@pytest.mark.long
 def test_records_without_timestamps_keep_their_age_over_a_restart(make_cluster, name):
     cluster = make_cluster(1)
     (node,) = cluster.nodes
