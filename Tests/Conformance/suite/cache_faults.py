@@ -46,7 +46,7 @@ def tenants(make_module_cluster):
 @contextmanager
 def frozen(*nodes):
     for node in nodes:
-        node.process.send_signal(signal.SIGSTOP)
+        node.process.freeze()
     try:
         yield
     finally:

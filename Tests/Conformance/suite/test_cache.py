@@ -256,7 +256,7 @@ def test_what_each_mode_loses_and_nothing_comes_back(tenants, acme):
         return set(wait_until(lambda: connection.mget(keys), "a read", ignore=UNAVAILABLE))
 
     with RawConnection.of(acme, failing) as stale:
-        failing.process.send_signal(signal.SIGSTOP)
+        failing.process.freeze()
         try:
             assert read(cache, volatile) == {b"old", None}
             assert read(cache, through) == {b"old"}

@@ -128,7 +128,7 @@ def test_retention_reaches_a_follower_that_cannot_catch_up(make_cluster):
     cluster.start()
     create_topic(cluster, "big")
     create_topic(cluster, "other")
-    small.process.send_signal(signal.SIGSTOP)
+    small.process.freeze()
     settings = {"bootstrap.servers": cluster.nodes[0].kafka, "topic.metadata.refresh.interval.ms": 500}
     produce(cluster, "big", [VALUE] * (DISK_MIB * MIB // len(VALUE)), settings)
     small.process.send_signal(signal.SIGCONT)

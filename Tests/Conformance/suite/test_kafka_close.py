@@ -73,7 +73,7 @@ def test_requests_whose_responses_cannot_be_sent_are_processed(single, name):
     connection, process = connect(single, name), single.nodes[0].process
     api_versions = struct.pack(">ihhih", 10, 18, 0, 0, -1)
     values = VALUES[:200]
-    process.send_signal(signal.SIGSTOP)
+    process.freeze()
     try:
         connection.sendall(api_versions * 300 + b"".join(produce_frame(name, v, acks=1) for v in values))
         reset(connection)

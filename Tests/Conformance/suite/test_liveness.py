@@ -1,7 +1,6 @@
 """What clients and the CLI see of a dead node, and min.insync.replicas."""
 
 import json
-import signal
 
 import pytest
 from confluent_kafka import KafkaError, KafkaException
@@ -64,7 +63,7 @@ def test_min_insync_replicas_above_a_majority(make_cluster):
             produce(cluster, "strict", [value], NO_RETRIES | {"bootstrap.servers": others})
         return caught.value.args[0].code()
 
-    brokers[follower].process.send_signal(signal.SIGSTOP)
+    brokers[follower].process.freeze()
     assert error_of(b"unknown") in (
         KafkaError.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
         KafkaError.NOT_ENOUGH_REPLICAS,

@@ -115,6 +115,12 @@ class Process(subprocess.Popen):
         finally:
             self.kill()
 
+    def freeze(self) -> None:
+        """Send SIGSTOP and wait for it to take effect: on a busy machine, threads run on for a while."""
+        self.send_signal(signal.SIGSTOP)
+        flags = os.WSTOPPED | os.WNOHANG | os.WNOWAIT
+        wait_until(lambda: os.waitid(os.P_PID, self.pid, flags), "the process to stop")
+
     def finish(self, timeout=120):
         """Wait for a successful exit and return the output."""
         try:
