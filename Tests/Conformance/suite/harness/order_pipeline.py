@@ -6,8 +6,7 @@ import signal
 import threading
 from collections import Counter
 
-from confluent_kafka import ConsumerGroupTopicPartitions, KafkaException, Producer
-from confluent_kafka.admin import AdminClient
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from .cluster import Cluster
 from .kafka import consume, create_topic
@@ -44,7 +43,7 @@ class OrderPipeline:
         self._feeder = threading.Thread(target=self._feed)
         for topic, partitions in (("orders", PARTITIONS), ("charges", 2), ("invalid-orders", 1)):
             create_topic(cluster, topic, partitions, replicas=3)
-        self._admin = AdminClient(self._config)
+        self._reader: Consumer | None = None
 
     def __enter__(self) -> "OrderPipeline":
         self._feeder.start()
@@ -55,6 +54,7 @@ class OrderPipeline:
             process.stop(signal.SIGKILL)
         self._done.set()
         self._feeder.join()
+        self._reader = None
 
     def start(self, instance: str) -> None:
         self.zombies.discard(instance)
@@ -102,14 +102,21 @@ class OrderPipeline:
 
     def _committed(self) -> dict[int, int]:
         self._check_running()
-        request = [ConsumerGroupTopicPartitions("order-pipeline")]
-        answer = self._admin.list_consumer_group_offsets(request, request_timeout=5)["order-pipeline"]
+        # librdkafka 2.16's AdminClient crashes if the coordinator has moved, so a consumer asks.
+        settings = {"group.id": "order-pipeline", "isolation.level": "read_uncommitted"}
+        wanted = [TopicPartition("orders", partition) for partition in range(PARTITIONS)]
+        if self._reader is None:
+            self._reader = Consumer(self._config | settings | {"enable.auto.commit": False})
         try:
-            offsets = {place.partition: place.offset for place in answer.result().topic_partitions}
+            places = self._reader.committed(wanted, timeout=5)
         except KafkaException:
             # The client may have cached a frozen coordinator.
-            self._admin = AdminClient(self._config)
+            self._reader = None
             raise
+        for place in places:
+            if place.error:
+                raise KafkaException(place.error)
+        offsets = {place.partition: place.offset for place in places}
         return {partition: max(0, offsets.get(partition, 0)) for partition in range(PARTITIONS)}
 
     def wait_for_progress(self) -> None:
