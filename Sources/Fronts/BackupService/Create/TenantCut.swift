@@ -95,7 +95,7 @@ struct TenantCut: Sendable {
             for leader in leaders {
                 let broker = image.node(leader)?.broker.number ?? -1
                 groups += try await self.groups(at: broker)
-                shareGroups += try await kafka.shareProgress(at: broker)
+                shareGroups += try await ShareProgress(kafka: kafka).read(at: broker)
             }
             let ends = try await kafka.offsets(of: .end, in: image.topics(of: tenant))
             return TenantCut(image: image, ends: ends, groups: groups, shareGroups: shareGroups)

@@ -166,7 +166,9 @@ struct TopicRestorer: Sendable {
         }
         guard !offsets.isEmpty else { return }
         do {
-            try await cluster.retrying { try await kafka.setShareProgress(of: id, to: offsets) }
+            try await cluster.retrying {
+                try await ShareProgress(kafka: kafka).set(id, to: offsets)
+            }
         } catch {
             guard case KafkaClientError.refused(.nonEmptyGroup, _) = error else { throw error }
             try skipGroupWithMembers(id)

@@ -4,12 +4,16 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
 
-// A backup keeps each share group's start offsets. Records that were finished after the first unfinished one
-// are delivered again after a restore, and none is skipped.
-extension KafkaClient {
+/// Reads and sets the start offsets of share groups, which is what a backup keeps of them.
+///
+/// Records that were finished after the first unfinished one are delivered again after a restore, and none
+/// is skipped.
+struct ShareProgress {
+    let kafka: KafkaClient
+
     /// The share groups that one broker coordinates, with their start offsets.
-    func shareProgress(at broker: Int32) async throws -> [BackupCatalog.Group] {
-        let listed: ListGroupsResponse = try await call(
+    func read(at broker: Int32) async throws -> [BackupCatalog.Group] {
+        let listed: ListGroupsResponse = try await kafka.call(
             ListGroupsRequest(typesFilter: ["share"]),
             at: broker
         )
@@ -18,7 +22,7 @@ extension KafkaClient {
         let request = DescribeShareGroupOffsetsRequest(
             groups: listed.groups.map { .init(groupID: $0.groupID, topics: nil) }
         )
-        let response: DescribeShareGroupOffsetsResponse = try await call(request, at: broker)
+        let response: DescribeShareGroupOffsetsResponse = try await kafka.call(request, at: broker)
         return try response.groups.map { group in
             let failure = "the progress of share group \(group.groupID) cannot be read"
             try Self.require(group.errorCode, failure)
@@ -42,10 +46,11 @@ extension KafkaClient {
     }
 
     /// Sets the start offsets of a share group that has no members, and creates it if necessary.
-    func setShareProgress(of group: ByteSlice, to offsets: [BackupCatalog.GroupOffset]) async throws
-    {
+    func set(_ group: ByteSlice, to offsets: [BackupCatalog.GroupOffset]) async throws {
         let failure = "the progress of share group \(group) cannot be set"
-        let found: FindCoordinatorResponse = try await call(FindCoordinatorRequest(key: group))
+        let found: FindCoordinatorResponse = try await kafka.call(
+            FindCoordinatorRequest(key: group)
+        )
         try Self.require(found.errorCode, failure)
         let topics = Dictionary(grouping: offsets, by: \.topic).map { name, offsets in
             AlterShareGroupOffsetsRequest.Topic(
@@ -54,7 +59,10 @@ extension KafkaClient {
             )
         }
         let request = AlterShareGroupOffsetsRequest(groupID: group, topics: topics)
-        let response: AlterShareGroupOffsetsResponse = try await call(request, at: found.nodeID)
+        let response: AlterShareGroupOffsetsResponse = try await kafka.call(
+            request,
+            at: found.nodeID
+        )
         try Self.require(response.errorCode, failure)
         for partition in response.topics.flatMap(\.partitions) {
             try Self.require(partition.errorCode, failure)
