@@ -224,9 +224,14 @@ def test_health_and_a_stalled_move_with_a_node_down(cluster):
     def move():
         return by_name(as_json(cluster, "cluster moves")["moves"]).get("lone/0", {})
 
-    wait_until(lambda: (move().get("bytes") or 0) > 10_000_000, "the move and its size", interval=0.5)
-    assert (move()["from"], move()["stalled_by"]) == (["n4"], [])
-    assert move()["percent_copied"] < 100
+    def reported_move():
+        # The size can be known from before the move; its progress comes with the leader's next report.
+        found = move()
+        return found.get("percent_copied") is not None and found["bytes"] > 10_000_000 and found
+
+    moving = wait_until(reported_move, "the move's size and progress", interval=0.5)
+    assert (moving["from"], moving["stalled_by"]) == (["n4"], [])
+    assert moving["percent_copied"] < 100
     cli(cluster, "cluster rebalance --wait 0", code=124)
 
     cluster.nodes[3].kill()
