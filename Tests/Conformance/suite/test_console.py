@@ -11,14 +11,14 @@ from urllib.parse import quote, urlsplit
 
 import grpc
 import pytest
-from confluent_kafka import ConsumerGroupTopicPartitions, KafkaException
+from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, ConfigResource
 from playwright.sync_api import expect
 
 from harness import consume, create_topic, produce, rpc, wait_until
 from harness.admin import console_url, with_admin_api
 from harness.console import SOURCES, Console, chromium
-from harness.consumers import commit_offset
+from harness.consumers import commit_offset, committed_offset
 from harness.oidc import SigningKey, key_set, oidc_flags
 from harness.tenants import Account
 
@@ -308,11 +308,7 @@ def test_live_tail_is_bounded_and_ends_with_its_page(console, root, name):
         console.follow("Settings")
 
 
-def test_offsets_are_reset_after_a_preview(console, root, kafka, name):
-    def committed():
-        (future,) = kafka.list_consumer_group_offsets([ConsumerGroupTopicPartitions(name)]).values()
-        return [position.offset for position in future.result(30).topic_partitions]
-
+def test_offsets_are_reset_after_a_preview(console, root, name):
     create_topic(root, name)
     produce(root, name, [b"x"] * 10)
     commit_offset(root, name, name, 7)
@@ -327,14 +323,14 @@ def test_offsets_are_reset_after_a_preview(console, root, kafka, name):
     # A change needs a new preview.
     console.submit({"Reset to": "An offset", "Offset": "2"})
     expect(console.column("Preview", 4)).to_have_text(["Replays 5"])
-    assert committed() == [7]
+    assert committed_offset(root, name, name) == 7
     console.confirm()
-    assert committed() == [2]
+    assert committed_offset(root, name, name) == 2
     expect(console.stat("Total lag")).to_have_text("8")
 
     console.click("Delete group")
     console.confirm()
-    assert committed() == []
+    assert committed_offset(root, name, name) is None
 
 
 def test_keys_are_browsed_by_folder_and_watched(console, root, name):

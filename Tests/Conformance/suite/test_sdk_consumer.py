@@ -5,10 +5,11 @@ import subprocess
 import threading
 from contextlib import ExitStack, closing
 
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaException
+from confluent_kafka import Consumer, KafkaException
 from confluent_kafka.admin import AdminClient
 
 from harness import Process, create_topic, produce, wait_until
+from harness.consumers import committed_offsets
 from harness.order_pipeline import OrderPipeline
 from harness.sdk import debug_executable, example_env
 
@@ -90,8 +91,7 @@ def test_a_group_is_shared_with_java_and_librdkafka_whichever_leads(tenants, jav
         wait_until(is_settled, "the assignments", 120, (AssertionError, KafkaException), interval=0.25)
 
     def committed(group):
-        answer = admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)])[group].result()
-        return sum(max(0, place.offset) for place in answer.topic_partitions)
+        return sum(offset or 0 for offset in committed_offsets(account, group, name, PARTITIONS))
 
     def produce_and_check():
         numbers = range(len(produced), len(produced) + 60)

@@ -18,12 +18,19 @@ def commit_offset(cluster, group, topic, offset):
         )
 
 
+def committed_offsets(cluster, group, topic, partitions=1):
+    """The group's offset for each partition, or None.
+
+    A consumer asks, because librdkafka's AdminClient crashes if the coordinator has moved.
+    """
+    wanted = [TopicPartition(topic, partition) for partition in range(partitions)]
+    with closing(Consumer(cluster.kafka_config({"group.id": group}))) as consumer:
+        found = wait_until(
+            lambda: consumer.committed(wanted, timeout=10), f"the offsets of {group}", ignore=KafkaException
+        )
+    return [place.offset if place.offset >= 0 else None for place in found]
+
+
 def committed_offset(cluster, group, topic):
     """The group's offset for partition 0, or None."""
-    with closing(Consumer(cluster.kafka_config({"group.id": group}))) as consumer:
-        (found,) = wait_until(
-            lambda: consumer.committed([TopicPartition(topic, 0)], timeout=10),
-            f"the offset of {group}",
-            ignore=KafkaException,
-        )
-    return found.offset if found.offset >= 0 else None
+    return committed_offsets(cluster, group, topic)[0]
