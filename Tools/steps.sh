@@ -81,7 +81,7 @@ skip() {
 # fail <name> <reason>
 fail() {
     failed=$((failed + 1))
-    echo "--- $1: $2" >>"$logs/failures"
+    echo "--- $1: $2" | tee -a "$logs/causes" >>"$logs/failures"
 }
 
 # Prints a log's passed, failed and skipped counts: from its last summary line, or else from Swift Testing.
@@ -116,6 +116,11 @@ count() {
         echo "…"
         tail -n 12 "$log"
     fi | cut -c 1-300 >>"$logs/failures"
+    # One step's details can push another's out of the last lines.
+    if [ "$f" -gt 0 ]; then
+        echo "--- $name: $outcome"
+        grep -aE '^FAILED|^ERROR|✘ Test .* recorded an issue' "$log" | head -n 3
+    fi | cut -c 1-500 >>"$logs/causes"
 }
 
 can_isolate() {
@@ -147,7 +152,7 @@ finish() {
     for name in "${selected[@]}"; do
         [[ " ${known[*]} " == *" $name "* ]] || fail "$name" "unknown step; the steps are: ${known[*]}"
     done
-    for section in steps skips failures; do
+    for section in steps skips failures causes; do
         [ -s "$logs/$section" ] && printf '\n%s:\n' "${section^}" && cat "$logs/$section"
     done
     summary="$passed passed, $failed failed"

@@ -45,6 +45,17 @@ def test_failures_before_a_timeout_are_kept():
     assert verdict(done) == (1, "1 passed, 2 failed")
 
 
+def test_the_last_lines_give_the_cause_of_every_failed_step():
+    swift = "echo ✘ Test a recorded an issue: 1 is not 2; seq 50; exit 1"
+    done = run_steps(f"step unit 60 sh -c '{swift}'; step suite 60 sh -c 'echo FAILED b; seq 50; exit 1'")
+    assert done.stdout.splitlines()[-5:-1] == [
+        "--- unit: exit 1",
+        "✘ Test a recorded an issue: 1 is not 2",
+        "--- suite: exit 1",
+        "FAILED b",
+    ]
+
+
 def test_a_step_without_time_left_fails():
     assert verdict(run_steps("TOTAL_SECONDS=0; step late 60 true")) == (1, "0 passed, 1 failed")
 
