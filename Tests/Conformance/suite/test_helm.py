@@ -78,6 +78,20 @@ def test_settings_become_variables(tmp_path):
         assert {"name": f"MARTLET_{name}", "value": value} in variables
 
 
+def test_the_cache_and_discovery_get_ports():
+    listeners = ["config.resp=0.0.0.0:6379", "config.dns=0.0.0.0:5353", "config.xds={[::]:18000,[::1]:18001}"]
+    objects = render(*listeners, "networkPolicy.enabled=true")
+    wanted = {(6379, "TCP"), (5353, "TCP"), (5353, "UDP"), (18000, "TCP")}
+    for ports, key in (
+        (objects["Service", "martlet"]["spec"]["ports"], "port"),
+        (objects["Service", "martlet-headless"]["spec"]["ports"], "port"),
+        (objects["NetworkPolicy", "martlet"]["spec"]["ingress"][1]["ports"], "port"),
+        (pod_template(objects)["spec"]["containers"][0]["ports"], "containerPort"),
+    ):
+        assert wanted <= {(port[key], port.get("protocol", "TCP")) for port in ports}
+    assert "config.resp has no port" in template("config.resp=0.0.0.0", check=False).stderr
+
+
 def test_scaling_restarts_no_pod():
     assert pod_template(render("replicas=3")) == pod_template(render("replicas=7"))
 

@@ -82,7 +82,7 @@ labels:
 {{- concat $names .Values.tls.extraDNSNames | uniq | join " " }}
 {{- end }}
 
-{{- /* The ports that clients in the Kubernetes cluster use, by name. */}}
+{{- /* The ports that clients in the Kubernetes cluster use, by name. Only `dns` is a UDP port. */}}
 {{- define "martlet.clientPorts" -}}
 etcd: 2379
 kafka: 9092
@@ -92,5 +92,10 @@ admin: 8443
 {{- if .Values.auth.clientCASecret }}
 etcd-mtls: 2381
 kafka-mtls: 9093
+{{- end }}
+{{- range $name, $setting := dict "resp" "resp" "xds" "xds" "dns" "dns" "dns-tcp" "dns" }}
+{{- with index $.Values.config $setting }}
+{{ $name }}: {{ include "martlet.setting" . | splitList "," | first | splitList ":" | last | int }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -54,6 +54,11 @@
 {{- $errors = append $errors (printf "config.%s would make every Pod a cluster of its own: remove it" $setting) }}
 {{- end }}
 {{- end }}
+{{- range $setting, $port := pick (include "martlet.clientPorts" . | fromYaml) "resp" "dns" "xds" }}
+{{- if not $port }}
+{{- $errors = append $errors (printf "config.%s has no port: set it to an address such as 0.0.0.0:6379" $setting) }}
+{{- end }}
+{{- end }}
 {{- if and (index $v.config "backup-interval") (not (or (index $v.config "backup-store") (index $v.config "object-store"))) }}
 {{- $errors = append $errors "config.backup-interval would keep backups on the volumes that they should protect: set config.backup-store or config.object-store" }}
 {{- end }}

@@ -15,8 +15,8 @@ spec:
             matchLabels:
               {{- include "martlet.instanceLabels" . | nindent 14 }}
     - ports:
-        {{- range include "martlet.clientPorts" . | fromYaml }}
-        - port: {{ . }}
+        {{- range $name, $port := include "martlet.clientPorts" . | fromYaml }}
+        - {port: {{ $port }}{{ if eq $name "dns" }}, protocol: UDP{{ end }}}
         {{- end }}
         {{- if .Values.external.enabled }}
         - port: 9094

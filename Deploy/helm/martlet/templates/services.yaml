@@ -11,7 +11,7 @@ spec:
     {{- include "martlet.selectorLabels" . | nindent 4 }}
   ports:
     {{- range $name, $port := include "martlet.clientPorts" . | fromYaml }}
-    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
+    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}{{ if eq $name "dns" }}, protocol: UDP{{ end }}}
     {{- end }}
 ---
 apiVersion: v1
@@ -27,7 +27,7 @@ spec:
     {{- include "martlet.selectorLabels" . | nindent 4 }}
   ports:
     {{- range $name, $port := include "martlet.clientPorts" . | fromYaml }}
-    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
+    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}{{ if eq $name "dns" }}, protocol: UDP{{ end }}}
     {{- end }}
     - {name: peer, port: 2380, targetPort: peer}
     - {name: http, port: 8080, targetPort: http}

@@ -93,7 +93,7 @@ spec:
           {{- end }}
           ports:
             {{- range $name, $port := include "martlet.clientPorts" . | fromYaml }}
-            - {name: {{ $name }}, containerPort: {{ $port }}}
+            - {name: {{ $name }}, containerPort: {{ $port }}{{ if eq $name "dns" }}, protocol: UDP{{ end }}}
             {{- end }}
             {{- if .Values.external.enabled }}
             - {name: kafka-external, containerPort: 9094}
