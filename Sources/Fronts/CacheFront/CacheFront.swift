@@ -78,6 +78,7 @@ public final class CacheFront: ProtocolFront {
             case .link(let id, let message): links.receive(message, on: id, from: note.node)
             case .releaseWanted: keeper.announceRelease(to: note.node)
             case .released(let epoch): keeper.noteRelease(upTo: epoch, by: note.node)
+            case .leaseLost: keeper.noteLostLease(of: note.node)
             case nil: continue
             }
         }

@@ -30,6 +30,7 @@ from harness.cache import (
     with_cache,
 )
 from harness.console import Console, chromium
+from harness.wan import Link
 
 SEEDS = int(os.environ.get("SEEDS", "10"))
 
@@ -159,6 +160,28 @@ def test_a_node_without_a_majority_stops_serving(tenants):
             replies = connection.pipeline([["GET", key] for key in keys])
             assert all(text.startswith(b"CLUSTERDOWN") for _, text in replies)
     settle(tenants)
+
+
+def test_a_node_that_sends_but_receives_nothing_loses_its_partitions(make_cluster):
+    cluster = make_cluster(3, secured=True, start=False)
+    first, _, deaf = cluster.nodes
+    with Link(round_trip=0) as inbound:
+        proxy = f"{cluster.host}:{inbound.forward(deaf.ports['peer'])}"
+        deaf.flags += ["--peer-advertised", proxy]
+        for node in cluster.nodes:
+            node.membership = [word.replace(deaf.peer, proxy) for word in node.membership]
+        tenants = with_cache(cluster)
+        cache, keys = client(tenants.root, first), [f"key{number}" for number in range(60)]
+        cache.mset(dict.fromkeys(keys, "old"))
+
+        inbound.stall()
+        wait_until(lambda: cache.mset(dict.fromkeys(keys, "new")), "a takeover", 30, UNAVAILABLE)
+        assert cache.mget(keys) == [b"new"] * len(keys)
+        assert deaf.metric("martlet_cache_partitions") == 0
+
+        inbound.restore()
+        settle(tenants)
+        assert set(client(tenants.root, deaf).mget(keys)) == {b"new", None}
 
 
 def test_a_keyspace_that_goes_away(tenants):

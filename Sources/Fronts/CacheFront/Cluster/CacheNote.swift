@@ -24,6 +24,9 @@ enum CacheNote: Equatable {
     /// The sender has given up every partition that it does not own in this epoch.
     case released(epoch: UInt64)
 
+    /// The sender is a member that cannot renew its lease, and asks to be removed.
+    case leaseLost
+
     init(decoding bytes: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(bytes)
         try reader.skip(1)
@@ -35,6 +38,7 @@ enum CacheNote: Equatable {
         case 4: self = .link(number, .reset)
         case 5: self = .releaseWanted
         case 6: self = .released(epoch: number)
+        case 7: self = .leaseLost
         default: throw .malformed("unknown cache note")
         }
     }
@@ -48,6 +52,7 @@ enum CacheNote: Equatable {
             case .link(let id, .reset): (4, id, nil)
             case .releaseWanted: (5, 0, nil)
             case .released(let epoch): (6, epoch, nil)
+            case .leaseLost: (7, 0, nil)
             }
         var writer = ByteWriter(capacity: 64 + (segment?.payload.count ?? 0))
         writer.byte(FrontNoteKind.cache.rawValue)

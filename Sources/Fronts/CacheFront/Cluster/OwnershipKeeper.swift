@@ -8,13 +8,16 @@ internal import Synchronization
 /// Runs a node's part in assigning the partitions, on its home shard (ADR 52).
 ///
 /// It joins and leaves the cache, renews the node's lease and releases the partitions that it has lost.
-/// On the control group's leader it also removes the members that have fallen silent.
+/// On the control group's leader it also removes the members that are silent or cannot renew their leases.
 final class OwnershipKeeper {
     private static let renewalNanoseconds: UInt64 = 250_000_000
     private static let proposalNanoseconds: UInt64 = 250_000_000
 
     /// How long a member stays after it has missed an election timeout's heartbeats.
     private static let silenceNanoseconds: UInt64 = 500_000_000
+
+    /// How many renewals a member without a lease attempts before it asks to be removed.
+    private static let renewalsWithoutLeaseMax = 4
     private static let internalUseNanoseconds: UInt64 = 60_000_000_000
 
     private let shard: Shard
@@ -27,6 +30,10 @@ final class OwnershipKeeper {
     private var nextProposal = Instant.zero
     private var usedUntil = Instant.zero
     private var silentSince: [NodeID: Instant] = [:]
+    private var renewalsWithoutLease = 0
+
+    /// Since when this node has led the control group; nil if it does not.
+    private var leadingSince: Instant?
 
     /// An epoch with departed nodes, and when their leases will have expired.
     private var settlement: (epoch: UInt64, due: Instant)?
@@ -49,6 +56,8 @@ final class OwnershipKeeper {
             $0.store.maintain(now: now.milliseconds)
             return ($0.hasLease(at: now), $0.stage == .leaving, $0.leases.awaitedNodes)
         }
+        if hasLease { renewalsWithoutLease = 0 }
+        leadingSince = shard.servingTerm(.control) == nil ? nil : leadingSince ?? now.instant
         for other in awaited { shard.send(CacheNote.releaseWanted.encoded, to: other) }
         announceNewRelease()
         let changes =
@@ -96,6 +105,16 @@ final class OwnershipKeeper {
         node.state.withLock { $0.leases.noteRelease(upTo: epoch, by: other, at: now) }
     }
 
+    /// Removes a member that still sends heartbeats but cannot serve, as when its peer port is blocked.
+    ///
+    /// A new leader waits, because all members lose their leases while there is none.
+    func noteLostLease(of other: NodeID) {
+        guard let leadingSince, ownership.members.contains(other),
+            node.now().instant >= leadingSince + PartitionLeases.leaseNanoseconds
+        else { return }
+        shard.propose(.cacheChanged(.left(other)))
+    }
+
     private func announceNewRelease() {
         let epoch = node.state.withLock { $0.leases.releasedEpoch }
         guard epoch > announcedEpoch else { return }
@@ -107,6 +126,13 @@ final class OwnershipKeeper {
     private func renew(at now: Moment) {
         guard now.instant >= nextRenewal else { return }
         nextRenewal = now.instant + Self.renewalNanoseconds
+        if isMember, renewalsWithoutLease >= Self.renewalsWithoutLeaseMax {
+            // A node that receives nothing does not know the leader.
+            for peer in shard.controlPlane.cluster.peers {
+                shard.send(CacheNote.leaseLost.encoded, to: peer)
+            }
+        }
+        renewalsWithoutLease += 1
         shard.controlPlane.requests.readControl { [weak self] outcome in
             guard outcome == .readable, let self else { return }
             followMetadata()
