@@ -80,6 +80,7 @@ let modules: [Module] = [
     Module(name: "Records", layer: .base, uses: ["Bytes", "Model"], hasTests: false),
     Module(name: "Digests", layer: .base, uses: ["Bytes"], packages: [crypto, cryptoExtras]),
     Module(name: "Credentials", layer: .base, uses: ["Bytes", "Digests"]),
+    Module(name: "JSONSyntax", layer: .base, hasTests: false),
 
     Module(name: "RaftCore", layer: .core, uses: ["Bytes", "Model"], packages: [deque]),
     Module(name: "Access", layer: .core, uses: ["Bytes", "KeyspaceModel", "Model"]),
@@ -212,7 +213,7 @@ let modules: [Module] = [
     Module(
         name: "Schemas",
         layer: .host,
-        uses: ["Bytes", "CPCRE2", "CProtobuf"],
+        uses: ["Bytes", "CPCRE2", "CProtobuf", "JSONSyntax"],
         libraries: ["pcre2-8", "protobuf"]
     ),
     Module(name: "ObjectStorage", layer: .host, uses: ["Bytes", "Digests"]),
@@ -539,7 +540,7 @@ let modules: [Module] = [
         ],
         packages: [crypto]
     ),
-    Module(name: "FlagModel", layer: .client),
+    Module(name: "FlagModel", layer: .client, uses: ["JSONSyntax"]),
     Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging]),
     Module(name: "ServiceModel", layer: .client, hasTests: false),
     Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
