@@ -4,7 +4,7 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
 
-/// Reads and sets the start offsets of share groups, which is what a backup keeps of them.
+/// Reads the start offsets of share groups, which is what a backup keeps of them.
 ///
 /// Records that were finished after the first unfinished one are delivered again after a restore, and none
 /// is skipped.
@@ -42,30 +42,6 @@ struct ShareProgress {
                 }
             }
             return BackupCatalog.Group(id: Data(group.groupID.array), offsets: offsets)
-        }
-    }
-
-    /// Sets the start offsets of a share group that has no members, and creates it if necessary.
-    func set(_ group: ByteSlice, to offsets: [BackupCatalog.GroupOffset]) async throws {
-        let failure = "the progress of share group \(group) cannot be set"
-        let found: FindCoordinatorResponse = try await kafka.call(
-            FindCoordinatorRequest(key: group)
-        )
-        try Self.require(found.errorCode, failure)
-        let topics = Dictionary(grouping: offsets, by: \.topic).map { name, offsets in
-            AlterShareGroupOffsetsRequest.Topic(
-                name: ByteSlice(name),
-                partitions: offsets.map { .init(index: $0.partition, startOffset: $0.offset) }
-            )
-        }
-        let request = AlterShareGroupOffsetsRequest(groupID: group, topics: topics)
-        let response: AlterShareGroupOffsetsResponse = try await kafka.call(
-            request,
-            at: found.nodeID
-        )
-        try Self.require(response.errorCode, failure)
-        for partition in response.topics.flatMap(\.partitions) {
-            try Self.require(partition.errorCode, failure)
         }
     }
 

@@ -146,10 +146,17 @@ public actor KafkaClient {
         of key: String,
         isTransactional: Bool = false
     ) async throws(KafkaClientError) -> Int32 {
+        try await locateCoordinator(ofID: ByteSlice(key), isTransactional: isTransactional)
+    }
+
+    func locateCoordinator(
+        ofID key: ByteSlice,
+        isTransactional: Bool = false
+    ) async throws(KafkaClientError) -> Int32 {
         let response: FindCoordinatorResponse = try await call(
-            FindCoordinatorRequest(key: ByteSlice(key), keyType: isTransactional ? 1 : 0)
+            FindCoordinatorRequest(key: key, keyType: isTransactional ? 1 : 0)
         )
-        let subject = "\(isTransactional ? "transactional ID" : "group") '\(key)'"
+        let subject = "\(isTransactional ? "transactional ID" : "group") '\(key.text)'"
         try response.errorCode.check(response.errorMessage, about: subject)
         learn(node: response.nodeID, host: response.host, port: response.port)
         return response.nodeID

@@ -156,18 +156,17 @@ struct TopicRestorer: Sendable {
     ) async throws {
         let id = ByteSlice([UInt8](group.id))
         let partitions = Dictionary(topics.map { ($0.name, $0.partitions) }) { first, _ in first }
-        let offsets = group.offsets.compactMap { (stored) -> BackupCatalog.GroupOffset? in
+        let offsets = group.offsets.compactMap { (stored) -> CommittedOffset? in
             guard let restored = partitions[stored.topic],
                 restored.indices.contains(Int(stored.partition))
             else { return nil }
-            var offset = stored
-            offset.offset = min(stored.offset, restored[Int(stored.partition)].end)
-            return offset
+            let offset = min(stored.offset, restored[Int(stored.partition)].end)
+            return CommittedOffset(topic: stored.topic, partition: stored.partition, offset: offset)
         }
         guard !offsets.isEmpty else { return }
         do {
             try await cluster.retrying {
-                try await ShareProgress(kafka: kafka).set(id, to: offsets)
+                try await ShareGroupAdmin(kafka).reset(id: id, to: offsets)
             }
         } catch {
             guard case KafkaClientError.refused(.nonEmptyGroup, _) = error else { throw error }

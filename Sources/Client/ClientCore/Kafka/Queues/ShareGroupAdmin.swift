@@ -1,4 +1,4 @@
-internal import MartletBytes
+public import MartletBytes
 internal import MartletKafkaWire
 
 /// Lists, describes, resets, configures and deletes share groups (KIP-932).
@@ -78,16 +78,25 @@ public struct ShareGroupAdmin: Sendable {
     /// Sets the start offsets of a group without members, which need not exist.
     public func reset(_ name: String, to offsets: [CommittedOffset]) async throws(KafkaClientError)
     {
+        try await reset(id: ByteSlice(name), to: offsets)
+    }
+
+    /// As `reset(_:to:)`, for an ID that need not be UTF-8.
+    public func reset(id: ByteSlice, to offsets: [CommittedOffset]) async throws(KafkaClientError) {
         let topics = Dictionary(grouping: offsets, by: \.topic).map { topic, offsets in
             AlterShareGroupOffsetsRequest.Topic(
                 name: ByteSlice(topic),
                 partitions: offsets.map { .init(index: $0.partition, startOffset: $0.offset) }
             )
         }
-        let request = AlterShareGroupOffsetsRequest(groupID: ByteSlice(name), topics: topics)
+        let request = AlterShareGroupOffsetsRequest(groupID: id, topics: topics)
         try await client.persist { () async throws(KafkaClientError) in
-            let response: AlterShareGroupOffsetsResponse = try await call(request, for: name)
-            try response.errorCode.check(response.errorMessage, about: Self.subject(name))
+            let broker = try await client.locateCoordinator(ofID: id)
+            let response: AlterShareGroupOffsetsResponse = try await client.call(
+                request,
+                at: broker
+            )
+            try response.errorCode.check(response.errorMessage, about: Self.subject(id.text))
             for topic in response.topics {
                 for answer in topic.partitions {
                     let subject = TopicPartition(topic.name.text, answer.index).subject
