@@ -56,7 +56,7 @@ extension PartitionObserver {
             goneCount += missing.count + cut.count
             next = batch.lastOffset.next
         }
-        try checkDeletions(gone, batches)
+        try checkDeletions(gone, batches, bounds)
         return goneCount
     }
 
@@ -108,24 +108,31 @@ extension PartitionObserver {
         guard record.offset < bounds.end else {
             throw missing("a record", at: record.offset, bounds)
         }
-        guard let key = record.key, !isAborted(batch) else { return }
-        let isReplaced = places[key, default: []].reversed().contains { later in
-            later > record.offset && later < bounds.end
-                && self.batch(holding: later).map { !isAborted($0) } ?? false
-        }
-        guard !isReplaced, !(record.isTombstone && record.offset < bounds.tombstonesEnd) else {
-            return
-        }
+        guard record.key != nil, !isAborted(batch), !isSuperseded(record, bounds),
+            !(record.isTombstone && record.offset < bounds.tombstonesEnd)
+        else { return }
         let what = record.isTombstone ? "a key's deletion" : "a key's last value"
         throw missing(what, at: record.offset, bounds)
     }
 
-    /// Where a deletion is gone, what it has deleted is gone, too.
+    /// Whether a compaction may have seen a later record of the key that was not aborted.
+    private func isSuperseded(_ record: ObservedRecord, _ bounds: CompactionBounds) -> Bool {
+        guard let key = record.key else { return false }
+        return places[key, default: []].reversed().contains { later in
+            later > record.offset && later < bounds.end
+                && batch(holding: later).map { !isAborted($0) } ?? false
+        }
+    }
+
+    /// If a key's last record is a removed tombstone, its values must have been removed too.
+    ///
+    /// A superseded tombstone can be removed locally while an older value is in the object store.
     private func checkDeletions(
         _ gone: [ObservedRecord],
-        _ batches: [ObservedBatch]
+        _ batches: [ObservedBatch],
+        _ bounds: CompactionBounds
     ) throws(Violation) {
-        for tombstone in gone where tombstone.isTombstone {
+        for tombstone in gone where tombstone.isTombstone && !isSuperseded(tombstone, bounds) {
             guard let whole = batch(holding: tombstone.offset), !isAborted(whole) else { continue }
             let left = batches.lazy.filter { !self.isAborted($0) }.flatMap(\.records)
                 .first { $0.key == tombstone.key && $0.offset < tombstone.offset }

@@ -75,6 +75,18 @@ import Testing
         #expect(try verdict([0, 2], of: log, all) == .latestValue)
     }
 
+    @Test func onlyASupersededTombstoneMayGoBeforeTheValueItDeleted() throws {
+        let deleted = [batch(at: 0), batch(at: 1, isTombstone: true)]
+        let written = deleted + [batch(at: 2), batch(at: 3, key: 2)]
+        #expect(try verdict([0, 2, 3], of: written, all) == nil)
+        #expect(try verdict([0, 3], of: written, all) == .latestValue)
+        let deletedAgain = deleted + [batch(at: 2, isTombstone: true), batch(at: 3, key: 2)]
+        #expect(try verdict([0, 2, 3], of: deletedAgain, all) == nil)
+        #expect(try verdict([0, 3], of: deletedAgain, all) == .latestValue)
+        let aborted = deleted + [batch(at: 2, transaction: 7), marker(at: 3, of: 7)]
+        #expect(try verdict([0, 3], of: aborted, all) == .latestValue)
+    }
+
     @Test func whatWasAbortedReplacesNothing() throws {
         let log = [
             batch(at: 0), batch(at: 1, transaction: 7), marker(at: 2, of: 7), batch(at: 3, key: 2),
