@@ -323,6 +323,14 @@ def test_an_interrupted_restore_stays_read_only_and_resumes(source, restored):
     assert records(restored, "resumed") == records(source.root, "orders")
 
 
+def test_a_tenants_keyspaces_are_restored_before_its_users_can_write_to_them(source, restored):
+    command = ["restore", source.ids[-1], "--tenant", "default", "--as", "halted", "--skip-verify"]
+    with damaged(orders_chunk(source), "modified"):
+        assert "wrong checksum" in backup(restored, *command, check=False).stderr
+    admin = Account(restored.cluster, f"halted/{USER}", PASSWORD)
+    assert "two" in admin.cli("kv", "get", "a", "--keyspace", "config").stdout
+
+
 def test_the_store_is_useless_without_the_key(source, tmp_path):
     for path in (source.store / "backups").glob("**/*"):
         assert path.is_dir() or not any(

@@ -37,6 +37,50 @@ import Testing
         #expect(tenant.regions == [] && tenant.topics[0].settings == ["min.insync.replicas": "2"])
     }
 
+    @Test func theTargetsDefaultsDeleteNoRestoredRecords() throws {
+        var backedUp = catalog
+        backedUp.settings = ["log.retention.hours": "720", "log.cleanup.policy": "compact"]
+        func settings(topic: String?, on target: [String: String]) throws -> [String: String] {
+            var request = RestoreRequest(backup: "1")
+            request.topic = topic
+            let plan = try RestorePlan(
+                request,
+                from: backedUp,
+                nodeCount: 3,
+                clusterSettings: target
+            )
+            return try #require(plan.catalog.tenants[0].topics.last).settings
+        }
+        let alone = try settings(topic: "acme/other", on: [:])
+        #expect(alone == ["cleanup.policy": "compact", "retention.ms": "2592000000"])
+        let unlimited = try settings(topic: "acme/other", on: ["log.retention.ms": "-1"])
+        #expect(unlimited == ["cleanup.policy": "compact"])
+        let whole = try settings(topic: nil, on: [:])
+        #expect(whole.isEmpty)
+        let limited = try settings(
+            topic: nil,
+            on: ["log.retention.minutes": "5", "log.retention.bytes": "1000"]
+        )
+        #expect(limited == ["retention.ms": "2592000000", "retention.bytes": "-1"])
+    }
+
+    @Test func whatDependsOnTheBackupsClusterSettingsIsNotCheckedWithoutThem() throws {
+        var topic = BackupCatalog.Topic(name: "events", id: "1")
+        topic.settings = [
+            "remote.storage.enable": "true", "local.retention.ms": "1", "placement.regions": "eu",
+        ]
+        let request = RestoreRequest(backup: "1")
+        let fresh = try RestorePlan(request, from: catalog, nodeCount: 3)
+        #expect(fresh.checkableSettings(of: topic) == ["placement.regions": "eu"])
+        let same = try RestorePlan(
+            request,
+            from: catalog,
+            nodeCount: 3,
+            clusterSettings: catalog.settings
+        )
+        #expect(same.checkableSettings(of: topic) == topic.settings)
+    }
+
     @Test func aTopicTakesOnlyItsOffsetsToItsNewName() throws {
         var request = RestoreRequest(backup: "1")
         (request.topic, request.newName) = ("acme/orders", "copy")

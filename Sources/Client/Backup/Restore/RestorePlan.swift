@@ -11,12 +11,17 @@ public struct RestorePlan: Sendable {
     /// What is restored differently from how it was backed up, or not at all.
     public var notes: [String] = []
 
+    /// The target's cluster settings that differ from their defaults, before the restore.
+    private let clusterSettings: [String: String]
+
     public init(
         _ request: RestoreRequest,
         from all: BackupCatalog,
-        nodeCount: Int
+        nodeCount: Int,
+        clusterSettings: [String: String] = [:]
     ) throws(BackupError) {
         catalog = all
+        self.clusterSettings = clusterSettings
         includesAccess = request.topic == nil && request.keyspace == nil
         if let name = request.tenant ?? request.topic ?? request.keyspace {
             catalog.settings = [:]
@@ -30,10 +35,42 @@ public struct RestorePlan: Sendable {
                 ignoresPlacement: request.ignorePlacement == true
             )
         }
+        keepRetention(of: RetentionDefaults(all.settings))
     }
 
     /// The chunks that the restore reads.
     public var chunks: [BackupCatalog.Chunk] { catalog.chunks }
+
+    /// The settings of a topic that the target can check before it has the backup's cluster settings.
+    public func checkableSettings(of topic: BackupCatalog.Topic) -> [String: String] {
+        guard catalog.settings.keys.contains(where: { clusterSettings[$0] == nil }) else {
+            return topic.settings
+        }
+        // A local limit is compared with the default retention, and regions with the store's.
+        var settings = topic.settings.filter { !$0.key.hasPrefix("local.retention.") }
+        if settings[PlacementPolicy.regionsSetting] != nil {
+            settings["remote.storage.enable"] = nil
+        }
+        return settings
+    }
+
+    /// Gives topics the defaults that they had, where the target's would delete restored records.
+    private mutating func keepRetention(of original: RetentionDefaults) {
+        let restored = catalog.settings.merging(clusterSettings) { _, existing in existing }
+        let needed = original.topicSettings(against: RetentionDefaults(restored))
+        for (name, value) in needed.sorted(by: { $0.key < $1.key }) {
+            var isAdded = false
+            for tenant in catalog.tenants.indices {
+                for topic in catalog.tenants[tenant].topics.indices
+                where catalog.tenants[tenant].topics[topic].settings[name] == nil {
+                    catalog.tenants[tenant].topics[topic].settings[name] = value
+                    isAdded = true
+                }
+            }
+            guard isAdded else { continue }
+            notes.append("topics without \(name) get the backed-up cluster's default, \(value)")
+        }
+    }
 
     private static func select(
         _ name: String,

@@ -24,7 +24,12 @@ struct Restorer: Sendable {
     func run() async throws {
         let catalog = try await reader.catalog()
         let image = try await cluster.metadata()
-        var plan = try RestorePlan(request, from: catalog, nodeCount: max(1, image.members.count))
+        var plan = try RestorePlan(
+            request,
+            from: catalog,
+            nodeCount: max(1, image.members.count),
+            clusterSettings: image.clusterSettings.byName
+        )
         try checkTenants(of: plan, in: image)
         try await removeExisting(from: &plan, in: image)
         for note in plan.notes { job.note(note) }
@@ -47,17 +52,13 @@ struct Restorer: Sendable {
             guard let id = try await cluster.metadata().tenancy[name: tenant.name]?.id else {
                 throw missing(tenant.name)
             }
-            // Running instances register as soon as they can log in, which would create the catalogue.
-            let catalogue = SystemKeyspaceName.services.rawValue
-            for keyspace in tenant.keyspaces where keyspace.name == catalogue {
-                try await restore(keyspace, as: tenant.qualify(catalogue))
+            // Running clients write as soon as they can log in, such as to register a schema or an
+            // instance, and a keyspace that has been written to cannot be restored.
+            _ = try await tenant.keyspaces.concurrentMap(limit: BackupLimits.parallelTransfers) {
+                try await restore($0, as: tenant.qualify($0.name))
             }
             if plan.includesAccess { try await access.restoreIdentities(of: tenant) }
             try await TopicRestorer(self, in: id).restore(tenant)
-            let others = tenant.keyspaces.filter { $0.name != catalogue }
-            _ = try await others.concurrentMap(limit: BackupLimits.parallelTransfers) {
-                try await restore($0, as: tenant.qualify($0.name))
-            }
             if plan.includesAccess { try await access.restoreLimits(of: tenant) }
         }
     }
@@ -137,6 +138,7 @@ struct Restorer: Sendable {
                     if existing == nil {
                         topic.name = "dry-run-\(UInt64.random(in: 0...UInt64.max))"
                     }
+                    topic.settings = plan.checkableSettings(of: topic)
                     try await restorer.create(topic, kafka, isDryRun: true)
                 }
             }

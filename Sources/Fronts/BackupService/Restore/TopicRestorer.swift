@@ -76,7 +76,9 @@ struct TopicRestorer: Sendable {
             throw BackupError(
                 failure: "a topic of the backup cannot be created",
                 cause: message,
-                fix: "if this cluster lacks its regions or nodes, pass --ignore-placement"
+                fix:
+                    "give this cluster what the topic needs; if it lacks its regions or nodes, pass "
+                    + "--ignore-placement"
             )
         }
     }
