@@ -217,6 +217,20 @@ def test_a_keyspace_that_goes_away(tenants):
         wait_until(lambda: connection.call("GET", "x:{a}") == ("$", b"-1"), "the new keyspace")
 
 
+def test_a_delayed_write_outlives_the_expiry_of_the_value_that_it_replaces(tenants):
+    account = tenants.create_tenant("sliding")
+    cache, etcd = client(account), account.etcd()
+    cache_cli(account, "prefix", "set", "s:", "--mode", "write-through")
+    cache.set("s:session", "old", ex=5)
+    cache_cli(account, "prefix", "set", "s:", "--mode", "write-back", "--delay", "1m")
+    cache.set("s:session", "new", ex=600)
+    wait_until(lambda: etcd.get(b"s:session") is None, "the lease to expire")
+    cache.flushdb()
+    assert cache.get("s:session") == b"new"
+    cache_cli(account, "prefix", "set", "s:", "--mode", "volatile")
+    assert etcd.get(b"s:session") == b"new"
+
+
 def test_quotas_usage_and_the_audit_log(tenants):
     account = tenants.create_tenant("limited", "--quota", "request-rate=50", "--quota", "connections=1")
     with RawConnection.of(account) as connection:

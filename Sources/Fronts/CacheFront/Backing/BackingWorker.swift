@@ -216,6 +216,10 @@ actor BackingWorker {
     ) async throws -> [ByteSlice: KeyspaceCalls.Reading] {
         let (readings, latest) = try await calls.read(keys, now: node.now().milliseconds)
         fence = latest == 0 ? nil : latest
+        let now = node.now().milliseconds
+        for (key, reading) in readings where reading.modRevision == 0 {
+            buffer.noteAbsence(of: key, at: now)
+        }
         let superseded = readings.filter { key, reading in
             buffer.writes[key].map { $0.base.modRevision != reading.modRevision } ?? false
         }
@@ -295,7 +299,7 @@ extension BackingWorker {
             guard let reading = readings[key], let partition = round.keys[key]?.partition,
                 let tenure = fencedTenures[partition]
             else { preconditionFailure("a write-back round reads and owns all its keys") }
-            let base = (reading.modRevision, reading.revision)
+            let base = (reading.modRevision, reading.revision, reading.expiresAt)
             let write = WriteBuffer.Write(
                 value: value,
                 base: base,
@@ -392,7 +396,7 @@ extension BackingWorker {
         while true {
             switch try await watch.next(on: calls.client) {
             case .created: coherence.watchOpened()
-            case .events(let events): invalidate(events.compactMap(\.kv))
+            case .events(let events): invalidate(events)
             case .idle: break
             case .compacted: return
             }
@@ -412,13 +416,20 @@ extension BackingWorker {
         }
     }
 
-    private func invalidate(_ changes: [KeyValue]) {
-        let stale = changes.filter { coherence.noteChange(of: $0.key, at: $0.modRevision) }
-        for change in stale
-        where change.modRevision > buffer.writes[change.key]?.base.revision ?? .max {
-            buffer.remove(change.key)
+    private func invalidate(_ events: [Event]) {
+        let now = node.now().milliseconds
+        var stale: [ByteSlice] = []
+        for event in events {
+            guard let change = event.kv,
+                coherence.noteChange(of: change.key, at: change.modRevision)
+            else { continue }
+            stale.append(change.key)
+            guard let write = buffer.writes[change.key], change.modRevision > write.base.revision
+            else { continue }
+            let isExpiry = event.type == .delete && write.hasExpiredBase(at: now)
+            if !isExpiry { buffer.remove(change.key) }
         }
-        let count = UInt64(drop(stale.map(\.key)))
+        let count = UInt64(drop(stale))
         if count > 0 { node.state.withLock { $0.counters.invalidated += count } }
     }
 }

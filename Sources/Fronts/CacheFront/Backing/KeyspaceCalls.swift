@@ -22,6 +22,9 @@ struct KeyspaceCalls: Sendable {
         /// Zero if the key is absent.
         var modRevision: Int64 = 0
 
+        /// The deadline of the key's `ExpiryLease`, even if it has passed; zero if there is none.
+        var expiresAt: Int64 = 0
+
         /// The keyspace's revision at the read.
         var revision: Int64
     }
@@ -89,6 +92,7 @@ struct KeyspaceCalls: Sendable {
                 let isLive = expiresAt == 0 || now <= expiresAt
                 reading.value = isLive ? Store.Value(entry.value, expiresAt: expiresAt) : nil
                 reading.modRevision = entry.modRevision
+                reading.expiresAt = expiresAt
             }
             readings[key] = reading
         }

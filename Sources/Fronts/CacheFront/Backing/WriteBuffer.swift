@@ -8,13 +8,16 @@ struct WriteBuffer {
         /// Nil deletes the key.
         let value: Store.Value?
 
-        /// What the keyspace held just before the write; any later change there supersedes it.
-        let base: (modRevision: Int64, revision: Int64)
+        /// What the keyspace held just before the write; any later change but its expiry supersedes it.
+        var base: (modRevision: Int64, revision: Int64, expiresAt: Int64)
         let partition: Int
         let tenure: UInt64
 
         /// The position of the key's first unflushed write among all.
         fileprivate(set) var sequence: UInt64 = 0
+
+        /// Whether the replaced value has expired, so that its lease may have deleted the key.
+        func hasExpiredBase(at now: Int64) -> Bool { base.expiresAt != 0 && now > base.expiresAt }
     }
 
     private(set) var writes: [ByteSlice: Write] = [:]
@@ -36,6 +39,11 @@ struct WriteBuffer {
         guard let write = writes.removeValue(forKey: key) else { return nil }
         byteCount -= key.count + (write.value?.bytes.count ?? 0)
         return write
+    }
+
+    /// Keeps the write of a key that the keyspace no longer has, if that is due to its expiry.
+    mutating func noteAbsence(of key: ByteSlice, at now: Int64) {
+        if writes[key]?.hasExpiredBase(at: now) == true { writes[key]?.base.modRevision = 0 }
     }
 
     func hasWrites(upTo sequence: UInt64) -> Bool {
