@@ -231,6 +231,21 @@ def test_a_delayed_write_outlives_the_expiry_of_the_value_that_it_replaces(tenan
     assert etcd.get(b"s:session") == b"new"
 
 
+@pytest.mark.parametrize("mode", ["write-through", "write-back"])
+def test_values_near_the_request_limit(tenants, mode):
+    account, limit = tenants.create_tenant(mode), 1536 << 10
+    cache, etcd, large = client(account), account.etcd(), b"x" * (limit - 500)
+    cache_cli(account, "prefix", "set", "x:", "--mode", mode)
+    etcd.put(b"x:large", large)
+    assert cache.strlen("x:large") == len(large)
+    # A flush would have this key twice.
+    with pytest.raises(redis.ResponseError, match="large"):
+        cache.set("x:" + "k" * 4000, b"x" * (limit - 6000), nx=True)
+    assert cache.set("x:small", 1)
+    cache_cli(account, "prefix", "set", "x:", "--mode", "volatile")
+    assert etcd.get(b"x:large") == large and etcd.get(b"x:small") == b"1"
+
+
 def test_quotas_usage_and_the_audit_log(tenants):
     account = tenants.create_tenant("limited", "--quota", "request-rate=50", "--quota", "connections=1")
     with RawConnection.of(account) as connection:

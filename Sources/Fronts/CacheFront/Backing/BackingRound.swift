@@ -43,9 +43,12 @@ struct BackingRound {
         now: Int64
     ) -> (results: [BatchResult], writes: [KeyspaceCalls.Write]) {
         let tenant = jobs[0].batch.tenant
+        // An etcd client may have written a larger entry, which would count as deleted if it did not fit.
+        var largest = entryBytesMax
+        for (key, value) in values { largest = max(largest, key.count + value.bytes.count) }
         let scratch = Store(
             limitBytes: .max,
-            entryBytesMax: entryBytesMax,
+            entryBytesMax: largest,
             policy: EvictionPolicy(.lru, seed: 0)
         )
         for (bytes, key) in keys {

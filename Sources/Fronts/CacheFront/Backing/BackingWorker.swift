@@ -172,7 +172,7 @@ actor BackingWorker {
         )
         var committed: Int64?
         if backing.rule.mode == .writeBack {
-            delay(outcome.writes, of: round, readings)
+            try delay(outcome.writes, of: round, readings)
         } else if !outcome.writes.isEmpty {
             let conditions = round.keysToCompare.map { ($0, readings[$0]?.modRevision ?? 0) }
             try await grantLeases(for: outcome.writes, calls)
@@ -290,11 +290,19 @@ actor BackingWorker {
 
 // Write-back.
 extension BackingWorker {
+    /// Throws, and delays nothing, if a write is too large to flush, since it would hold up all later ones.
     private func delay(
         _ writes: [KeyspaceCalls.Write],
         of round: BackingRound,
         _ readings: [ByteSlice: KeyspaceCalls.Reading]
-    ) {
+    ) throws(ClientError) {
+        for (key, value) in writes {
+            let valueBytes = value?.bytes.count ?? 0
+            // The key is in a comparison too.
+            guard 2 * key.count + valueBytes <= entryBytesMax else {
+                throw .refused(code: 3, "etcdserver: request is too large")
+            }
+        }
         for (key, value) in writes {
             guard let reading = readings[key], let partition = round.keys[key]?.partition,
                 let tenure = fencedTenures[partition]
