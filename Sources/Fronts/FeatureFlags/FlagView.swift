@@ -52,6 +52,9 @@ struct FlagView: KeyspaceView {
         let byteCount: Int
     }
 
+    /// Each revision holds two copies of a definition, which can be 1 MiB together.
+    static var historyRevisions: Int64 { 16 }
+
     private(set) var sets: [String: Current] = [:]
 
     /// By the set's name and the version's number.

@@ -6,9 +6,18 @@ internal import MartletModel
 ///
 /// A tenant's admins can write to the keyspace directly, so a view must skip entries that it cannot decode.
 public protocol KeyspaceView: Sendable {
+    /// The keyspace keeps between this many revisions and twice as many, which count towards quotas.
+    ///
+    /// Nothing else compacts it unless the operator sets that up. A node that lags further reloads its view.
+    static var historyRevisions: Int64 { get }
+
     init()
     mutating func put(_ entry: KeyValue)
     mutating func remove(_ key: ByteSlice)
+}
+
+extension KeyspaceView {
+    public static var historyRevisions: Int64 { 2_000 }
 }
 
 /// A view as of one revision.

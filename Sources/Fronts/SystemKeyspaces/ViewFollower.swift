@@ -11,9 +11,6 @@ struct ViewFollower<View: KeyspaceView>: Sendable {
     private static var pageSize: Int64 { 128 }
     private static var retryInterval: Duration { .milliseconds(200) }
 
-    /// The revisions that are kept; nothing else compacts the keyspace unless the operator sets it up.
-    private static var historyRevisions: Int64 { 2_000 }
-
     let keyspace: SystemKeyspace
     let tenant: TenantID
     let publish: @Sendable (ViewSnapshot<View>) async -> Void
@@ -58,8 +55,8 @@ struct ViewFollower<View: KeyspaceView>: Sendable {
                 let previous = snapshot.revision
                 snapshot.revision = watch.revision
                 await publish(snapshot)
-                if previous / Self.historyRevisions != snapshot.revision / Self.historyRevisions {
-                    await compact(upTo: snapshot.revision - Self.historyRevisions, with: client)
+                if previous / View.historyRevisions != snapshot.revision / View.historyRevisions {
+                    await compact(upTo: snapshot.revision - View.historyRevisions, with: client)
                 }
             }
         }

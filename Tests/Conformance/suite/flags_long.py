@@ -34,3 +34,14 @@ def test_a_subscriber_leaves_a_failed_node(make_cluster, tmp_path, fault):
         )
         wait_until(lambda: "version 2: disabled f" in watch.log, "the second version", timeout=120)
         first.kill()
+
+
+def test_changes_do_not_fill_the_keyspace(make_cluster):
+    cluster = make_cluster(1, secured=True, start=False, flags=["--quota-backend-bytes", str(4 << 20)])
+    api = AdminAPI.of(with_admin_api(cluster).create_tenant("acme"))
+    # The history takes 1.6 MB, and all revisions together would take 6.4 MB.
+    for number in range(200):
+        flag = {"state": "ENABLED", "variants": {"v": number}, "description": "x" * 16_000}
+        api.put("flag-sets/default", {"flags": {"f": flag}})
+    assert len(api.get("flag-sets/default/history")["items"]) == 100
+    assert api.post("flag-sets/default/rollback", {"version": 101})["version"] == 201
