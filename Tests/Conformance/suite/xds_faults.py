@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from harness import ROOT, Authority, free_port, run, wait_until
+from harness import ROOT, Authority, Process, free_port, run, wait_until
+from harness.admin import console_url
 from harness.discovery import service_process
 from harness.oidc import SigningKey, key_set, oidc_flags
 from harness.runbook import steps
@@ -243,6 +244,36 @@ def test_tokens_work_until_they_expire(mesh, acme, signing_key):
     stream = mesh.stream(acme, authorization=f"Bearer {token}").subscribe("cluster")
     assert "tokens" in stream.next().resources
     assert stream.failure() == ("UNAUTHENTICATED", "the token is invalid or has expired")
+
+
+def test_a_running_instance_picks_up_a_new_token(mesh, acme, signing_key):
+    mesh.policy("renewed")
+    file, old = mesh.path("token"), signing_key.token("admin", "acme", lifetime=10)
+    file.write_text(old)
+    login = ["--endpoints", console_url(acme.cluster.running[0]), "--cacert", acme.ca.cert]
+    words = ["run", "renewed", "--address", "127.0.0.1:9", "--id", "a", "--ttl", "2s", "--token-file", file]
+    with Process([acme.cluster.binary, "service", *words, *login], mesh.path("log")) as process:
+        wait_until(lambda: "registered instance" in process.log, "the registration")
+        file.write_text(signing_key.token("admin", "acme"))
+        header = {"Authorization": f"Bearer {old}"}
+        wait_until(lambda: mesh.api.send("GET", "/api/v1/services", None, header)[0] == 401, "the expiry")
+        mesh.api.status("DELETE", "services/renewed/instances/a")
+        wait_until(lambda: mesh.api.get("services/renewed")["instances"], "a new registration")
+
+
+def test_a_drain_survives_a_check_that_fails_before_the_next_heartbeat(mesh, acme):
+    healthy = mesh.path("healthy")
+    healthy.touch()
+    words = ["run", "drained", "--address", "127.0.0.1:9", "--id", "a", "--ttl", "1h"]
+    check = ["--check", f"test -e {healthy}", "--check-interval", "100ms"]
+    with service_process(acme, mesh.path("log"), *words, *check) as process:
+        wait_until(lambda: "registered instance" in process.log, "the registration")
+        mesh.change("drained", "a", draining=True, weight=7)
+        healthy.unlink()
+        wait_until(lambda: not mesh.api.get("services/drained")["instances"], "the check to fail")
+        healthy.touch()
+        [instance] = wait_until(lambda: mesh.api.get("services/drained")["instances"], "the check to pass")
+    assert (instance["draining"], instance["weight"]) == (True, 7)
 
 
 def test_a_connection_without_a_stream_is_closed(acme):

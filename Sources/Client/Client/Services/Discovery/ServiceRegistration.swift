@@ -57,6 +57,11 @@ public final class ServiceRegistration: Sendable {
         }
     }
 
+    /// Brings ``instance`` up to date by an extra heartbeat, if a node responds within a second.
+    package func refresh() async {
+        _ = try? await sendOnce(endpoint.heartbeat, within: .seconds(1))
+    }
+
     func run<Result: Sendable>(
         _ body: @escaping @Sendable (ServiceRegistration) async throws -> Result
     ) async throws -> Result {
@@ -130,8 +135,11 @@ public final class ServiceRegistration: Sendable {
 
     /// Bypasses the resilience policy, so that other calls cannot use up its retries or delay it.
     @discardableResult
-    private func sendOnce(_ request: ServiceRequest) async throws -> ServiceInstance {
-        let deadline = Deadline(max(timeToLive / 4, .seconds(1)))
+    private func sendOnce(
+        _ request: ServiceRequest,
+        within limit: Duration? = nil
+    ) async throws -> ServiceInstance {
+        let deadline = Deadline(limit ?? max(timeToLive / 4, .seconds(1)))
         let listed: ServiceInstance = try await Deadline.ignoringInherited {
             try await deadline.run(name: request.name) { [client] _ in
                 try await client.attempt(request).decode()

@@ -81,7 +81,7 @@ struct ConnectionSettings {
         )
     }
 
-    private func token() throws(CLIError) -> ClientAccess.BearerToken? {
+    func token() throws(CLIError) -> ClientAccess.BearerToken? {
         guard let tokenFile, !tokenFile.isEmpty else { return nil }
         var words = try TextFile.read(tokenFile).split(whereSeparator: \.isWhitespace)
         if words.first?.lowercased() == "bearer" { words.removeFirst() }

@@ -4,6 +4,7 @@ import MartletClientCore
 import MartletNodeSettings
 import MartletResilience
 import NIOSSL
+import Synchronization
 
 extension HTTPOptions {
     /// Runs `body` with the SDK's client of the services, and converts its errors like `withClient`.
@@ -31,8 +32,13 @@ extension Connection {
         }
         if let user = access.user {
             configuration.credentials = .password(user: user.name, password: user.password)
-        } else if let token = access.token {
-            configuration.credentials = .oauth { OAuthToken(token.text) }
+        } else if let first = access.token?.text {
+            // The SDK asks again after a rejection. Only then is the file, which may be a pipe, read again.
+            let wasAsked = Atomic(false)
+            configuration.credentials = .oauth { [settings] in
+                guard wasAsked.exchange(true, ordering: .relaxed) else { return OAuthToken(first) }
+                return OAuthToken((try? settings.token())?.text ?? first)
+            }
         }
         let timeout = Duration.seconds(min(access.timeoutSeconds, 86_400))
         configuration.timeouts.connect = timeout

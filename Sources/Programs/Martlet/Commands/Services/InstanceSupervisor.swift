@@ -110,6 +110,8 @@ struct InstanceSupervisor: Sendable {
         Output.warn(
             "deregistering, because the health check fails: \(try await check.waitUntilUnhealthy())"
         )
+        // An operator drains an instance and then stops it, often between two heartbeats.
+        await registration.refresh()
         return registration.instance
     }
 }
