@@ -165,6 +165,13 @@ extension QueryTests {
         #expect(try await cluster.error("SELECT printf('%d', 1)", limits: limits) != nil)
     }
 
+    @Test(arguments: ["json_set", "JSON_INSERT"])
+    func aNodeRejectsFunctionsThatCanOverflowItsStack(name: String) async throws {
+        let sql = "SELECT \(name)('{}', '$.a', 1)"
+        #expect(try await cluster.error(sql, limits: QueryLimits())?.code == .invalidQuery)
+        #expect(try await cluster.error(sql) == nil)
+    }
+
     @Test func guardedFunctionsReturnWhatTheOriginalsDo() async throws {
         var query = Query(
             "SELECT instr('abc', 'c'), replace('aa', 'a', 'b'), trim('xax', 'x'), 'A' LIKE 'a', "

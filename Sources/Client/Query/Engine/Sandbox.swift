@@ -8,7 +8,14 @@ enum Sandbox {
     ]
 
     /// SQLite cannot interrupt a function, and these can run for minutes on short arguments.
-    private static let unboundedFunctions: Set = ["printf", "format", "json_patch"]
+    private static let unboundedFunctions: Set = [
+        "printf", "format", "json_patch", "jsonb_patch", "unhex",
+    ]
+
+    /// These recurse for each step of a path that they create, so a long path overflows the stack.
+    private static let recursiveFunctions: Set = [
+        "json_set", "json_insert", "jsonb_set", "jsonb_insert",
+    ]
 
     /// The functions whose time grows with the product of their first two arguments' lengths.
     private static let quadraticFunctions: [(name: String, argumentCount: Int32)] = [
@@ -49,9 +56,8 @@ enum Sandbox {
                 ? Limits.instructionsPerCheck : limitedInstructionsPerCheck,
             channel.checkCancellation
         )
-        database.allowOnlyReading(
-            deniedFunctions: deniedFunctions.union(limits == nil ? [] : unboundedFunctions)
-        )
+        let deniedInNode = deniedFunctions.union(unboundedFunctions).union(recursiveFunctions)
+        database.allowOnlyReading(deniedFunctions: limits == nil ? deniedFunctions : deniedInNode)
         return database
     }
 
