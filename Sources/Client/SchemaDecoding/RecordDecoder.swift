@@ -18,6 +18,9 @@ public final class RecordDecoder: Sendable {
     /// Why a schema cannot be used, although the registry has answered.
     private struct Unusable: Error {
         let reason: String
+
+        /// The registry's error, if the ACLs deny the schema or one of its references.
+        var denial: MartletError?
     }
 
     private struct Entry {
@@ -61,9 +64,12 @@ public final class RecordDecoder: Sendable {
         }
     }
 
-    /// Returns a schema with its references, or nil if it is unknown or unreadable for this user.
+    /// Returns a schema with its references, or nil if it is unknown or invalid.
+    ///
+    /// It throws if the user may not read them, so that their records do not pass for other binary data.
     public func schema(id: Int32) async throws -> Schema? {
         let result = try await lookUp(id)
+        if case .failure(let problem) = result, let denial = problem.denial { throw denial }
         return try? result.get()
     }
 
@@ -122,7 +128,7 @@ public final class RecordDecoder: Sendable {
         guard let failure = error as? MartletError,
             failure.code == .notFound || failure.registryCode == deniedCode
         else { throw error }
-        return Unusable(reason: failure.message)
+        return Unusable(reason: failure.message, denial: failure.code == .notFound ? nil : failure)
     }
 }
 

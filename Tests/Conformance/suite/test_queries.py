@@ -167,7 +167,7 @@ def test_duckdb_reads_the_output_and_text_stays_text(acme, name, tmp_path):
     assert len(table.splitlines()) == 1 + len(texts) and "\x1b" not in table
 
 
-def test_avro_values_are_json_in_the_cli_and_the_api(acme, name):
+def test_avro_values_are_json_in_the_cli_and_the_api(cluster, acme, name):
     schema = {"type": "record", "name": "Reading", "fields": [{"name": "celsius", "type": "int"}]}
     api = AdminAPI.of(acme)
     body = json.dumps({"schema": json.dumps(schema)})
@@ -183,6 +183,10 @@ def test_avro_values_are_json_in_the_cli_and_the_api(acme, name):
     produce(acme, name, values)
     sql = f"SELECT sum(value ->> 'celsius') FROM \"{name}\""
     assert rows(acme, sql) == api.post("query", {"sql": sql})["rows"] == [[45]]
+    carol = cluster.create_user("acme/carol")
+    cluster.allow("acme/carol", "--operation", "read", "--topic", name)
+    denied = query(carol, sql + " WHERE json_valid(value)", check=False)
+    assert denied.returncode == 77 and "raw_value" in denied.stderr
 
 
 def test_a_query_has_its_callers_permissions(cluster, acme, name):
