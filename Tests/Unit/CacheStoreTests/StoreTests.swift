@@ -168,6 +168,18 @@ extension Store {
         #expect(counts.allSatisfy { (60...140).contains($0) })
     }
 
+    @Test(arguments: [0, 1, 61, 62, 63, 64, 127, 500])
+    func aPatternMatchesAtEveryLength(_ count: Int) {
+        let run = String(repeating: "a", count: count)
+        let glob = Glob(ByteSlice("*\(run)[^a]*?"))
+        #expect(glob.matches(ByteSlice("\(run)bc")))
+        #expect(glob.matches(ByteSlice("aaa\(run)baaa")))
+        #expect(!glob.matches(ByteSlice("\(run)b")))
+        #expect(!glob.matches(ByteSlice("\(run)aaaa")))
+        #expect(Glob(ByteSlice(run)).matches(ByteSlice(run)))
+        #expect(!Glob(ByteSlice(run)).matches(ByteSlice(run + "a")))
+    }
+
     @Test func aPatternWithManyStarsIsCheap() {
         let glob = Glob(ByteSlice(String(repeating: "a*", count: 100) + "b"))
         #expect(!glob.matches(ByteSlice(String(repeating: "a", count: 2_000))))

@@ -1,54 +1,66 @@
 public import MartletBytes
 
 /// A pattern of `SCAN` and `KEYS`: `*`, `?`, `[a-c]`, `[^a]`, and `\` before a literal byte.
+///
+/// It matches under the store's lock, so it uses the Shift-And algorithm, which never backtracks. Bit `n`
+/// of the state says that the text so far matches the first `n` tokens other than stars.
 public struct Glob: Sendable {
-    private enum Token {
-        case star
-        case literal(UInt8)
-        case set([ClosedRange<UInt8>], isNegated: Bool)
+    /// Matches one byte.
+    private struct Token {
+        var ranges: [ClosedRange<UInt8>] = []
+        var isNegated = false
     }
 
-    private var tokens: [Token] = []
+    private let tokenCount: Int
+
+    /// For each byte, as many words as `stars` has: the bits that it can set.
+    private var masks: [UInt64]
+
+    /// The bits that stay set, because a star follows.
+    private var stars: [UInt64]
 
     public init(_ pattern: ByteSlice) {
+        var (tokens, starPositions) = ([Token](), [Int]())
         var rest = pattern.array[...]
         while let byte = rest.popFirst() {
             switch Unicode.Scalar(byte) {
-            case "*": tokens.append(.star)
-            case "?": tokens.append(.set([], isNegated: true))
+            case "*": starPositions.append(tokens.count)
+            case "?": tokens.append(Token(isNegated: true))
             case "[": tokens.append(Self.set(in: &rest))
-            case "\\": tokens.append(.literal(rest.popFirst() ?? byte))
-            default: tokens.append(.literal(byte))
+            default:
+                let literal = byte == UInt8(ascii: "\\") ? rest.popFirst() ?? byte : byte
+                tokens.append(Token(ranges: [literal...literal]))
             }
+        }
+        tokenCount = tokens.count
+        stars = Array(repeating: 0, count: tokens.count / 64 + 1)
+        masks = Array(repeating: 0, count: 256 * stars.count)
+        for bit in starPositions { stars[bit / 64] |= 1 << (bit % 64) }
+        for (bit, token) in zip(1..., tokens) {
+            let (word, mask) = (bit / 64, UInt64(1) << (bit % 64))
+            for byte in token.ranges.joined() { masks[Int(byte) * stars.count + word] |= mask }
+            guard token.isNegated else { continue }
+            for byte in 0..<256 { masks[byte * stars.count + word] ^= mask }
         }
     }
 
-    /// Only the latest star is ever retried, so no pattern takes exponential time.
     public func matches(_ text: ByteSlice) -> Bool {
-        var (token, position) = (0, 0)
-        var retry: (token: Int, position: Int)?
-        while position < text.count {
-            if token < tokens.count, case .star = tokens[token] {
-                token += 1
-                if token == tokens.count { return true }
-                retry = (token, position)
-            } else if token < tokens.count, Self.accepts(text[position], tokens[token]) {
-                (token, position) = (token + 1, position + 1)
-            } else {
-                guard let last = retry else { return false }
-                (token, position) = (last.token, last.position + 1)
-                retry = (token, position)
+        let (lastWord, lastBit) = (tokenCount / 64, UInt64(1) << (tokenCount % 64))
+        var state = [UInt64](repeating: 0, count: stars.count)
+        state[0] = 1
+        for position in 0..<text.count {
+            if state[lastWord] & stars[lastWord] & lastBit != 0 { return true }
+            let row = Int(text[position]) * stars.count
+            var (carry, alive): (UInt64, UInt64) = (0, 0)
+            for word in state.indices {
+                let old = state[word]
+                state[word] = ((old << 1 | carry) & masks[row + word]) | (old & stars[word])
+                carry = old >> 63
+                alive |= state[word]
             }
+            if alive == 0 { return false }
         }
-        return tokens[token...].allSatisfy { if case .star = $0 { true } else { false } }
-    }
-
-    private static func accepts(_ byte: UInt8, _ token: Token) -> Bool {
-        switch token {
-        case .star: true
-        case .literal(let literal): byte == literal
-        case .set(let ranges, let isNegated): ranges.contains { $0.contains(byte) } != isNegated
-        }
+        return state[lastWord] & lastBit != 0
     }
 
     /// A set that is not closed ends with the pattern.
@@ -67,6 +79,6 @@ public struct Glob: Sendable {
                 ranges.append(byte...byte)
             }
         }
-        return .set(ranges, isNegated: isNegated)
+        return Token(ranges: ranges, isNegated: isNegated)
     }
 }
