@@ -9,14 +9,16 @@ import Testing
 
 @testable import MartletTesting
 
-/// These tests use the wire-level clients, so that no retry or failover hides what a node does.
+/// These tests use the wire-level clients, so that no failover hides what a node does.
 struct TestClusterTests {
     @Test(.ownCluster)
     func aSecuredClusterSurvivesIsolationAndCrashes() async throws {
         try await TestCluster.withCluster(nodeCount: 3, security: .tlsAndAuthentication) {
             cluster in
             let first = try await cluster.leader()
-            await #expect(throws: ClientError.self) { try await first.get("a", isAnonymous: true) }
+            await #expect(throws: ClientError.self) {
+                try await first.getOnce("a", isAnonymous: true)
+            }
             try await first.put("a", "1")
 
             await cluster.isolate(first)
@@ -33,7 +35,7 @@ struct TestClusterTests {
             let broker = try await cluster.leader(ofTopic: "orders")
             try await cluster.kill(broker)
             #expect(await cluster.runningNodes == cluster.nodes.filter { $0 != broker })
-            await #expect(throws: ClientError.self) { try await broker.get("a") }
+            await #expect(throws: ClientError.self) { try await broker.getOnce("a") }
             #expect(try await cluster.leader(ofTopic: "orders") != broker)
             try await cluster.leader().put("a", "3")
             try await cluster.restart(broker)
@@ -115,7 +117,17 @@ extension TestNode {
         }
     }
 
-    func get(
+    /// Repeats the read, because a login fails on an isolated leader until it has stepped down.
+    func get(_ key: String, isSerializable: Bool = false) async throws -> String? {
+        var value: String?
+        try await TestCluster.waitUntil("a read") {
+            value = try await getOnce(key, isSerializable: isSerializable)
+            return true
+        }
+        return value
+    }
+
+    func getOnce(
         _ key: String,
         isSerializable: Bool = false,
         isAnonymous: Bool = false
@@ -129,9 +141,17 @@ extension TestNode {
         return response.kvs.first.map { String(decoding: $0.value.array, as: UTF8.self) }
     }
 
+    /// Repeats the request, which fails if the control group's leader changes, as it does after a heal.
     func createTopic(_ name: String) async throws {
-        try await KafkaClient.withConnection(to: [kafka], access([])) {
-            _ = try await $0.createTopic(name, partitions: 1, replicas: -1)
+        try await TestCluster.waitUntil("the topic '\(name)'") {
+            do {
+                try await KafkaClient.withConnection(to: [kafka], access([])) {
+                    _ = try await $0.createTopic(name, partitions: 1, replicas: -1)
+                }
+            } catch {
+                guard (error as? KafkaClientError)?.code == .topicAlreadyExists else { throw error }
+            }
+            return true
         }
     }
 
