@@ -24,7 +24,7 @@ package struct JSONScanner<Failure: Error> {
     private var position = 0
     private var tokenStart = 0
 
-    /// Comments are those of C and C++. A lone surrogate, if allowed, becomes U+FFFD.
+    /// If allowed, comments are those of C and C++, and a lone surrogate becomes U+FFFD.
     package init(
         _ bytes: [UInt8],
         allowsComments: Bool = false,
