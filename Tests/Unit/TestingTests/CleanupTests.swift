@@ -5,7 +5,7 @@ import Testing
 
 struct CleanupTests {
     /// What a cluster could leave behind in its process.
-    private struct Footprint: Equatable {
+    private struct Footprint {
         let descriptors: [String]
         let threads: [String]
         let signals: [String]
@@ -18,13 +18,23 @@ struct CleanupTests {
             descriptors = try files.contentsOfDirectory(atPath: "/proc/self/fd")
                 .compactMap { try? files.destinationOfSymbolicLink(atPath: "/proc/self/fd/\($0)") }
                 .sorted()
-            // The cooperative threads come and go, and have the name of the process.
+            // Dispatch's threads come and go, and have the name of the process or of their last queue.
             let ownName = read("/proc/self/comm")
             threads = try files.contentsOfDirectory(atPath: "/proc/self/task")
                 .map { read("/proc/self/task/\($0)/comm") }
-                .filter { $0 != ownName && !$0.hasPrefix("DispatchWorker") }.sorted()
+                .filter { $0 != ownName && !$0.hasPrefix("DispatchWorker") && !$0.contains("qos") }
+                .sorted()
             signals = read("/proc/self/status").split(separator: "\n")
                 .filter { $0.hasPrefix("SigCgt") || $0.hasPrefix("SigIgn") }.map(String.init)
+        }
+
+        /// What is here and was not in `earlier`, which may still have had a closing connection.
+        func additions(since earlier: Footprint) -> [String] {
+            var added = descriptors + threads + signals
+            for item in earlier.descriptors + earlier.threads + earlier.signals {
+                if let index = added.firstIndex(of: item) { added.remove(at: index) }
+            }
+            return added
         }
     }
 
@@ -56,9 +66,10 @@ struct CleanupTests {
         )
 
         try? await TestCluster.waitUntil("the last connections to close", timeout: .seconds(20)) {
-            try Footprint() == before
+            try Footprint().additions(since: before).isEmpty
         }
-        #expect(try Footprint() == before)
+        let leaked = try Footprint().additions(since: before)
+        #expect(leaked.isEmpty, "left behind: \(leaked)")
         // This traps if the cluster has bootstrapped the logging system.
         LoggingSystem.bootstrap { StreamLogHandler.standardError(label: $0) }
     }
