@@ -70,6 +70,20 @@ struct ConsumerTests {
         }
     }
 
+    @Test func aCommitLeavesOutTheBatchThatAnEarlierLoopAbandoned() async throws {
+        try await ConsumerFixture.run { fixture in
+            let records = (0..<10).map { ProducerRecord(topic: fixture.topic, value: "\($0)") }
+            try await fixture.produce(records, ProducerConfiguration(linger: .seconds(600)))
+            try await fixture.client.withConsumer(fixture.standalone) { consumer in
+                let abandoned = try await consumer.batches().first { _ in true }
+                #expect(abandoned?.count == 10)
+                #expect(try await consumer.take(1) == [0])
+                try await consumer.commit()
+                #expect(try await fixture.committed() == [fixture.partition(): 1])
+            }
+        }
+    }
+
     @Test func manualCommitsAreTheOnlyOnes() async throws {
         try await ConsumerFixture.run { fixture in
             try await fixture.produce(0..<10)

@@ -60,6 +60,9 @@ public final class Consumer: Sendable {
 
     /// Commits every record that has been returned so far, including the current one.
     ///
+    /// Once a new loop has started, the records that an earlier one left unprocessed count only when
+    /// they are returned again.
+    ///
     /// - Throws: ``MartletError`` with the code `notAssigned` if some of the records belong to
     ///   partitions that the consumer no longer has; they will be delivered again.
     public func commit() async throws {

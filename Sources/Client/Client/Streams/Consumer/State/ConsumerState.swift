@@ -90,6 +90,8 @@ extension ConsumerState {
     /// Registers an iterator, which replaces the previous one and resumes after what it processed.
     mutating func beginIteration() -> Int {
         endIteration(iterator)
+        // A commit must not cover records that only an earlier iterator has returned.
+        partitions.takeBackUnprocessed()
         iterator += 1
         return iterator
     }

@@ -281,6 +281,11 @@ extension PartitionTable {
         releaseProcessed()
     }
 
+    /// Counts the records that were returned but not processed as never returned.
+    mutating func takeBackUnprocessed() {
+        for partition in assigned { updateProgress(of: partition) { $0.returned = $0.processed } }
+    }
+
     private mutating func releaseProcessed() {
         while let first = buffer.first {
             let processed = states[first.start.partition]?.progress?.processed ?? .max
