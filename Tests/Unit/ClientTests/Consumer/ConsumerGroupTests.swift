@@ -41,6 +41,28 @@ struct ConsumerGroupTests {
         }
     }
 
+    @Test func theHandlerDoesNotCommitTheRecordAtWhichALoopEnded() async throws {
+        try await ConsumerFixture.run { fixture in
+            try await fixture.produce(0..<5)
+            let revocations = Log<RebalanceEvent>()
+            var second = fixture.member
+            second.commitPolicy = .manual
+            var first = second
+            first.onRebalance = { event, consumer in
+                guard case .revoked = event else { return }
+                try await consumer.commit()
+                revocations.append(event)
+            }
+            try await fixture.client.withConsumer(first) { consumer in
+                #expect(try await consumer.take(3) == [0, 1, 2])
+                try await fixture.client.withConsumer(second) { _ in
+                    try await eventually("a revocation") { !revocations.all.isEmpty }
+                }
+            }
+            #expect(try await fixture.committed() == [fixture.partition(): 2])
+        }
+    }
+
     @Test func aStalledMemberLosesItsPartitionsAndRejoins() async throws {
         try await ConsumerFixture.run { fixture in
             try await fixture.produce(0..<5)

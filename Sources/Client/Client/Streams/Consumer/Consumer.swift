@@ -21,6 +21,9 @@ public final class Consumer: Sendable {
         case timestamp(Int64)
     }
 
+    /// Whether the current task runs a rebalance handler, for which no record is the current one.
+    @TaskLocal static var isInRebalanceHandler = false
+
     let context: ConsumerContext
     let coordinator: GroupCoordinator?
 
@@ -61,14 +64,16 @@ public final class Consumer: Sendable {
     /// Commits every record that has been returned so far, including the current one.
     ///
     /// Once a new loop has started, the records that an earlier one left unprocessed count only when
-    /// they are returned again.
+    /// they are returned again. In the rebalance handler, it commits only processed records.
     ///
     /// - Throws: ``MartletError`` with the code `notAssigned` if some of the records belong to
     ///   partitions that the consumer no longer has; they will be delivered again.
     public func commit() async throws {
         let offsets = try groupOffsets()
+        let isInHandler = Self.isInRebalanceHandler
         context.state.update { state in
             state.recordProgress()
+            guard !isInHandler else { return state.partitions.takeBackUnprocessed() }
             state.partitions.markReturnedAsProcessed()
         }
         try await context.telemetry.measure("commit") {

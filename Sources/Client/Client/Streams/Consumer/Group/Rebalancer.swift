@@ -155,6 +155,9 @@ struct Rebalancer: Sendable {
             "consumer partitions \(change)",
             metadata: ["partitions": .array(partitions.sorted().map { "\($0)" })]
         )
-        try await context.configuration.onRebalance?(event, consumer)
+        guard let handler = context.configuration.onRebalance else { return }
+        try await Consumer.$isInRebalanceHandler.withValue(true) {
+            try await handler(event, consumer)
+        }
     }
 }
