@@ -102,6 +102,9 @@ public final class StreamsClient: Service, Sendable {
 
     /// Runs `body` with a client, and then shuts the client down gracefully.
     ///
+    /// Cancellation stops the producers at once. The connections stay open until `body` ends, so that
+    /// consumers can commit and transactions can abort.
+    ///
     /// - Parameters:
     ///   - configuration: The brokers' Kafka endpoints, TLS settings, credentials and timeouts.
     ///   - passwordMechanism: How a password is proved.
@@ -120,15 +123,18 @@ public final class StreamsClient: Service, Sendable {
             passwordMechanism: passwordMechanism,
             clientID: clientID
         )
-        async let running: Void = client.serve()
+        client.state.withLock { $0.hasRun = true }
+        async let running: Void = client.runProducers()
         do {
             let result = try await body(client)
             client.shutDown()
             await running
+            await client.core.close()
             return result
         } catch {
             client.shutDown()
             await running
+            await client.core.close()
             throw error
         }
     }
@@ -139,18 +145,20 @@ public final class StreamsClient: Service, Sendable {
     ///
     /// - Throws: ``MartletError`` if the client has been run before.
     public func run() async throws {
-        guard !state.withLock({ $0.hasRun }) else {
+        guard !state.withLock({ exchange(&$0.hasRun, with: true) }) else {
             throw MartletError(.invalidArgument, "a client can be run only once")
         }
         await withGracefulShutdownHandler {
-            await self.serve()
+            await self.runProducers()
+            self.shutDown()
+            await self.core.close()
         } onGracefulShutdown: {
             self.shutDown()
         }
     }
 
-    private func serve() async {
-        guard !state.withLock({ exchange(&$0.hasRun, with: true) }) else { return }
+    /// Runs the adopted producers until the client shuts down or the task is cancelled.
+    private func runProducers() async {
         await withDiscardingTaskGroup { group in
             for await producer in newProducers.stream {
                 group.addTask {
@@ -160,11 +168,10 @@ public final class StreamsClient: Service, Sendable {
             }
         }
         // After cancellation, some may never have run.
-        shutDown()
+        newProducers.continuation.finish()
         for producer in state.withLock({ exchange(&$0.producers, with: [:]) }).values {
             producer.stop()
         }
-        await core.close()
     }
 
     private func shutDown() {
@@ -179,9 +186,9 @@ public final class StreamsClient: Service, Sendable {
     /// Has `run()` run a producer.
     func adopt(_ producer: ProducerEngine) throws {
         try state.withLock { state in
-            guard !state.isShuttingDown else { throw MartletError.clientClosed }
+            guard !state.isShuttingDown, case .enqueued = newProducers.continuation.yield(producer)
+            else { throw MartletError.clientClosed }
             state.producers[ObjectIdentifier(producer)] = producer
-            newProducers.continuation.yield(producer)
         }
     }
 

@@ -144,6 +144,40 @@ import Testing
         }
     }
 
+    @Test func aTransactionIsAbortedWhenItsClientsTaskIsCancelled() async throws {
+        @Sendable func cancelDuringTransaction(
+            of client: StreamsClient,
+            to topic: String
+        ) async throws {
+            var configuration = ProducerConfiguration()
+            configuration.transactionTimeout = .seconds(600)
+            let producer = try client.makeTransactionalProducer(id: uniqueName(), configuration)
+            try await producer.withTransaction { transaction in
+                try await transaction.send(ProducerRecord(topic: topic, value: "cancelled"))
+                withUnsafeCurrentTask { $0?.cancel() }
+                // The abort must come after the client has reacted to the cancellation.
+                let check = Task<Void, any Error> {
+                    try await eventually("the client to stop its producers") {
+                        (try? client.makeProducer()) == nil
+                    }
+                    _ = try await client.admin.listTopics()
+                }
+                try await check.value
+            }
+        }
+        try await StreamsClient.withNewTopic { reader, topic in
+            let settings = ClientConfiguration.patient(SharedCluster.streamsConfiguration)
+            let task = Task<Void, any Error> {
+                try await StreamsClient.withClient(configuration: settings) { client in
+                    try await cancelDuringTransaction(of: client, to: topic)
+                }
+            }
+            await #expect(throws: CancellationError.self) { try await task.value }
+            let stored = try await reader.storedValues(in: topic)
+            #expect(stored == [])
+        }
+    }
+
     @Test func aTransactionCannotBeNestedOrUsedAfterItsEnd() async throws {
         try await StreamsClient.withNewTopic { client, topic in
             let producer = try client.makeTransactionalProducer(id: uniqueName())
