@@ -95,7 +95,8 @@ public final class TransactionalProducer: Sendable {
 
     /// Completes a commit or abort that an error interrupted, as the next transaction would.
     ///
-    /// On a new producer, it fences the previous producers with this transactional ID.
+    /// On a new producer, it fences the previous producers with this transactional ID. Call it before
+    /// any task starts another transaction, after which it returns false whatever the outcome was.
     ///
     /// - Returns: Whether a transaction whose outcome was unknown has turned out to be committed.
     /// - Throws: ``MartletError`` if the coordinator is still unavailable, or the producer is not usable.
