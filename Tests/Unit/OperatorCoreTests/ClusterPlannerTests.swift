@@ -169,6 +169,30 @@ import Testing
         #expect(reason { try model.run(seconds: 1) } == .invalidSpec)
     }
 
+    @Test func aLostVolumeIsReplacedDespiteAnInvalidSpec() throws {
+        var model = try ModelCluster()
+        model.spec["settings"] = ["data-dir": "/x"]
+        func repair(_ model: ModelCluster) throws -> ClusterPlan.Action? {
+            var observed = ClusterObservation(report: .success(model.report))
+            observed.workload = model.workload
+            observed.pods = model.pods
+            observed.volumes = model.volumes
+            let cluster: Cluster = try resource("ns/demo", .object(model.spec))
+            return ClusterPlanner.repair(cluster, observed, names: ModelCluster.names)
+        }
+        let healthy = try repair(model)
+        model.volumes[1]?.isLost = true
+        let lost = try repair(model)
+        model.volumes[1]?.isTerminating = true
+        let released = try repair(model)
+        model.spec["paused"] = true
+        let paused = try repair(model)
+        #expect(healthy == nil)
+        #expect(lost == ClusterPlan.Action.deleteVolume(1))
+        #expect(released == ClusterPlan.Action.deletePod(1))
+        #expect(paused == nil)
+    }
+
     @Test func onlyTheClustersOwnNamesHaveAnOrdinal() {
         let names = ModelCluster.names
         #expect(names.ordinal(ofPeer: "https://\(names.host(12)):2380") == 12)

@@ -14,7 +14,7 @@ public struct ClusterPlanner {
     private var replicas: Int { plan.workload.replicas }
     private var gate: HealthGate { HealthGate(observed: observed, names: names, count: replicas) }
 
-    /// Throws if the spec is invalid, in which case nothing may be changed.
+    /// Throws if the spec is invalid, in which case only `repair` may change something.
     public static func plan(
         _ cluster: Cluster,
         _ observed: ClusterObservation,
@@ -39,6 +39,25 @@ public struct ClusterPlanner {
         let step = planner.nextStep(towards: desired, now: now)
         planner.report(step, of: cluster.metadata, now: now)
         return planner.plan
+    }
+
+    /// Returns the next step in replacing a lost volume, which does not depend on a valid spec.
+    public static func repair(
+        _ cluster: Cluster,
+        _ observed: ClusterObservation,
+        names: ClusterNames
+    ) -> ClusterPlan.Action? {
+        guard let spec = cluster.spec, spec.paused != true, let workload = observed.workload else {
+            return nil
+        }
+        var planner = ClusterPlanner(
+            spec: spec,
+            observed: observed,
+            names: names,
+            plan: ClusterPlan(status: cluster.status, workload: workload)
+        )
+        _ = planner.replaceLostVolume()
+        return planner.plan.action
     }
 
     /// Starts the founders, and every node that left a volume behind, which may hold the only copy of something.

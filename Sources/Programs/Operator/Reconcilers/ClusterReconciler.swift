@@ -15,9 +15,32 @@ struct ClusterReconciler: Reconciler {
 
     func reconcile(_ draft: inout Draft<ClusterSpec>) async throws -> WorkResult {
         let cluster = draft.object
+        let snapshot = try await ClusterSnapshot(of: cluster, environment)
+        do {
+            return try await advance(&draft, snapshot)
+        } catch {
+            if (error as? Outcome)?.reason == .invalidSpec { try await repair(cluster, snapshot) }
+            throw error
+        }
+    }
+
+    /// Replaces a lost volume while the spec is invalid, and leaves the StatefulSet as it is.
+    private func repair(_ cluster: Cluster, _ snapshot: ClusterSnapshot) async throws {
+        let names = environment.names(of: cluster)
+        guard snapshot.set?.isOwned(by: cluster) == true,
+            let action = ClusterPlanner.repair(cluster, snapshot.observation, names: names)
+        else { return }
+        try await take(action, on: cluster, snapshot)
+        await environment.announce(action.outcome(names), about: cluster)
+    }
+
+    private func advance(
+        _ draft: inout Draft<ClusterSpec>,
+        _ snapshot: ClusterSnapshot
+    ) async throws -> WorkResult {
+        let cluster = draft.object
         let spec = try cluster.decodedSpec.get()
         let names = environment.names(of: cluster)
-        let snapshot = try await ClusterSnapshot(of: cluster, environment)
         let plan = try ClusterPlanner.plan(
             cluster,
             snapshot.observation,
