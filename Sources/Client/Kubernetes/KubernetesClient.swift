@@ -24,6 +24,9 @@ public struct KubernetesClient: Sendable {
 
     static let responseBytesMax = 256 << 20
     private static let pageSize = 200
+
+    /// Far more levels of lists and objects than any valid object has.
+    private static let depthMax = 64
     private static let requestTimeout = Duration.seconds(30)
 
     /// The server ends each watch after this long, so a longer silence means a dead connection.
@@ -206,7 +209,33 @@ extension KubernetesClient {
     static func decode<Value: Decodable>(_ data: Data) throws -> Value {
         let decoder = JSONDecoder()
         decoder.dateDecodingStrategy = .iso8601
-        return try decoder.decode(Value.self, from: data)
+        return try decoder.decode(Value.self, from: limitingDepth(of: data))
+    }
+
+    /// Empties the lists and objects that are nested deeper than `depthMax`.
+    ///
+    /// The API server stores 10,000 levels, but `JSONDecoder` rejects a whole document with more than
+    /// 512. One such object would make every list of its kind fail.
+    private static func limitingDepth(of data: Data) -> Data {
+        var kept: [UInt8] = []
+        kept.reserveCapacity(data.count)
+        var (depth, isInString, isEscaped) = (0, false, false)
+        for byte in data {
+            let before = depth
+            if isEscaped {
+                isEscaped = false
+            } else if byte == UInt8(ascii: "\"") {
+                isInString.toggle()
+            } else if isInString {
+                isEscaped = byte == UInt8(ascii: "\\")
+            } else if byte == UInt8(ascii: "[") || byte == UInt8(ascii: "{") {
+                depth += 1
+            } else if byte == UInt8(ascii: "]") || byte == UInt8(ascii: "}") {
+                depth -= 1
+            }
+            if min(before, depth) <= depthMax { kept.append(byte) }
+        }
+        return Data(kept)
     }
 
     private static func metadata(_ data: Data) throws -> ObjectMeta {

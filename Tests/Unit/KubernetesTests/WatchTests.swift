@@ -31,6 +31,21 @@ import Testing
         #expect(cache.version == "9")
     }
 
+    @Test func aDeeplyNestedObjectDoesNotStopTheWatch() throws {
+        let opening = String(repeating: #"[{"a":"#, count: 1_000)
+        let closing = String(repeating: "}]", count: 1_000)
+        let brackets = String(repeating: "[", count: 100)
+        let text = #"""
+            {"type":"ADDED","object":{"spec":\#(opening)"]"\#(closing),"metadata":{"namespace":"\\","name":"\"\#(brackets)"}}}
+            """#
+        var (decoder, cache) = (WatchDecoder<Secret>(), WatchCache<Secret>())
+        decoder.append(text.utf8)
+        decoder.append("\n".utf8)
+        while let event = try decoder.next() { _ = cache.apply(event) }
+        let expected = ObjectKey("\\", "\"" + brackets)
+        #expect(Array(cache.objects.keys) == [expected])
+    }
+
     @Test func anErrorEventSaysThatTheWatchExpired() {
         var decoder = WatchDecoder<Secret>()
         decoder.append(#"{"type":"ERROR","object":{"code":410,"message":"too old"}}"#.utf8)
