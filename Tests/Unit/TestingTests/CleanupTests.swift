@@ -5,7 +5,7 @@ import Testing
 
 struct CleanupTests {
     /// What a cluster could leave behind in its process.
-    private struct Footprint {
+    private struct Footprint: Equatable {
         let descriptors: [String]
         let threads: [String]
         let signals: [String]
@@ -26,15 +26,6 @@ struct CleanupTests {
                 .sorted()
             signals = read("/proc/self/status").split(separator: "\n")
                 .filter { $0.hasPrefix("SigCgt") || $0.hasPrefix("SigIgn") }.map(String.init)
-        }
-
-        /// What is here and was not in `earlier`, which may still have had a closing connection.
-        func additions(since earlier: Footprint) -> [String] {
-            var added = descriptors + threads + signals
-            for item in earlier.descriptors + earlier.threads + earlier.signals {
-                if let index = added.firstIndex(of: item) { added.remove(at: index) }
-            }
-            return added
         }
     }
 
@@ -66,10 +57,10 @@ struct CleanupTests {
         )
 
         try? await TestCluster.waitUntil("the last connections to close", timeout: .seconds(20)) {
-            try Footprint().additions(since: before).isEmpty
+            try Footprint() == before
         }
-        let leaked = try Footprint().additions(since: before)
-        #expect(leaked.isEmpty, "left behind: \(leaked)")
+        let after = try Footprint()
+        #expect(after == before, "\(after) was \(before)")
         // This traps if the cluster has bootstrapped the logging system.
         LoggingSystem.bootstrap { StreamLogHandler.standardError(label: $0) }
     }
