@@ -172,6 +172,23 @@ extension QueryTests {
         #expect(try await cluster.error(sql) == nil)
     }
 
+    @Test(arguments: ["json_set", "json_insert"], ["'.a'", "'[0]'"])
+    func aVeryLongJSONPathIsRejected(name: String, step: String) async throws {
+        let path = "'$.a' || replace(hex(zeroblob(500000)), '00', \(step))"
+        let sql = "SELECT \(name)('{}', '$.b', 1, \(path), 2)"
+        #expect(try await cluster.error(sql)?.code == .limitExceeded)
+    }
+
+    @Test func guardedJSONFunctionsStillTellJSONFromText() async throws {
+        let query = Query(
+            "SELECT json_set('{}', '$.a.b', json('[1]'), '$.c', '[1]'), json_set(NULL, '$.a', 1), "
+                + "json_array(json_insert('[1]', '$[0]', 2, '$[1]', json_set('[]', '$[0]', 3)))"
+        )
+        let expected: [[QueryValue]] = [[#"{"a":{"b":[1]},"c":"[1]"}"#, .null, "[[1,[3]]]"]]
+        #expect(try await cluster.run(query).rows == expected)
+        #expect(try await cluster.error("SELECT json_set('{', '$.a', 1)")?.code == .failed)
+    }
+
     @Test func guardedFunctionsReturnWhatTheOriginalsDo() async throws {
         var query = Query(
             "SELECT instr('abc', 'c'), replace('aa', 'a', 'b'), trim('xax', 'x'), 'A' LIKE 'a', "

@@ -12,11 +12,6 @@ enum Sandbox {
         "printf", "format", "json_patch", "jsonb_patch", "unhex",
     ]
 
-    /// These recurse for each step of a path that they create, so a long path overflows the stack.
-    private static let recursiveFunctions: Set = [
-        "json_set", "json_insert", "jsonb_set", "jsonb_insert",
-    ]
-
     /// The functions whose time grows with the product of their first two arguments' lengths.
     private static let quadraticFunctions: [(name: String, argumentCount: Int32)] = [
         ("instr", 2), ("replace", 3), ("trim", 2), ("ltrim", 2), ("rtrim", 2), ("like", 2),
@@ -50,13 +45,14 @@ enum Sandbox {
         } else {
             try database.execute("PRAGMA temp_store = FILE")
             try database.execute("PRAGMA cache_size = -\(Limits.sortKibibytes)")
+            try JSONPathGuard.install(in: database, originals: connect())
         }
         database.poll(
             everyInstructions: limits == nil
                 ? Limits.instructionsPerCheck : limitedInstructionsPerCheck,
             channel.checkCancellation
         )
-        let deniedInNode = deniedFunctions.union(unboundedFunctions).union(recursiveFunctions)
+        let deniedInNode = deniedFunctions.union(unboundedFunctions).union(JSONPathGuard.functions)
         database.allowOnlyReading(deniedFunctions: limits == nil ? deniedFunctions : deniedInNode)
         return database
     }

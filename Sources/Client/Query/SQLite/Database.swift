@@ -112,20 +112,50 @@ final class Database {
         argumentCount: Int32,
         _ body: @escaping ([SQLValue]) throws -> SQLValue
     ) throws {
-        let callback = Callback<(OpaquePointer?, [SQLValue]), Void> { [unowned self] call, values in
-            let code = resultCode { try body(values).setAsResult(of: call) }
+        try define(name, argumentCount: argumentCount, flags: 0) { call, arguments in
+            try body(arguments.map(SQLValue.init)).setAsResult(of: call)
+        }
+    }
+
+    /// Replaces a built-in function that returns JSON; `body` also learns which arguments are JSON.
+    func defineJSONFunction(
+        _ name: String,
+        _ body: @escaping (_ arguments: [SQLValue], _ areJSON: [Bool]) throws -> SQLValue
+    ) throws {
+        try define(name, argumentCount: -1, flags: Self.subtypeFlags) { call, arguments in
+            let areJSON = arguments.map { sqlite3_value_subtype($0) == Self.jsonSubtype }
+            let result = try body(arguments.map(SQLValue.init), areJSON)
+            result.setAsResult(of: call)
+            if case .text = result { sqlite3_result_subtype(call, Self.jsonSubtype) }
+        }
+    }
+
+    /// The subtype with which SQLite tells JSON from other text.
+    private static let jsonSubtype = UInt32(UInt8(ascii: "J"))
+
+    /// `SQLITE_SUBTYPE`, and `SQLITE_RESULT_SUBTYPE`, which versions before 3.45 lack and ignore.
+    private static let subtypeFlags = SQLITE_SUBTYPE | 0x100_0000
+
+    private func define(
+        _ name: String,
+        argumentCount: Int32,
+        flags: Int32,
+        _ body: @escaping (_ call: OpaquePointer?, _ arguments: [OpaquePointer?]) throws -> Void
+    ) throws {
+        typealias Call = (OpaquePointer?, [OpaquePointer?])
+        let callback = Callback<Call, Void> { [unowned self] call, arguments in
+            let code = resultCode { try body(call, arguments) }
             if code != SQLITE_OK { sqlite3_result_error_code(call, code) }
         }
         let code = sqlite3_create_function(
             handle,
             name,
             argumentCount,
-            SQLITE_UTF8 | SQLITE_DETERMINISTIC,
+            SQLITE_UTF8 | SQLITE_DETERMINISTIC | flags,
             context(for: callback),
             { call, count, arguments in
-                let values = (0..<Int(count)).map { SQLValue(arguments?[$0]) }
-                Callback<(OpaquePointer?, [SQLValue]), Void>.at(sqlite3_user_data(call))
-                    .call((call, values))
+                let values = (0..<Int(count)).map { arguments?[$0] }
+                Callback<Call, Void>.at(sqlite3_user_data(call)).call((call, values))
             },
             nil,
             nil
