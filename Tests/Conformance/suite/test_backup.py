@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 
+import etcd3.etcdrpc as rpc
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource
@@ -262,6 +263,23 @@ def test_a_topic_and_a_keyspace_are_restored_beside_their_originals(source):
     assert records(root, "copy") == records(root, "orders")
     backup(root, "restore", last, "--keyspace", "config", "--as", "copy")
     assert "one" in root.cli("kv", "get", "a", "--keyspace", "copy", "--revision", "2").stdout
+
+
+@pytest.mark.parametrize("use", ["lease", "user", "login"])
+def test_a_keyspace_in_use_without_writes_is_found_before_anything_changes(source, restored, use):
+    name = f"has-{use}"
+    restored.cli("keyspace", "create", name)
+    command = ["restore", source.ids[-1], "--keyspace", "config", "--as", name]
+    backup(restored, *command, "--dry-run")
+    client = restored.etcd(keyspace=name)
+    if use == "lease":
+        client.lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=600))
+    else:
+        client.auth.UserAdd(rpc.AuthUserAddRequest(name="root", password="secret"))
+    if use == "login":
+        client.auth.UserGrantRole(rpc.AuthUserGrantRoleRequest(user="root", role="root"))
+        client.auth.AuthEnable(rpc.AuthEnableRequest())
+    assert "nothing was restored" in backup(restored, *command, check=False).stderr
 
 
 def test_the_next_backup_uploads_only_what_is_new(source, s3):

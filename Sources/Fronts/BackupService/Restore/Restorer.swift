@@ -2,6 +2,7 @@ internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEtcdWire
 internal import MartletKafkaWire
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -92,10 +93,7 @@ struct Restorer: Sendable {
     /// Fails if something exists, or with `skipExisting` takes it out of the plan.
     private func removeExisting(from plan: inout RestorePlan, in image: MetadataImage) async throws
     {
-        let keyspaces = try await cluster.retrying {
-            try await cluster.withEtcd { try await $0.keyspaces() }
-        }
-        let used = Set(keyspaces.filter { $0.revision > 1 && !$0.isImporting }.map(\.name))
+        let used = try await usedKeyspaces(of: plan, in: image)
         var existing: [String] = []
         for (index, var tenant) in plan.catalog.tenants.enumerated() {
             if plan.includesAccess, image.tenancy[name: tenant.name]?.isDefault == false {
@@ -126,6 +124,45 @@ struct Restorer: Sendable {
             )
         }
         plan.notes += existing.map { "\($0) exists, and was kept" }
+    }
+
+    /// The plan's keyspaces that hold something which an import would replace.
+    private func usedKeyspaces(
+        of plan: RestorePlan,
+        in image: MetadataImage
+    ) async throws -> Set<String> {
+        let keyspaces = try await cluster.retrying {
+            try await cluster.withEtcd { try await $0.keyspaces() }
+        }
+        let complete = keyspaces.filter { !$0.isImporting }
+        var used = Set(complete.filter { $0.revision > 1 }.map(\.name))
+        let unwritten = Set(complete.map(\.name)).subtracting(used)
+        for tenant in plan.catalog.tenants {
+            guard let id = image.tenancy[name: tenant.name]?.id else { continue }
+            for name in tenant.keyspaces.map(\.name) where unwritten.contains(tenant.qualify(name))
+            {
+                if try await hasLeasesOrUsers(name, in: id) { used.insert(tenant.qualify(name)) }
+            }
+        }
+        return used
+    }
+
+    /// Neither leases nor etcd's users and roles change a keyspace's revision.
+    private func hasLeasesOrUsers(_ keyspace: String, in tenant: TenantID) async throws -> Bool {
+        try await cluster.retrying {
+            try await cluster.withEtcd(in: tenant, keyspace: keyspace) { client in
+                let status: AuthStatusResponse = try await client.call(
+                    .authStatus,
+                    AuthStatusRequest()
+                )
+                guard status.authRevision <= 1 else { return true }
+                let listed: LeaseLeasesResponse = try await client.call(
+                    .leaseLeases,
+                    LeaseLeasesRequest()
+                )
+                return !listed.leases.isEmpty
+            }
+        }
     }
 
     /// Has the cluster check names, settings and placement; a tenant that is yet to be created cannot.
@@ -187,7 +224,7 @@ struct Restorer: Sendable {
                 }
             }
         } catch {
-            // Leases or users count as use, although they leave the revision alone.
+            // A client may have begun to use the keyspace since the check.
             guard (error as? ClientError)?.isKeyspaceNotEmpty == true, request.skipExisting == true
             else { throw error }
             job.unplan("keyspace \(name)")
