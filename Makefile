@@ -7,31 +7,53 @@ VENV := .build-venv
 PYTHON := $(VENV)/bin/python
 SUITE := Tests/Conformance/suite
 FORMATTED := Package.swift Examples Sources Tests Tools
+SWIFT_RESOURCES = $(shell swiftc -print-target-info | sed -nE 's/.*"runtimeResourcePath": "(.*)".*/\1/p')
 
 # Nobody debugs what CI builds, and its hour is short.
 SYMBOLS := $(if $(CI),-debug-info-format none)
 
-# bin/martlet is stripped, so the release build skips debug information unless DEBUG_INFO=1.
+# bin/martlet is stripped, so the release and test builds skip debug information unless DEBUG_INFO=1.
 RELEASE_SYMBOLS := $(if $(DEBUG_INFO),,-debug-info-format none)
 
 # One set of flags for everything that is measured or shipped: release and bench must be the same.
-# Cross-module optimization stands in for @inlinable; exclusivity is proven by tests in debug. The
+# Cross-module optimization stands in for @inlinable; the test build checks exclusivity. The
 # linker folds functions that are alike, and packs what is relocated at start where glibc knows that.
 PACKED := $(shell ldd --version | awk 'NR == 1 && $$NF >= 2.36 {print "-Xlinker -z -Xlinker pack-relative-relocs"}')
+LINKER := -Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
 RELEASE := -c release --scratch-path .build-release --static-swift-stdlib $(RELEASE_SYMBOLS) \
-	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked \
-	-Xswiftc -use-ld=lld -Xlinker --no-export-dynamic -Xlinker --icf=all $(PACKED)
+	-Xswiftc -cross-module-optimization -Xswiftc -enforce-exclusivity=unchecked $(LINKER)
 BUILT := .build-release/release
+
+# The test build has the tests and every program, with assertions and exclusivity checks (ADR 56).
+TESTING := -c release --scratch-path .build-test $(RELEASE_SYMBOLS) \
+	-Xswiftc -cross-module-optimization -Xswiftc -enable-testing -Xswiftc -assert-config -Xswiftc Debug $(LINKER)
+TESTED := .build-test/release
+TEST_TOOLCHAIN := $(CURDIR)/.build-test/toolchain
+SWIFT_TESTS := $(TESTED)/martletPackageTests.xctest --testing-library swift-testing
+
+# With TEST_BUILD=1, conformance, simulate and robustness build nothing, and run what `make test` built last.
+ifdef TEST_BUILD
+export MARTLET := $(CURDIR)/.build-test/bin/martlet
+SERVER := test-server
+PROGRAMS := $(TESTED)
+else
+SERVER := build
+PROGRAMS := $(BUILT)
+endif
+
+# link-archives <build flags>: the linker searches the products' folder first, so it takes the archives there.
 STATIC_LIBRARIES := expat lz4 pcre2-8 protobuf snappy sqlite3 yaml z zstd
+link-archives = products=$$(swift build $(1) --show-bin-path) && mkdir -p "$$products" \
+	&& for name in $(STATIC_LIBRARIES); do ln -sf "$$(clang -print-file-name=lib$$name.a)" "$$products/"; done
+
 # The scratch copy to which Tools/mutants applies Tests/Mutants.
 MUTATED := --package-path .build-mutants/package
 
 # One build for the tests under the address sanitizer, the fuzzer and the audit: it is optimized and
 # counts edges for libFuzzer, which is linked into the program Fuzz alone. The other is optimized, too,
 # or a seed of the simulation would take minutes; but for the few tests of SHORT=1, where building is what takes long.
-LIBFUZZER = $(shell swiftc -print-target-info | sed -nE 's/.*"runtimeResourcePath": "(.*)".*/\1/p')
 ADDRESS = -c release --scratch-path .build-address --sanitize=address -Xswiftc -enable-testing \
-	-Xswiftc -Xfrontend -Xswiftc -sanitize=fuzzer -Xlinker -L$(LIBFUZZER)/clang/lib/linux $(SYMBOLS)
+	-Xswiftc -Xfrontend -Xswiftc -sanitize=fuzzer -Xlinker -L$(SWIFT_RESOURCES)/clang/lib/linux $(SYMBOLS)
 THREAD = $(if $(SHORT),,-c release -Xswiftc -enable-testing) --scratch-path .build-thread \
 	--sanitize=thread $(SYMBOLS)
 FUZZ := .build-address/release/Fuzz
@@ -83,12 +105,12 @@ HELM_PATH = PATH="$(abspath $(VENV))/helm/bin:$$PATH"
 
 .PHONY: sbom check-release chart kustomize image checksums publish kubernetes operator operator-image operator-lifecycle
 .PHONY: bench-xds xds-faults
-.PHONY: static-archives release-programs
+.PHONY: test-build test-server
 .PHONY: help setup libraries build run test check format scenarios simulate probes mutants \
 	model-mutants conformance demo-load demo-streams bench bench-targets bench-kv bench-streams bench-placement bench-tenants bench-observability bench-discovery bench-capacity robustness failover \
 	bench-data bench-sdk bench-cache cache-faults bench-queues backup-faults tiering-faults slowness hooks clean sanitize sanitize-address sanitize-thread leaks fuzz fuzz-build fuzz-samples audit \
 	history-check lint verify test-tools conformance-scripts conformance-suite upgrade install uninstall \
-	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults debug-products \
+	package fresh-clone console-at-scale diagnosis mirror-faults pipeline-faults \
 	outside-package api-docs schema-comparison
 
 help: ## list the targets
@@ -103,16 +125,8 @@ libraries: ## install the C libraries that the server links, if they are missing
 build test scenarios simulate mutants model-mutants sanitize-address sanitize-thread leaks fuzz-build fuzz-samples \
 	audit: libraries
 
-# The linker searches the products' folder first, so it takes the archives there, not shared libraries.
-static-archives: libraries
-	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
-		&& for name in $(STATIC_LIBRARIES); do ln -sf "$$(clang -print-file-name=lib$$name.a)" "$$products/"; done
-
-# One build of everything that CI runs keeps both cores busy; each program alone ends in a chain of modules.
-release-programs: static-archives
-	MARTLET_MODULES=HistoryCheck,Martlet,Simulator swift build $(RELEASE)
-
-build: static-archives ## build the release binary, bin/martlet
+build: ## build the release binary, bin/martlet
+	@$(call link-archives,$(RELEASE))
 	swift build $(RELEASE) --product Martlet
 	@mkdir -p bin
 	@strip -o bin/martlet.new $(BUILT)/Martlet
@@ -147,9 +161,9 @@ image: ## build the container image with docker: REGISTRY, IMAGE_TAG; PUSH=1 pus
 	$(if $(PUSH),docker push $(REGISTRY)/martlet:$(IMAGE_TAG))
 
 operator: libraries ## build the Kubernetes operator, bin/martlet-operator
-	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" bin \
-		&& ln -sf "$$(clang -print-file-name=libz.a)" "$$products/libz.a"
+	@$(call link-archives,$(RELEASE))
 	swift build $(RELEASE) --product Operator
+	@mkdir -p bin
 	@strip -o bin/martlet-operator $(BUILT)/Operator
 	@Tools/check-binary bin/martlet-operator
 
@@ -167,8 +181,7 @@ publish: chart ## publish the images, the charts and dist/ as a release; the rel
 .PHONY: bench-flags flags-long
 .PHONY: provider terraform-faults
 provider: libraries ## build the Terraform provider as dist/*.zip, and into the filesystem mirror dist/terraform
-	@products=$$(swift build $(RELEASE) --show-bin-path) && mkdir -p "$$products" \
-		&& ln -sf "$$(clang -print-file-name=libz.a)" "$$products/libz.a"
+	@$(call link-archives,$(RELEASE))
 	swift build $(RELEASE) --product TerraformProvider
 	@Tools/check-binary $(BUILT)/TerraformProvider
 	@Packaging/notices >$(BUILT)/THIRD-PARTY-NOTICES
@@ -178,15 +191,23 @@ provider: libraries ## build the Terraform provider as dist/*.zip, and into the 
 run: build ## build, then start one node on loopback (etcd on 2379, Kafka on 9092)
 	bin/martlet start --dev
 
-test: check ## check formatting and generated code, then run the Swift tests
-	swift test --parallel $(SYMBOLS) --skip '$(CLUSTER_TESTS)|$(TIMED_TESTS)'
-	swift test --skip-build --parallel --filter '$(TIMED_TESTS)'
-	swift test --skip-build --parallel --filter '$(CLUSTER_TESTS)'
+test: check test-build ## check formatting and generated code, then run the Swift tests
+	$(SWIFT_TESTS) --skip '$(CLUSTER_TESTS)|$(TIMED_TESTS)'
+	$(SWIFT_TESTS) --filter '$(TIMED_TESTS)'
+	$(SWIFT_TESTS) --filter '$(CLUSTER_TESTS)'
 
-# The suite runs the SDK's tests and the examples against real nodes. This builds them with
-# the flags of `make test`, so after that it has nothing to do.
-debug-products: libraries
-	swift test list $(SYMBOLS) >/dev/null
+# SwiftPM finds tests with the libIndexStore of the compiler's toolchain, so the wrapper needs such a folder.
+test-build: libraries ## build the Swift tests and every program into .build-test
+	@$(call link-archives,$(TESTING))
+	@mkdir -p '$(TEST_TOOLCHAIN)'/{bin,lib} && cp -p Tools/swiftc-for-tests '$(TEST_TOOLCHAIN)/bin/swiftc'
+	@ln -sf '$(SWIFT_RESOURCES)/../libIndexStore.so' '$(TEST_TOOLCHAIN)/lib/'
+	SWIFT_EXEC='$(TEST_TOOLCHAIN)/bin/swiftc' swift build --build-tests --disable-xctest $(TESTING)
+
+test-server:
+	@mkdir -p .build-test/bin
+	@strip -o '$(MARTLET).new' $(TESTED)/Martlet
+	@Tools/check-binary '$(MARTLET).new'
+	@mv '$(MARTLET).new' '$(MARTLET)'
 
 verify: ## run the long checks, which take hours; STEPS='upgrade fuzz' selects steps
 	@Tools/verify $(STEPS)
@@ -210,8 +231,8 @@ scenarios: ## run only the text scenarios; REWRITE=1 accepts their current outpu
 	SCENARIOS_REWRITE=$(REWRITE) swift test --filter Scenario
 
 simulate: ## whole clusters under faults: SEEDS=3000 (FROM=1), or SEED=42; CORE=1, MEMBERSHIP=1, ACCESS=1, STREAMS=1, TIERING=1, QUEUES=1, LEASES=1, REPLACEMENTS=1, COMBINED=1, PLACEMENT=1
-	swift build $(RELEASE) --product Simulator
-	$(BUILT)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) \
+	$(if $(TEST_BUILD),,swift build $(RELEASE) --product Simulator)
+	$(PROGRAMS)/Simulator $(if $(CORE),--core) $(if $(MEMBERSHIP),--membership) $(if $(ACCESS),--access) $(if $(STREAMS),--streams) \
 		$(if $(LEASES),--leases) $(if $(REPLACEMENTS),--replacements) $(if $(COMBINED),--combined) $(if $(PLACEMENT),--placement) $(if $(TIERING),--tiering) $(if $(QUEUES),--queues) \
 		$(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(FROM) --seeds $(SEEDS) --twice $(TWICE))
@@ -274,10 +295,11 @@ audit: ## check that each seed gives the same trace in four builds: AUDIT_SEEDS=
 
 conformance: conformance-scripts conformance-suite ## third-party clients against real nodes
 
-conformance-scripts: setup build ## only the conformance scripts, many of which compare with etcd; FULL_TESTS=1 for all
+conformance-scripts: setup $(SERVER) ## only the conformance scripts, many of which compare with etcd; FULL_TESTS=1 for all
 	$(PYTHON) Tests/Conformance/run.py --jobs 3 $(if $(FULL_TESTS),--operations 3000,--operations 1000 --short)
 
-conformance-suite: setup build debug-products ## only the pytest suite; FILTER=main_job selects tests, JOBS=0 runs one file at a time
+# The suite takes the SDK's tests, the examples, the operator and the provider from the test build.
+conformance-suite: setup $(SERVER) $(if $(TEST_BUILD),,test-build) ## only the pytest suite; FILTER=main_job selects tests, JOBS=0 runs one file at a time
 	$(PYTHON) -m pytest $(SUITE) -n $(JOBS) --dist loadfile --durations 10 -k '$(FILTER)'
 
 upgrade: setup build $(RELEASED_MARTLET) ## a rolling upgrade from the last release, under load
@@ -295,7 +317,7 @@ operator-lifecycle: setup build operator ## the operator: scaling, upgrades, los
 terraform-faults: setup build provider ## the provider's release build: guards of data, logins, lost responses
 	MARTLET_PROVIDER=$(BUILT)/TerraformProvider $(PYTHON) -m pytest $(SUITE)/test_terraform.py $(SUITE)/terraform_faults.py
 
-pipeline-faults: setup build debug-products ## the exactly-once example while nodes and instances are killed or frozen
+pipeline-faults: setup build test-build ## the exactly-once example while nodes and instances are killed or frozen
 	$(PYTHON) -m pytest $(SUITE)/sdk_pipeline_faults.py
 
 console-at-scale: setup build ## the web console with 10,000 topics
@@ -352,11 +374,11 @@ fresh-clone: setup ## build a new clone of HEAD from scratch, then test its pack
 FAULT_SECONDS = $(if $(filter file,$(origin SECONDS)),$(if $(SHORT),6,20),$(SECONDS))
 
 history-check:
-	swift build $(RELEASE) --product HistoryCheck
+	$(if $(TEST_BUILD),,swift build $(RELEASE) --product HistoryCheck)
 
 # As root: every node gets a network and a disk of its own.
-robustness: setup build history-check ## real nodes under faults: SHORT=1 CELLS=kill,freeze:watch SECONDS=60
-	$(PYTHON) Tests/Robustness/run.py --checker $(BUILT)/HistoryCheck --cells '$(CELLS)' \
+robustness: setup $(SERVER) history-check ## real nodes under faults: SHORT=1 CELLS=kill,freeze:watch SECONDS=60
+	$(PYTHON) Tests/Robustness/run.py --checker $(PROGRAMS)/HistoryCheck --cells '$(CELLS)' \
 		--seconds $(FAULT_SECONDS) --seed $(or $(SEED),1) --rounds $(ROUNDS) \
 		$(if $(REWRITE),--rewrite)
 

@@ -937,7 +937,7 @@ if environment["MARTLET_FUZZ"] != nil {
     #else
     let machine = "x86_64"
     #endif
-    // The Makefile says where the toolchain keeps it (LIBFUZZER).
+    // The Makefile says where the toolchain keeps it (SWIFT_RESOURCES).
     let libFuzzer: [LinkerSetting] = [
         .linkedLibrary("clang_rt.fuzzer_no_main-\(machine)"), .linkedLibrary("stdc++"),
     ]

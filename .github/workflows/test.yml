@@ -39,6 +39,6 @@ jobs:
           init-shell: none
       - name: Run the make targets that every change must pass
         run: .ci/run
-      - name: Test the chart's and the operator's whole life cycle
+      - name: Test the release build, and the chart's and the operator's whole life cycle
         if: github.event_name != 'pull_request'
-        run: make kubernetes operator-lifecycle
+        run: make conformance kubernetes operator-lifecycle

@@ -4,10 +4,16 @@ import Glibc
 /// The executable `terraform-provider-martlet`, which Terraform or OpenTofu starts as a plugin.
 @main
 enum TerraformProvider {
-    static func main() async {
+    /// It is synchronous, because the test executable cannot link a second module with an async `main`.
+    static func main() {
         // Ctrl-C reaches the whole process group, and Terraform then lets changes in progress finish.
         signal(SIGINT, SIG_IGN)
         signal(SIGPIPE, SIG_IGN)
+        Task { @concurrent in await serve() }
+        while true { pause() }
+    }
+
+    private static func serve() async -> Never {
         let environment = ProcessInfo.processInfo.environment
         let service = ProviderService(environment: environment)
         do {

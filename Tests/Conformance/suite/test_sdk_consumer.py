@@ -11,7 +11,7 @@ from confluent_kafka.admin import AdminClient
 from harness import Process, create_topic, produce, wait_until
 from harness.consumers import committed_offsets
 from harness.order_pipeline import OrderPipeline
-from harness.sdk import debug_executable, example_env
+from harness.sdk import built_program, example_env
 
 PARTITIONS = 6
 STRATEGIES = ("range", "roundrobin", "cooperative-sticky")
@@ -102,7 +102,7 @@ def test_a_group_is_shared_with_java_and_librdkafka_whichever_leads(tenants, jav
             assert sorted(sum((client.values(group) for client in clients.values()), [])) == produced, group
 
     with ExitStack() as stack:
-        swift = [debug_executable("SDKBenchmark"), "group-members", name]
+        swift = [built_program("SDKBenchmark"), "group-members", name]
         jvm = java.command("GroupMembers", account.java_properties(), name)
         clients = {
             "swift": stack.enter_context(Program(swift, tmp_path / "swift.log", example_env(account))),

@@ -7,7 +7,7 @@ import grpc
 import pytest
 
 from harness import Process, wait_until
-from harness.sdk import debug_executable, example_env
+from harness.sdk import built_program, example_env
 from harness.tenants import Tenants
 
 
@@ -17,7 +17,7 @@ def secured_tenants(make_module_cluster):
 
 
 def start(example, account, log, *arguments):
-    return Process([debug_executable(example), *arguments], log, example_env(account))
+    return Process([built_program(example), *arguments], log, example_env(account))
 
 
 def wait_for_line(process, text):

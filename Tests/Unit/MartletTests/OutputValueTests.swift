@@ -3,7 +3,7 @@ import Testing
 @testable import Martlet
 
 struct OutputValueTests {
-    private static let sample: OutputValue = [
+    private let sample: OutputValue = [
         "name": .text("orders"), "leader": .null, "replicas": [.number(1), .number(2)],
         "empty": .list([]),
         "partitions": [["index": .number(0), "note": .text("a \"b\"\n")], ["index": .number(1)]],
@@ -11,7 +11,7 @@ struct OutputValueTests {
 
     @Test func jsonIsOneLine() {
         #expect(
-            Self.sample.json
+            sample.json
                 == #"{"name":"orders","leader":null,"replicas":[1,2],"empty":[],"#
                 + #""partitions":[{"index":0,"note":"a \"b\"\n"},{"index":1}]}"#
         )
@@ -27,7 +27,7 @@ struct OutputValueTests {
 
     @Test func yamlIsInBlocks() {
         #expect(
-            Self.sample.yaml == """
+            sample.yaml == """
                 name: orders
                 leader: null
                 replicas: [1, 2]

@@ -10,10 +10,10 @@ import shutil
 import sys
 from pathlib import Path
 
-from .system import ROOT, run
+from .system import PROGRAMS, ROOT, run
 
 TOFU = shutil.which("tofu", path=f"{sys.prefix}/opentofu/bin:{os.environ['PATH']}")
-PROVIDER = Path(os.environ.get("MARTLET_PROVIDER", ROOT / ".build/debug/TerraformProvider"))
+PROVIDER = Path(os.environ.get("MARTLET_PROVIDER", PROGRAMS / "TerraformProvider"))
 ADDRESS = "terraform.local/martlet/martlet"
 REQUIREMENTS = f'terraform {{\n required_providers {{\n martlet = {{ source = "{ADDRESS}" }}\n }}\n}}\n'
 
@@ -42,7 +42,7 @@ class Installation:
     """Packs the provider as `make provider` does, and runs `tofu init` once for all workspaces."""
 
     def __init__(self, folder):
-        assert PROVIDER.exists(), f"{PROVIDER} is missing: run `swift build --product TerraformProvider`"
+        assert PROVIDER.exists(), f"{PROVIDER} is missing: run `make test-build`"
         self.folder = folder
         run("Packaging/provider", PROVIDER.resolve(), folder / "mirror", cwd=ROOT, env={"ZIPOPT": "-0"})
         (folder / "tofurc").write_text(

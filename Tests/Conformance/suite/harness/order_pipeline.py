@@ -10,7 +10,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from .cluster import Cluster
 from .kafka import consume, create_topic
-from .sdk import debug_executable, example_env
+from .sdk import built_program, example_env
 from .system import Process, wait_until
 
 PARTITIONS = 4
@@ -59,7 +59,7 @@ class OrderPipeline:
     def start(self, instance: str) -> None:
         self.zombies.discard(instance)
         log = self.cluster.folder / f"pipeline-{instance}.log"
-        self.instances[instance] = Process([debug_executable("OrderPipeline"), instance], log, self._env)
+        self.instances[instance] = Process([built_program("OrderPipeline"), instance], log, self._env)
 
     def restart(self, instance: str, how: signal.Signals = signal.SIGKILL) -> None:
         self._check_running()

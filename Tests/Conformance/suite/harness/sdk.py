@@ -1,7 +1,7 @@
-"""Runs the SDK's Swift tests and examples, from the debug build, against real servers.
+"""Runs the SDK's Swift tests and examples, from the test build, against real servers.
 
 A `target` is a `Cluster`, an `Account` with a password, or a `RealEtcd` without TLS.
-$MARTLET_TEST_BUNDLE names another test executable, and $MARTLET_DEBUG_DIR another folder of examples.
+$MARTLET_TEST_BUNDLE names another test executable.
 """
 
 import os
@@ -10,24 +10,23 @@ from pathlib import Path
 
 from .cluster import PASSWORD, USER, Cluster
 from .real_etcd import RealEtcd
-from .system import ROOT, run
+from .system import PROGRAMS, run
 from .tenants import Account
 
-DEBUG_DIR = Path(os.environ.get("MARTLET_DEBUG_DIR") or ROOT / ".build" / "debug").absolute()
 TEST_BUNDLE = Path(
-    os.environ.get("MARTLET_TEST_BUNDLE") or DEBUG_DIR / "martletPackageTests.xctest"
+    os.environ.get("MARTLET_TEST_BUNDLE") or PROGRAMS / "martletPackageTests.xctest"
 ).absolute()
 
 Target = Cluster | Account | RealEtcd
 
 
 def _built(path: Path) -> Path:
-    assert path.is_file(), f"{path} is missing; build it with `make debug-products`"
+    assert path.is_file(), f"{path} is missing; build it with `make test-build`"
     return path
 
 
-def debug_executable(name: str) -> Path:
-    return _built(DEBUG_DIR / name)
+def built_program(name: str) -> Path:
+    return _built(PROGRAMS / name)
 
 
 def _settings(target: Target) -> dict[str, str]:

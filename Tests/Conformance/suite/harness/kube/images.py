@@ -29,7 +29,7 @@ def slim_programs():
 
 @functools.cache
 def library_folders(file):
-    """Where the libraries of a debug build are, unless that is /usr/lib."""
+    """Where the libraries of the test build are, unless that is /usr/lib."""
     libraries = re.findall(r"=> (/\S+)", run("ldd", file, check=False).stdout)
     return {Path(path).parent for path in libraries if not Path(path).resolve().is_relative_to("/usr/lib")}
 

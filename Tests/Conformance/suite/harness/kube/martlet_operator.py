@@ -4,12 +4,12 @@ import json
 import os
 from pathlib import Path
 
-from ..system import ROOT, wait_until
+from ..system import PROGRAMS, ROOT, wait_until
 from .images import MARTLET_IMAGE, Image
 from .release import TOPIC, Release
 
 # `make test` builds it.
-OPERATOR = Path(os.environ.get("MARTLET_OPERATOR") or ROOT / ".build/debug/Operator").resolve()
+OPERATOR = Path(os.environ.get("MARTLET_OPERATOR") or PROGRAMS / "Operator").resolve()
 OPERATOR_CHART = ROOT / "Deploy/helm/martlet-operator"
 NAME = "martlet-operator"
 # The start of the API server's message for a request that RBAC denies.
@@ -20,7 +20,7 @@ class Operator:
     """It runs as its Deployment, so every test also checks its RBAC rules."""
 
     def __init__(self, kube, *settings):
-        assert OPERATOR.exists(), f"{OPERATOR} is missing: run `swift build --product Operator`"
+        assert OPERATOR.exists(), f"{OPERATOR} is missing: run `make test-build`"
         self.kube = kube
         image = Image({f"/usr/local/bin/{NAME}": OPERATOR})
         kube.images[MARTLET_IMAGE.replace("martlet:", f"{NAME}:")] = image
