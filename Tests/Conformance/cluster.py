@@ -9,7 +9,6 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -19,9 +18,10 @@ from pathlib import Path
 
 import etcd3.etcdrpc as rpc
 import grpc
+from suite.ports import free_port, release_port
 
 ROOT = Path(__file__).resolve().parents[2]
-MARTLET = ROOT / "bin" / "martlet"
+MARTLET = Path(os.environ.get("MARTLET") or ROOT / "bin" / "martlet").absolute()
 
 # Commands under test must not use the caller's contexts.
 os.environ.update(MARTLET_CONTEXTS=os.devnull, MARTLET_CONTEXT="")
@@ -35,19 +35,6 @@ def etcd_binary(name):
 
 
 ROLES = ("etcd", "peer", "kafka", "http")
-
-_given = set()
-
-
-def free_port():
-    """A port that nobody listens on now, and that this process has not given out before."""
-    while True:
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
-        if port not in _given:
-            _given.add(port)
-            return port
 
 
 def wait_until(holds, seconds=30):
@@ -217,6 +204,8 @@ class Cluster:
     def stop(self):
         for node in self.nodes:
             node.end()
+            for role in ROLES:
+                release_port(int(getattr(node, role).rpartition(":")[2]))
         atexit.unregister(self.stop)
         if os.environ.get("KEEP"):
             print(f"kept: {self.folder}", file=sys.stderr)

@@ -23,7 +23,8 @@ from harness.regions import (
     records,
     wait_for_progress,
 )
-from harness.system import free_port, wait_until
+from harness.system import wait_until
+from ports import free_port
 
 link, regions, tenant = shared.link, shared.regions, shared.tenant
 east, west, operator = shared.east, shared.west, shared.operator

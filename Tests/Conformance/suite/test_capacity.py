@@ -14,8 +14,8 @@ from confluent_kafka.admin import AdminClient
 
 from harness import MARTLET, ROOT, EtcdClient, Process, consume, create_topic, run, wait_until
 from harness.oidc import SigningKey, key_set, oidc_flags
-from harness.system import FIXTURE_PORTS, PORTS, release_port, reserve_port
 from harness.tenants import Tenants
+from ports import FIXTURE_PORTS, PORTS, release_port, reserve_port
 
 MIXED = """
 duration: 3s

@@ -10,7 +10,7 @@ import pytest
 
 from harness import run, wait_until
 from harness.gateway import fetch
-from harness.system import free_port
+from ports import free_port
 
 HEALTH = b"GET /health HTTP/1.1\r\nHost: h\r\n\r\n"
 

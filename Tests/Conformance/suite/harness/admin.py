@@ -12,7 +12,8 @@ import json
 from contextlib import closing
 from urllib.parse import quote, urlencode, urlsplit
 
-from .system import free_port
+from ports import free_port
+
 from .tenants import Tenants
 
 

@@ -15,8 +15,10 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from ports import free_port, release_port
+
 from .admin import AdminAPI, with_admin_api
-from .system import Process, free_port, release_port, run, wait_until
+from .system import Process, run, wait_until
 
 VALKEY_PATH = f"{sys.prefix}/valkey/bin:{os.environ['PATH']}"
 VALKEY_SERVER, VALKEY_CLI, VALKEY_BENCHMARK = (

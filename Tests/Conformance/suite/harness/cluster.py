@@ -10,10 +10,12 @@ from pathlib import Path
 import grpc
 from kafka.protocol.metadata import MetadataRequest
 
+from ports import free_port, release_port, reserve_port
+
 from .certificates import Authority
 from .etcd import EtcdClient, etcd_program, rpc
 from .kafka import MECHANISM, RawKafka
-from .system import ROOT, Process, free_port, release_port, reserve_port, run, wait_until
+from .system import ROOT, Process, run, wait_until
 
 MARTLET = Path(os.environ.get("MARTLET") or ROOT / "bin" / "martlet").absolute()
 

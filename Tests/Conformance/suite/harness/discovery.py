@@ -4,8 +4,10 @@ import re
 import struct
 from types import SimpleNamespace
 
+from ports import free_port
+
 from .admin import with_admin_api
-from .system import Process, free_port, run
+from .system import Process, run
 
 ZONE = "martlet.internal"
 

@@ -8,7 +8,9 @@ import ssl
 import sys
 from contextlib import closing
 
-from .system import Process, free_port, wait_until
+from ports import free_port
+
+from .system import Process, wait_until
 
 KUBE_APISERVER = shutil.which("kube-apiserver", path=f"{sys.prefix}/kubernetes/bin:{os.environ['PATH']}")
 HTTP_ERRORS = (OSError, http.client.HTTPException)

@@ -5,8 +5,10 @@ import shlex
 import signal
 from contextlib import ExitStack
 
+from ports import free_port
+
 from .cluster import MARTLET
-from .system import Process, free_port, run, wait_until
+from .system import Process, run, wait_until
 from .tenants import Tenants
 
 

@@ -8,7 +8,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 
-from .system import ROOT, SUITE, Process, free_port, release_port, wait_until
+from ports import free_port, release_port
+
+from .system import ROOT, SUITE, Process, wait_until
 
 PYTHON = Path(os.environ.get("OBSERVABILITY_VENV") or ROOT / ".build-venv-observability") / "bin" / "python"
 

@@ -7,7 +7,9 @@ import shutil
 import urllib.parse
 from contextlib import closing
 
-from .system import ROOT, Process, free_port, wait_until
+from ports import free_port
+
+from .system import ROOT, Process, wait_until
 
 MONITORING = ROOT / "Deploy" / "monitoring"
 LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')

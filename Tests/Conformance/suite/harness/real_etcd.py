@@ -5,9 +5,11 @@ import random
 
 import grpc
 
+from ports import free_port
+
 from .cluster import PASSWORD, USER
 from .etcd import EtcdClient, etcd_program, rpc
-from .system import Process, free_port, run, wait_until
+from .system import Process, run, wait_until
 
 ALICE_PASSWORD = "pässword of alice"
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}

@@ -14,8 +14,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import quote
 
+from ports import free_port, release_port
+
 from .certificates import Authority
-from .system import Process, environment, free_port, release_port, wait_until
+from .system import Process, environment, wait_until
 
 WEED = shutil.which("weed", path=f"{sys.prefix}/seaweedfs/bin:{os.environ['PATH']}")
 BUCKET = "martlet"

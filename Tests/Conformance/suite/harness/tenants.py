@@ -18,10 +18,12 @@ from types import SimpleNamespace
 
 import grpc
 
+from ports import free_port
+
 from .cluster import KAFKA_COMMANDS, PASSWORD, USER
 from .etcd import EtcdClient, etcd_program
 from .kafka import MECHANISM, RawKafka
-from .system import free_port, run, wait_until
+from .system import run, wait_until
 
 
 class Account:

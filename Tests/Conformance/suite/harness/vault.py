@@ -5,7 +5,9 @@ import shutil
 import sys
 from pathlib import Path
 
-from .system import Process, free_port, release_port, run, wait_until
+from ports import free_port, release_port
+
+from .system import Process, run, wait_until
 
 VAULT = shutil.which("vault", path=f"{sys.prefix}/vault/bin:{os.environ['PATH']}")
 ROOT_TOKEN = "root-token-of-the-tests"

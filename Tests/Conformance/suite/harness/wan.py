@@ -6,7 +6,7 @@ import threading
 import time
 from contextlib import suppress
 
-from .system import free_port, release_port
+from ports import free_port, release_port
 
 
 class Link:

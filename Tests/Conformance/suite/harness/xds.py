@@ -17,9 +17,11 @@ from types import SimpleNamespace
 
 import grpc
 
+from ports import free_port
+
 from .admin import AdminAPI, with_admin_api
 from .etcd import EtcdClient
-from .system import Process, free_port, run, wait_until
+from .system import Process, run, wait_until
 
 ENVOY = Path(sys.executable).parent / "envoy"
 GRPC_PEER = Path(__file__).with_name("xds_grpc_peer.py")
