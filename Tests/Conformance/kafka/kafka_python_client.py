@@ -82,6 +82,8 @@ check("two members share the partitions", until(
 had, count = consumer.assignment(), other.count
 consumer.close()
 consumer = KafkaConsumer("events", group_instance_id="i1", **GROUP)
+# If its join ends between two polls, kafka-python joins again, which from the leader starts a rebalance.
+consumer.poll(5000)
 check("a static member comes again", until("it does", lambda: shared(consumer, other.parts)))
 equal("it has what it had, and the other hears nothing of it",
       (consumer.assignment(), other.count), (had, count))
