@@ -9,12 +9,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 
-import etcd3.etcdrpc as rpc
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource
 
-from harness import consume, create_topic, free_port, produce, run, wait_until
+from harness import consume, create_topic, free_port, produce, rpc, run, wait_until
 from harness.admin import AdminAPI, with_admin_api
 from harness.cluster import MARTLET, PASSWORD, USER
 from harness.runbook import Runbook

@@ -126,7 +126,7 @@ struct Restorer: Sendable {
         plan.notes += existing.map { "\($0) exists, and was kept" }
     }
 
-    /// The plan's keyspaces that hold something which an import would replace.
+    /// The keyspaces that have writes, and those of the plan that have leases or users.
     private func usedKeyspaces(
         of plan: RestorePlan,
         in image: MetadataImage
