@@ -49,6 +49,31 @@ import Testing
         }
     }
 
+    /// The request that adds the partition is in flight, or waits for the last commit's markers.
+    @Test(arguments: [true, false])
+    func anAbortRightAfterAnEnqueueLeavesTheProducerUsable(isVersion2: Bool) async throws {
+        try await StreamsClient.withNewTopic { client, topic in
+            let producer = try client.makeTransactionalProducer(
+                id: uniqueName(),
+                configuration(isVersion2)
+            )
+            let rounds = 0..<30
+            for round in rounds {
+                try await producer.withTransaction {
+                    _ = try await $0.enqueue(ProducerRecord(topic: topic, value: "\(round)"))
+                }
+                await #expect(throws: Interruption.self) {
+                    try await producer.withTransaction { transaction in
+                        try await transaction.enqueue(ProducerRecord(topic: topic, value: "lost"))
+                        for _ in 0..<round % 3 { _ = try await client.admin.listTopics() }
+                        throw Interruption()
+                    }
+                }
+            }
+            #expect(try await client.storedValues(in: topic) == rounds.map { "\($0)" })
+        }
+    }
+
     @Test(arguments: [true, false])
     func aFailedRecordOrOffsetAbortsEvenIfItIsIgnored(isVersion2: Bool) async throws {
         try await StreamsClient.withNewTopic(configs: ["cleanup.policy": "compact"]) {

@@ -64,21 +64,21 @@ public struct StreamsTransaction: Sendable {
         try engine.state.withLock { state in
             try state.checkTransaction(number)
             state.transaction?.isUsed = true
+            state.additionsInFlight += 1
         }
         do {
             try MartletError.validate(name: group.groupID, of: "group")
             for place in offsets.keys { try MartletError.validate(name: place.topic, of: "topic") }
             try await coordinator.commit(offsets, for: group, as: identity, isVersion2: isVersion2)
+            {
+                engine.isOpen(transaction: number)
+            }
+            engine.update { $0.endAddition(to: number, error: nil) }
         } catch {
             let known = (error as? MartletError)?.endingTransaction
             let failure =
                 known ?? MartletError(.transactionAborted, "an offset commit was cancelled")
-            engine.update { state in
-                guard state.transaction?.number == number, state.transaction?.error == nil else {
-                    return
-                }
-                state.transaction?.error = failure
-            }
+            engine.update { $0.endAddition(to: number, error: failure) }
             throw known ?? error
         }
     }

@@ -73,7 +73,8 @@ final class TransactionCoordinatorClient: Sendable {
         return ProducerIdentity(id: response.producerID, epoch: response.producerEpoch)
     }
 
-    func add(_ addition: PartitionAddition) async throws {
+    /// Adds partitions to a transaction, and stops retrying once `isOpen` says that it has ended.
+    func add(_ addition: PartitionAddition, while isOpen: () -> Bool) async throws {
         let request = AddPartitionsToTxnRequest(
             transactionalID: ByteSlice(transactionalID),
             producerID: addition.identity.id,
@@ -83,16 +84,22 @@ final class TransactionCoordinatorClient: Sendable {
             }
         )
         // Later versions are for brokers.
-        let _: AddPartitionsToTxnResponse = try await call(request, at: own, versionMax: 3) {
-            Self.worst($0.topics.flatMap(\.partitions).map(\.errorCode))
-        }
+        let _: AddPartitionsToTxnResponse = try await call(
+            request,
+            at: own,
+            versionMax: 3,
+            errorCode: { Self.worst($0.topics.flatMap(\.partitions).map(\.errorCode)) },
+            retryingWhile: isOpen
+        )
     }
 
+    /// Adds offsets to a transaction, and stops retrying once `isOpen` says that it has ended.
     func commit(
         _ offsets: [TopicPartition: GroupOffset],
         for group: GroupMetadata,
         as identity: ProducerIdentity,
-        isVersion2: Bool
+        isVersion2: Bool,
+        while isOpen: () -> Bool
     ) async throws {
         if !isVersion2 {
             let addition = AddOffsetsToTxnRequest(
@@ -101,9 +108,13 @@ final class TransactionCoordinatorClient: Sendable {
                 producerEpoch: identity.epoch,
                 groupID: ByteSlice(group.groupID)
             )
-            let _: AddOffsetsToTxnResponse = try await call(addition, at: own, versionMax: 4) {
-                $0.errorCode
-            }
+            let _: AddOffsetsToTxnResponse = try await call(
+                addition,
+                at: own,
+                versionMax: 4,
+                errorCode: { $0.errorCode },
+                retryingWhile: isOpen
+            )
         }
         let topics = offsets.groupedByTopic.map { topic, partitions in
             TxnOffsetCommitRequest.Topic(
@@ -131,8 +142,10 @@ final class TransactionCoordinatorClient: Sendable {
         let _: TxnOffsetCommitResponse = try await call(
             request,
             at: Coordinator(key: group.groupID, isTransactional: false),
-            versionMax: isVersion2 ? 5 : 4
-        ) { Self.worst($0.topics.flatMap(\.partitions).map(\.errorCode)) }
+            versionMax: isVersion2 ? 5 : 4,
+            errorCode: { Self.worst($0.topics.flatMap(\.partitions).map(\.errorCode)) },
+            retryingWhile: isOpen
+        )
     }
 
     /// Commits or aborts, and returns the identity for the next transaction.
@@ -174,7 +187,8 @@ final class TransactionCoordinatorClient: Sendable {
         at coordinator: Coordinator,
         versionMax: Int16,
         within limit: Duration? = nil,
-        errorCode: (Response) -> KafkaErrorCode
+        errorCode: (Response) -> KafkaErrorCode,
+        retryingWhile isNeeded: () -> Bool = { true }
     ) async throws -> Response {
         let deadline = ContinuousClock.now + (limit ?? configuration.deliveryTimeout)
         var (failures, mayBeApplied) = (0, false)
@@ -208,6 +222,7 @@ final class TransactionCoordinatorClient: Sendable {
                 guard failure.isRetryable, ContinuousClock.now < deadline else { throw failure }
                 let delay = isBusy ? RetryControl.markerDelay(failures) : retry.delay(failures)
                 try await Task.sleep(for: Duration(max(delay, .milliseconds(1))))
+                guard isNeeded() else { throw failure }
             } while isLost && !retry.acquire()
         }
     }

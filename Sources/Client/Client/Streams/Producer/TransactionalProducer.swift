@@ -116,8 +116,7 @@ public final class TransactionalProducer: Sendable {
 
     private func takingTurn<Value>(_ body: () async throws -> Value) async throws -> Value {
         let isNested = Self.enclosing.contains { transaction in
-            transaction.engine === engine
-                && engine.state.withLock { $0.transaction?.number == transaction.number }
+            transaction.engine === engine && engine.isOpen(transaction: transaction.number)
         }
         guard !isNested else {
             throw MartletError(
@@ -163,6 +162,7 @@ public final class TransactionalProducer: Sendable {
     private func finishWriting() async throws {
         engine.update { $0.transaction?.isEnding = true }
         try await engine.flush()
+        try await engine.wait { $0.additionsInFlight > 0 }
         if let error = engine.state.withLock({ $0.transaction?.error }) { throw error }
         try Task.checkCancellation()
     }
@@ -248,8 +248,9 @@ public final class TransactionalProducer: Sendable {
                 )
             )
         case .abort(let identity):
-            // Without a new epoch, a batch that arrives after the abort would hang (KIP-890).
-            if !isVersion2 { try await waitForResponses() }
+            // Without a new epoch (KIP-890), a batch that arrives after the abort would hang, and a late
+            // addition would open a transaction, for which the coordinator then fences this producer.
+            if !isVersion2 { try await engine.wait(while: \.awaitsResponses) }
             let next = try await coordinator.end(
                 committing: false,
                 as: identity,
@@ -280,17 +281,6 @@ public final class TransactionalProducer: Sendable {
             }
             step = .failed(fatal)
             throw fatal
-        }
-    }
-
-    private func waitForResponses() async throws {
-        while true {
-            let progress: Promise<Void>? = engine.state.withLock { state in
-                let isIdle = state.nodes.values.allSatisfy(\.sendTimes.isEmpty)
-                return isIdle || state.phase != .running ? nil : state.nextProgress()
-            }
-            guard let progress else { return }
-            try await progress.wait()
         }
     }
 }

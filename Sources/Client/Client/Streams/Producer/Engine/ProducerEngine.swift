@@ -138,6 +138,19 @@ final class ProducerEngine: Sendable {
         if let error = state.withLock({ $0.accumulator.failure(since: mark) }) { throw error }
     }
 
+    func isOpen(transaction number: Int) -> Bool {
+        state.withLock { $0.transaction?.number == number }
+    }
+
+    /// Waits until `isPending` is false after a response, or the engine is closed.
+    func wait(while isPending: (ProducerState) -> Bool) async throws {
+        while let progress = state.withLock({ state -> Promise<Void>? in
+            state.phase == .running && isPending(state) ? state.nextProgress() : nil
+        }) {
+            try await progress.wait()
+        }
+    }
+
     /// Rejects further records; `run()` returns once the others have their results.
     func close() { update { $0.close(at: .now()) } }
 
@@ -297,7 +310,7 @@ final class ProducerEngine: Sendable {
 
     private func add(_ addition: PartitionAddition) async {
         do {
-            try await coordinator?.add(addition)
+            try await coordinator?.add(addition) { isOpen(transaction: addition.transaction) }
             update { $0.receive(addition, error: nil) }
         } catch {
             update { $0.receive(addition, error: error as? MartletError ?? .clientClosed) }

@@ -189,12 +189,9 @@ extension ProducerState {
     }
 
     mutating func receive(_ addition: PartitionAddition, error: MartletError?) {
+        endAddition(to: addition.transaction, error: error?.endingTransaction)
         guard transaction?.number == addition.transaction else { return }
         transaction?.isAdding = false
-        guard let error else {
-            transaction?.added.formUnion(addition.partitions.values)
-            return
-        }
-        if transaction?.error == nil { transaction?.error = error.endingTransaction }
+        if error == nil { transaction?.added.formUnion(addition.partitions.values) }
     }
 }

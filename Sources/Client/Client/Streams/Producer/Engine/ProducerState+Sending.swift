@@ -117,6 +117,7 @@ extension ProducerState {
             transaction?.isAdding == false
         else { return }
         transaction?.isAdding = true
+        additionsInFlight += 1
         plan.addition = PartitionAddition(
             transaction: number,
             identity: identity,

@@ -53,6 +53,9 @@ struct ProducerState {
     var nodes: [Int32: Node] = [:]
     var brokers: [Int32] = []
     var transaction: Transaction?
+
+    /// The unfinished calls that add partitions or offsets to a transaction, even to one that has ended.
+    var additionsInFlight = 0
     private(set) var phase = Phase.running
 
     /// The identity for queues that have none, and the state of the request for one.
@@ -184,6 +187,19 @@ struct ProducerState {
         accumulator.complete(batch, of: id, with: .failure(error), isRejection: isRejection)
         noteProgress()
         // Not recursively: `poll(at:)` fails the transaction's other batches.
+        transaction?.error = error
+    }
+
+    /// Whether a request is unanswered that could still write to a transaction, or open one.
+    var awaitsResponses: Bool {
+        additionsInFlight > 0 || nodes.values.contains { !$0.sendTimes.isEmpty }
+    }
+
+    /// Notes the end of a call that `additionsInFlight` counts; an error fails its transaction.
+    mutating func endAddition(to number: Int, error: MartletError?) {
+        additionsInFlight -= 1
+        noteProgress()
+        guard transaction?.number == number, transaction?.error == nil else { return }
         transaction?.error = error
     }
 
