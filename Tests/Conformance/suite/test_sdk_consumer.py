@@ -75,13 +75,21 @@ def test_a_group_is_shared_with_java_and_librdkafka_whichever_leads(tenants, jav
     groups = {f"{leader}-{how}": (leader, how) for leader, how in itertools.product(CLIENTS, STRATEGIES)}
     produced = []
 
+    def describe_groups():
+        nonlocal admin
+        answers = admin.describe_consumer_groups(list(groups))
+        errors = [answer.exception() for answer in answers.values()]
+        if any(errors):
+            # An AdminClient keeps asking the coordinator that it has cached, even after NOT_COORDINATOR.
+            admin = AdminClient(account.kafka_config())
+        return {group: answer.result() for group, answer in answers.items()}
+
     def wait_for_shares(expected):
         """`expected` maps a group's leader to the number of partitions of each client."""
 
         def is_settled():
-            for group, answer in admin.describe_consumer_groups(list(groups)).items():
+            for group, found in describe_groups().items():
                 leader, strategy = groups[group]
-                found = answer.result()
                 shares = {each.client_id: each.assignment.topic_partitions for each in found.members}
                 assert {client: len(share) for client, share in shares.items()} == expected(leader), group
                 assert len({place.partition for share in shares.values() for place in share}) == PARTITIONS
