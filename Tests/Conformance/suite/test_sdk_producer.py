@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
-from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from harness import consume, create_topic, produce, wait_until
@@ -111,13 +111,22 @@ def test_a_throttled_producer_loses_nothing(tenants, name):
 def test_a_killed_leader_neither_loses_nor_duplicates_records(make_cluster, name):
     cluster = make_cluster(3, secured=True)
     create_topic(cluster, name, partitions=2, replicas=3)
-    metadata = AdminClient(cluster.kafka_config()).list_topics(name, timeout=60)
-    broker = metadata.brokers[metadata.topics[name].partitions[0].leader]
+    admin = AdminClient(cluster.kafka_config())
+
+    def leading_broker():
+        metadata = admin.list_topics(name, timeout=60)
+        return metadata.brokers[metadata.topics[name].partitions[0].leader]
+
+    broker = wait_until(leading_broker, "the partition's leader", ignore=KeyError)
     (leader,) = (node for node in cluster.nodes if node.ports["kafka"] == broker.port)
     with ThreadPoolExecutor() as pool:
         writing = pool.submit(scenario, "writeUntilTheLeaderChanges", cluster, name, broker=broker.id)
         try:
-            wait_until(lambda: writing.done() or has_records(cluster, name), "the first records")
+            wait_until(
+                lambda: writing.done() or has_records(cluster, name),
+                "the first records",
+                ignore=KafkaException,
+            )
         finally:
             leader.kill()
         rounds = int(re.search(r"rounds: (\d+)", writing.result())[1])
