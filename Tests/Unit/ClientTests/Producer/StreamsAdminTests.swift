@@ -59,7 +59,8 @@ import Testing
             let (admin, group) = (client.admin, uniqueName())
             let places = [0, 1].map { TopicPartition(topic: topic, partition: $0) }
             try await admin.alterOffsets(ofGroup: group, to: [places[0]: 4, places[1]: 5])
-            #expect(try await admin.listGroups().contains(group))
+            // A list omits the groups of a coordinator that is changing its leader.
+            try await eventually("the group") { try await admin.listGroups().contains(group) }
             #expect(try await admin.describeGroup(group).state == "Empty")
             try await admin.deleteOffsets(ofGroup: group, in: [places[0]])
             #expect(
