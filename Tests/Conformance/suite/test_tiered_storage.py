@@ -173,7 +173,8 @@ def test_producers_and_tail_consumers_outlast_an_outage(tiered):
         produce(acme, "events", [b"during the outage"])
         produce(acme, "state", [(b"kept", b"2"), (b"deleted", None), (b"last", b"2")])
         wait_until(lambda: total(cluster, "store_errors_total") > 0, "an upload to fail")
-        assert total(cluster, "upload_lag_bytes") > 0
+        # A failed sweep or probe is an error too, and may precede the check that measures the lag.
+        wait_until(lambda: total(cluster, "upload_lag_bytes") > 0, "the upload lag")
         with closing(Consumer(acme.kafka_config({"group.id": "tail"}))) as consumer:
             consumer.assign([TopicPartition("events", 0, 300)])
             assert wait_until(lambda: consumer.poll(0.5), "the tail").value() == b"during the outage"
