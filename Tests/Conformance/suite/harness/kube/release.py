@@ -1,6 +1,7 @@
 """A Martlet StatefulSet as its users see it, and third-party clients that write to it without a pause."""
 
 import json
+import re
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -87,7 +88,8 @@ class Release:
         with self.kube.start(command, log, stdin=subprocess.PIPE) as writer:
 
             def acknowledged(kind):
-                return [line.split()[1] for line in writer.log.splitlines() if line.startswith(f"{kind} ")]
+                # The writer may be in the middle of the last line.
+                return re.findall(rf"^{kind} (\S+)\n", writer.log, re.M)
 
             def wait_for_progress():
                 counts = {kind: len(acknowledged(kind)) for kind in ("record", "key")}
