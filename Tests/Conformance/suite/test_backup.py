@@ -395,7 +395,8 @@ def test_the_schedule_survives_its_node_and_expires_old_backups(make_cluster, tm
     before = sum(map(completed, cluster.running))
     wait_until(lambda: sum(map(completed, cluster.running)) >= before + 2, "another node's backups")
     wait_until(lambda: first not in (found := listed()) and len(found) == 2, "the first backup to expire")
-    refused = run(MARTLET, "backup", "create", "--endpoints", cluster.running[0].http, check=False)
+    connection = ["--endpoints", cluster.running[0].http, "--timeout", "30"]
+    refused = run(MARTLET, "backup", "create", *connection, check=False)
     assert refused.returncode == 77
     for node in cluster.running:
         node.stop()

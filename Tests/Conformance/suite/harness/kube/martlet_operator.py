@@ -137,7 +137,7 @@ class ManagedCluster(Release):
         return Application(self, user.wait())
 
     def query(self, *words):
-        return json.loads(self.cli(*words, "-o", "json").stdout)
+        return json.loads(self.cli(*words, "-o", "json", "--timeout", 30).stdout)
 
     def pod_ids(self, size=3):
         return [self.pod(ordinal)["metadata"]["uid"] for ordinal in range(size)]

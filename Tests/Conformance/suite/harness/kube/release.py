@@ -101,6 +101,7 @@ class Release:
             wait_for_progress()
             writer.stdin.close()
             writer.finish()
-        assert sorted(self.kcat("-C", "-t", TOPIC, "-e").split()) == sorted(acknowledged("record"))
+        records = self.kcat("-C", "-t", TOPIC, "-e", "-m", "30")
+        assert sorted(records.split()) == sorted(acknowledged("record"))
         keys = self.kube.run(*self.etcdctl_command(), "get", "--prefix", "--keys-only", TOPIC).stdout
         assert not set(acknowledged("key")) - set(keys.split())
