@@ -162,6 +162,22 @@ def test_a_node_without_a_majority_stops_serving(tenants):
     settle(tenants)
 
 
+def test_a_stall_that_suspends_the_majority_loses_no_keys(tenants):
+    """With one node down, no other can take over from a frozen one, whether that leads or follows."""
+    cluster, keys = tenants.cluster, [f"stall{number}" for number in range(60)]
+    cluster.nodes[2].stop()
+    settle(tenants)
+    cache = client(tenants.root)
+    cache.mset(dict.fromkeys(keys, "kept"))
+    for node in cluster.running * 2:
+        with frozen(node):
+            time.sleep(4)
+        settle(tenants)
+        assert cache.mget(keys) == [b"kept"] * len(keys), node
+    cluster.nodes[2].start()
+    settle(tenants)
+
+
 def test_a_node_that_sends_but_receives_nothing_loses_its_partitions(make_cluster):
     cluster = make_cluster(3, secured=True, start=False)
     first, _, deaf = cluster.nodes

@@ -32,8 +32,9 @@ final class OwnershipKeeper {
     private var silentSince: [NodeID: Instant] = [:]
     private var renewalsWithoutLease = 0
 
-    /// Since when this node has led the control group; nil if it does not.
+    /// Since when this node has led the control group without a stall; nil if it does not lead.
     private var leadingSince: Instant?
+    private var lastTick = Instant.zero
 
     /// An epoch with departed nodes, and when their leases will have expired.
     private var settlement: (epoch: UInt64, due: Instant)?
@@ -57,6 +58,8 @@ final class OwnershipKeeper {
             return ($0.hasLease(at: now), $0.stage == .leaving, $0.leases.awaitedNodes)
         }
         if hasLease { renewalsWithoutLease = 0 }
+        if hasStalled(at: now.instant) { leadingSince = nil }
+        lastTick = now.instant
         leadingSince = shard.servingTerm(.control) == nil ? nil : leadingSince ?? now.instant
         for other in awaited { shard.send(CacheNote.releaseWanted.encoded, to: other) }
         announceNewRelease()
@@ -107,12 +110,18 @@ final class OwnershipKeeper {
 
     /// Removes a member that still sends heartbeats but cannot serve, as when its peer port is blocked.
     ///
-    /// A new leader waits, because all members lose their leases while there is none.
+    /// A leader that is new or has stalled waits, because all members lose their leases while none responds.
     func noteLostLease(of other: NodeID) {
-        guard let leadingSince, ownership.members.contains(other),
-            node.now().instant >= leadingSince + PartitionLeases.leaseNanoseconds
+        let now = node.now().instant
+        guard let leadingSince, ownership.members.contains(other), !hasStalled(at: now),
+            now >= leadingSince + PartitionLeases.leaseNanoseconds
         else { return }
         shard.propose(.cacheChanged(.left(other)))
+    }
+
+    /// Whether a whole lease has passed since the last tick.
+    private func hasStalled(at now: Instant) -> Bool {
+        now >= lastTick + PartitionLeases.leaseNanoseconds
     }
 
     private func announceNewRelease() {
@@ -167,6 +176,16 @@ final class OwnershipKeeper {
             }
             if let settlement, now >= settlement.due { changes.append(.settled(epoch: latest)) }
         }
-        return shard.servingTerm(.control) == nil ? [] : changes
+        guard !changes.isEmpty, shard.servingTerm(.control) != nil, hearsMajority else { return [] }
+        return changes
+    }
+
+    /// Whether a majority of the control group's voters is not silent.
+    ///
+    /// A removal that is proposed without one would commit only when the silent node is back.
+    private var hearsMajority: Bool {
+        let voters = shard.controlPlane.cluster.image.controlVoters
+        let heard = voters.filter { $0 == shard.node || !shard.controlPlane.monitor.isSilent($0) }
+        return heard.count > voters.count / 2
     }
 }
