@@ -83,9 +83,13 @@ def test_clients_follow_the_policy(mesh, reader, kind):
     # In one locality gRPC takes turns, so that one of its retries reaches b.
     mesh.register(service, "a", a.port, labels={"version": "v1"}, zone="west")
     mesh.policy(service, retries={"attempts": 3, "on": ["5xx", "unavailable"], "backoff_ms": 1})
-    before = a.count
-    wait_for(client, service, {"b"})
-    assert a.count > before
+
+    # A client may reach only b at first, while it connects to a again.
+    def is_retried():
+        before = a.count
+        return set(client.requests(service, 20)) == {"b"} and a.count > before
+
+    wait_until(is_retried, "the failing instance's requests to be retried")
 
     mesh.policy(service, outlier_ejection={"interval_ms": 200, "minimum_requests": 1, "ejection_ms": 600_000})
 
