@@ -111,7 +111,7 @@ def test_the_ten_largest_sections_of_debian_match_an_independent_count(acme):
 
 def test_conditions_limit_the_bytes_read(acme, name):
     create_topic(acme, name, partitions=2, config={"retention.ms": "-1"})
-    producer = Producer(acme.kafka_config({"batch.num.messages": 10}))
+    producer = Producer(acme.kafka_config({"batch.num.messages": 10, "enable.idempotence": True}))
     for number in range(4000):
         # The last record of each partition is much older than those before it.
         timestamp = 1000 * (number // 2 + 1) if number < 3998 else 1
