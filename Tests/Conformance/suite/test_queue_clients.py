@@ -1,6 +1,7 @@
 """Queues through `martlet queue`, the SDK and the console, on three secured nodes of which one is down."""
 
 import json
+import re
 import signal
 
 import pytest
@@ -67,8 +68,11 @@ def test_a_consumer_carries_on_when_a_node_dies(cluster, name):
         produce(acme, name, [(f"{number}", f"{number}") for number in range(60, 120)])
         wait_until(lambda: describe(acme, name)["lag"] == 0, "the other records")
         consumer.stop(signal.SIGINT)
-    # An acknowledgement whose response died with the node makes the command fail at the end.
-    assert sorted(int(line) for line in consumer.log.splitlines() if line.isdigit()) == list(range(120))
+    printed = [int(line) for line in consumer.log.splitlines() if line.isdigit()]
+    assert set(printed) == set(range(120)), consumer.log
+    # A leader change can fail acknowledgements. The command counts them, and only their records come again.
+    unconfirmed = re.search(r"error: (\d+) acknowledgements? \w+ not confirmed", consumer.log)
+    assert len(printed) <= 120 + (int(unconfirmed[1]) if unconfirmed else 0), consumer.log
 
 
 def test_the_commands(acme, name):
