@@ -3,6 +3,10 @@
 # The number of nodes: 1, or 3 and more. Lowering it first moves the data off the last Pods.
 replicas: 3
 
+# Whether Pods with empty volumes found a new cluster if no node answers. Set it to false after the
+# installation, so that losing all volumes stops the cluster instead of opening an empty one.
+bootstrap: true
+
 image:
   repository: ghcr.io/martlet/martlet
   # By default the chart's appVersion.

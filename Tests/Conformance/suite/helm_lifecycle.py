@@ -207,6 +207,20 @@ def test_a_majority_of_empty_volumes_does_not_open(kube, release):
         assert not release.is_ready(ordinal)
 
 
+def test_after_the_bootstrap_empty_volumes_join_a_cluster_but_found_none(kube, release):
+    release.helm("install", "minReadySeconds=0", "terminationGracePeriodSeconds=20")
+    release.helm("upgrade", "bootstrap=false")
+    members = release.wait_healthy(3)
+    lose_volumes(release, 0)
+    wait_until(lambda: release.wait_healthy(3)["martlet-0"] != members["martlet-0"], "a new member", 240)
+    release.kubectl("scale", "statefulset/martlet", "--replicas=0")
+    release.kubectl("delete", "pvc", *(f"data-martlet-{ordinal}" for ordinal in range(3)))
+    release.kubectl("scale", "statefulset/martlet", "--replicas=3")
+    for ordinal in range(3):
+        wait_until(lambda: "founds no cluster" in release.logs(ordinal), "the Pod to wait")  # noqa: B023
+        assert not release.is_ready(ordinal)
+
+
 def test_the_only_replica_of_a_partition_is_not_given_up(kube, release):
     release.helm("install", "minReadySeconds=0", "terminationGracePeriodSeconds=20")
     members = release.wait_healthy(3)

@@ -177,6 +177,19 @@ def test_a_node_that_lost_its_volume_is_replaced(kube, cluster):
             wait_for_progress()
 
 
+def test_a_cluster_that_lost_all_volumes_waits_until_it_is_created_again(kube, cluster):
+    cluster.create().resource.wait()
+    members = cluster.wait_healthy(3)
+    cluster.kubectl("delete", "pvc", "--all", "--wait=false")
+    cluster.kubectl("delete", "pod", "--all", "--grace-period=1")
+    for ordinal in range(3):
+        wait_until(lambda: "founds no cluster" in cluster.logs(ordinal), "the Pod to wait", 120)  # noqa: B023
+    cluster.resource.wait_for("Degraded", "is not ready")
+    cluster.kubectl("delete", "cluster", "demo", "--cascade=foreground")
+    cluster.create().resource.wait()
+    assert cluster.wait_healthy(3).keys() == members.keys()
+
+
 def test_a_standby_takes_over_and_an_expired_watch_is_renewed(operator, kube, cluster):
     cluster.create(replicas=1).resource.wait()
     frozen = operator.leader()

@@ -96,6 +96,12 @@ def test_scaling_restarts_no_pod():
     assert pod_template(render("replicas=3")) == pod_template(render("replicas=7"))
 
 
+def test_only_a_bootstrapping_release_has_founders():
+    for settings, founders in (("replicas=5", "3"), ("replicas=1", "1"), ("bootstrap=false", "0")):
+        (container,) = pod_template(render(settings))["spec"]["containers"]
+        assert {"name": "POD_FOUNDERS", "value": founders} in container["env"]
+
+
 def test_with_cert_manager_the_output_is_reproducible_and_peers_have_their_own_ca():
     settings = (
         "tls.certManager.enabled=true,tls.certManager.issuerRef.name=corporate,auth.existingSecret=admin"

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import MartletJSON
 import MartletKubernetes
 import Testing
@@ -191,6 +192,25 @@ import Testing
         #expect(lost == ClusterPlan.Action.deleteVolume(1))
         #expect(released == ClusterPlan.Action.deletePod(1))
         #expect(paused == nil)
+    }
+
+    @Test func onlyAClusterThatHasNeverBeenHealthyHasFounders() throws {
+        let model = try ModelCluster()
+        func founders(of workload: Workload?) throws -> String? {
+            var observed = ClusterObservation(
+                report: .failure(Outcome(.clusterUnavailable, "down"))
+            )
+            observed.workload = workload
+            let cluster: Cluster = try resource("ns/demo", .object(model.spec))
+            let names = ModelCluster.names
+            let plan = try ClusterPlanner.plan(cluster, observed, names: names, now: .distantPast)
+            let environment = ClusterManifests(names).all(for: plan).first {
+                $0.key == names.environment
+            }
+            return environment?.body["data"]?["POD_FOUNDERS"]?.text
+        }
+        #expect(try founders(of: nil) == "3")
+        #expect(try founders(of: model.workload) == "0")
     }
 
     @Test func onlyTheClustersOwnNamesHaveAnOrdinal() {

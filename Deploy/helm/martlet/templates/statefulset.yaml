@@ -61,7 +61,7 @@ spec:
                   fieldPath: metadata.name
             {{- include "martlet.env" . | nindent 12 }}
             - name: POD_FOUNDERS
-              value: {{ min .Values.replicas 3 | quote }}
+              value: {{ .Values.bootstrap | ternary (min .Values.replicas 3) 0 | quote }}
             - name: POD_DRAIN_SECONDS
               value: {{ div .Values.terminationGracePeriodSeconds 2 | quote }}
             {{- if and .Values.external.enabled (eq .Values.external.type "NodePort") }}

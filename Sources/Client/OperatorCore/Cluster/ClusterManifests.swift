@@ -17,7 +17,8 @@ public struct ClusterManifests: Sendable {
         let founders =
             plan.workload.replicas < ClusterPlanner.foundersMax ? 1 : ClusterPlanner.foundersMax
         let environment = [
-            PodTemplate.foundersKey: "\(founders)",
+            // Once a cluster has existed, Pods that have all lost their volumes must not open an empty one.
+            PodTemplate.foundersKey: plan.workload.stable == nil ? "\(founders)" : "0",
             PodTemplate.holdKey: "\(plan.holdsFeatureLevel)",
         ]
         let budget: JSONValue = [
