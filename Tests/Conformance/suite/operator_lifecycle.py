@@ -185,9 +185,20 @@ def test_a_cluster_that_lost_all_volumes_waits_until_it_is_created_again(kube, c
     for ordinal in range(3):
         wait_until(lambda: "founds no cluster" in cluster.logs(ordinal), "the Pod to wait", 120)  # noqa: B023
     cluster.resource.wait_for("Degraded", "is not ready")
-    cluster.kubectl("delete", "cluster", "demo", "--cascade=foreground")
+    cluster.kubectl("delete", cluster.resource.id, "--cascade=foreground")
     cluster.create().resource.wait()
     assert cluster.wait_healthy(3).keys() == members.keys()
+
+
+def test_availability_is_reported_while_the_spec_is_invalid(kube, cluster):
+    def available():
+        return cluster.resource.condition("Available").get("status")
+
+    cluster.create().resource.wait()
+    cluster.resource.patch(settings={"data-dir": "/x"}).wait_for("InvalidSpec", "data-dir")
+    assert available() == "True"
+    cluster.kubectl("scale", "statefulset/demo", "--replicas=0")
+    wait_until(lambda: available() == "False", "the outage to be reported", 240)
 
 
 def test_a_standby_takes_over_and_an_expired_watch_is_renewed(operator, kube, cluster):

@@ -45,6 +45,15 @@ public struct ClusterObservation: Sendable {
 
     var health: ClusterReport? { try? report.get() }
 
+    /// Nil if the cluster has a quorum and every group has a leader, and otherwise the problem.
+    var unavailability: String? {
+        switch report {
+        case .failure(let outcome): outcome.message
+        case .success(let health):
+            health.leaderless > 0 ? "\(health.leaderless) groups have no leader" : nil
+        }
+    }
+
     /// The nodes to ask for the report.
     ///
     /// A node that was just upgraded answers alone, so a version with a broken admin API fails its check.

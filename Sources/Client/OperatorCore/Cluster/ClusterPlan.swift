@@ -49,13 +49,7 @@ struct HealthGate {
     }
 
     /// The cluster has a quorum, and every group has a leader.
-    var unavailability: String? {
-        switch observed.report {
-        case .failure(let outcome): outcome.message
-        case .success(let health):
-            health.leaderless > 0 ? "\(health.leaderless) groups have no leader" : nil
-        }
-    }
+    var unavailability: String? { observed.unavailability }
 
     /// There is no outage, and every replica has caught up.
     var lag: String? {

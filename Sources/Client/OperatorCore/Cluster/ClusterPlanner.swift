@@ -1,5 +1,5 @@
 public import FoundationEssentials
-internal import MartletKubernetes
+public import MartletKubernetes
 
 /// Decides the next step from a Cluster's spec, its status and an observation; it keeps no other state.
 public struct ClusterPlanner {
@@ -204,6 +204,19 @@ public struct ClusterPlanner {
     }
 }
 
+extension ClusterSpec.Status {
+    /// Sets the condition `Available`, which does not depend on a valid spec.
+    public mutating func reportAvailability(
+        _ observed: ClusterObservation,
+        of object: ObjectMeta,
+        now: Date
+    ) {
+        let outage = observed.unavailability.map { Outcome(.clusterUnavailable, $0) }
+        let available = Outcome(.healthy, "every group has a leader")
+        set("Available", outage == nil, outage ?? available, of: object, now: now)
+    }
+}
+
 extension ClusterPlanner {
     private mutating func report(_ step: Outcome?, of object: ObjectMeta, now: Date) {
         var status = plan.status
@@ -227,9 +240,7 @@ extension ClusterPlanner {
         let problem = step ?? rolledBack ?? degraded
         status.set("Ready", problem == nil, problem ?? healthy, of: object, now: now)
 
-        let outage = gate.unavailability.map { Outcome(.clusterUnavailable, $0) }
-        let available = Outcome(.healthy, "every group has a leader")
-        status.set("Available", outage == nil, outage ?? available, of: object, now: now)
+        status.reportAvailability(observed, of: object, now: now)
 
         let moves = observed.health?.moves ?? 0
         let work = step ?? (moves > 0 ? Outcome(.rebalancing, "\(moves) moves are left") : nil)

@@ -19,6 +19,11 @@ struct ClusterReconciler: Reconciler {
         do {
             return try await advance(&draft, snapshot)
         } catch {
+            draft.object.status.reportAvailability(
+                snapshot.observation,
+                of: cluster.metadata,
+                now: environment.now
+            )
             if (error as? Outcome)?.reason == .invalidSpec { try await repair(cluster, snapshot) }
             throw error
         }
