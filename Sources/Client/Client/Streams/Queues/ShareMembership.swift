@@ -9,6 +9,9 @@ struct ShareMembership: Sendable {
     private static let unassignedInterval = Duration.milliseconds(250)
     private static let intervalMin = Duration.milliseconds(50)
 
+    /// Long enough for a coordinator's election.
+    private static let leaveTimeout = Duration.seconds(3)
+
     private let context: ShareContext
 
     init(_ context: ShareContext) { self.context = context }
@@ -54,9 +57,19 @@ struct ShareMembership: Sendable {
         }
     }
 
-    /// Tries once; a member that does not leave is removed after the session timeout.
+    /// Retries briefly; a member that does not leave is removed after the session timeout.
     func leave() async {
-        _ = try? await heartbeat(epoch: -1, at: locateCoordinator())
+        var outage = RetrySchedule("share_leave", limit: Self.leaveTimeout, context)
+        while true {
+            do {
+                _ = try await heartbeat(epoch: -1, at: locateCoordinator())
+                return
+            } catch {
+                guard (try? context.requireTransient(error)) != nil,
+                    (try? await outage.pause(after: error)) != nil
+                else { return }
+            }
+        }
     }
 
     /// Returns whether the member has any partition.
