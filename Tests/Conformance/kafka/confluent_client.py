@@ -21,6 +21,7 @@ admin = AdminClient({"bootstrap.servers": BROKERS})
 
 def done(ask):
     """The outcome of each, or its error's name; asks again while a leader or coordinator is elected."""
+    global admin
     found = {}
     for _ in range(TRIES):
         for key, future in ask().items():
@@ -30,6 +31,8 @@ def done(ask):
                 found[key] = error.args[0].name()
         if not any(isinstance(one, str) and one in PASSING for one in found.values()):
             break
+        # A client keeps asking the coordinator that it has cached, even after NOT_COORDINATOR.
+        admin = AdminClient({"bootstrap.servers": BROKERS})
         time.sleep(0.5)
     return found
 

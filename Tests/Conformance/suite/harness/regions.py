@@ -110,7 +110,8 @@ def load(account, topics, client=None):
     stop, rounds = threading.Event(), []
 
     def write():
-        producer = Producer(account.kafka_config({"transactional.id": "load", "compression.type": "lz4"}))
+        config = account.kafka_config({"transactional.id": "load", "compression.type": "lz4"})
+        producer = Producer(config)
         producer.init_transactions(60)
         while not stop.wait(0.02):
             number = len(rounds)
@@ -122,6 +123,8 @@ def load(account, topics, client=None):
             if client:
                 put_all(client, [(b"left", b"%d" % number), (b"right", b"%d" % number)])
             rounds.append(number)
+        # A commit returns before its markers are written, but a successor has to wait for them.
+        Producer(config).init_transactions(60)
 
     def more(count=4):
         wanted = len(rounds) + count

@@ -85,7 +85,7 @@ class Runbook:
 
         `on` is the node whose machine the reader is on; by default the first one that the command names.
         `martlet start` becomes that node's process and returns the node; `wait` waits until it is ready.
-        `retry` repeats any other command until it succeeds.
+        `retry` repeats any other command until it succeeds with the output that the page shows.
         """
         step = self.steps.pop(0)
         assert expected in step.command, f"expected {expected!r}, but the page continues with {step.command}"
@@ -103,9 +103,13 @@ class Runbook:
             argv = [etcd_program("etcdctl"), *words, *self._etcdctl_flags()]
         else:
             argv = ["bash", "-o", "pipefail", "-c", command]
-        done = wait_until(lambda: run(*argv, **options), command, ignore=AssertionError if retry else ())
-        assert not step.output or step.matches(done.stdout), f"{command}:\n{done.stdout}"
-        return done
+
+        def attempt():
+            done = run(*argv, **options)
+            assert not step.output or step.matches(done.stdout), f"{command}:\n{done.stdout}"
+            return done
+
+        return wait_until(attempt, command, ignore=AssertionError if retry else ())
 
     def _node(self, number):
         while len(self.cluster.nodes) < number:
