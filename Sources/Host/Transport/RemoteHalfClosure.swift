@@ -7,6 +7,7 @@ public enum RemoteHalfClosure {
     public static func allow(on channel: any Channel) {
         // This fails only if the channel is already closed.
         try? channel.syncOptions?.setOption(.allowRemoteHalfClosure, value: true)
+        EndOfInputGuard.install(on: channel)
     }
 
     /// Whether the error only reports a TCP FIN without a TLS `close_notify`.
