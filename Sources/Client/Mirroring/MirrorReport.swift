@@ -51,7 +51,7 @@ public struct MirrorReport: Sendable {
         }
     }
 
-    /// A consumer group with offsets that are not copied yet.
+    /// A consumer group or share group with offsets that are not copied yet.
     public struct Group: Sendable {
         public let name: String
         public let partitionsBehind: Int

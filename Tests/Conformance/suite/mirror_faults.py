@@ -3,6 +3,7 @@
 import os
 import shutil
 import urllib.request
+from contextlib import closing
 
 import grpc
 import pytest
@@ -20,9 +21,13 @@ from harness.regions import (
     keys,
     load,
     next_message,
+    queue,
     records,
     wait_for_progress,
+    wait_for_queue,
+    wait_for_queue_settings,
 )
+from harness.share import drain, share_consumer, take
 from harness.system import wait_until
 from ports import free_port
 
@@ -48,6 +53,68 @@ def test_a_kafka_target_gets_each_record_once_with_offsets_translated(operator, 
     produce(east, "orders", [b"never copied"])
     mirror.finish()
     assert b"never copied" not in [record[4] for record in records(west, "orders")]
+
+
+def test_a_translated_queue_skips_no_record(operator, east, west):
+    create_topic(east, "orders")
+    with load(east, ["orders"]) as more:
+        more()
+    backlog = records(east, "orders")[-3:]
+    queue(east, "reset", "workers", "--topic", "orders", "--to", backlog[0][1])
+    operator.start(*BOTH, "--topics", "orders", "--translate-offsets")
+    operator.catch_up(*BOTH, "--topics", "orders")
+    assert drain(west, "workers", "orders", 3) == [(record[4], 1) for record in backlog]
+
+
+def test_a_queue_only_moves_forward_and_only_without_members(operator, east, west):
+    for topic in ("orders", "other"):
+        create_topic(east, topic)
+    produce(east, "orders", [b"one", b"two"])
+    for name, topic in (("workers", "orders"), ("excluded", "orders"), ("unrelated", "other")):
+        queue(east, "settings", name, "share.delivery.count.limit=7")
+        queue(east, "reset", name, "--topic", topic, "--to", "start")
+    selection = (*BOTH, "--topics", "orders", "--exclude-groups", "excluded")
+    mirror = operator.start(*selection)
+    wait_for_queue(west, "workers", 0)
+    with closing(share_consumer(east, "workers", "orders")) as member:
+        take(member, 2)
+        wait_for_queue(west, "workers", 2)
+
+    queue(east, "reset", "workers", "--topic", "orders", "--to", "start")
+    # The second change is copied in a round that began after the reset, and the third after its end.
+    for limit in ("8", "9", ""):
+        queue(east, "settings", "workers", f"share.delivery.count.limit={limit}")
+        wait_for_queue_settings(west, "workers", {"share.delivery.count.limit": limit} if limit else {})
+    wait_for_queue(west, "workers", 2)
+    for name in ("excluded", "unrelated"):
+        assert name not in queue(west, "list")
+        wait_for_queue_settings(west, name, {})
+
+    create_topic(west, "local")
+    with closing(share_consumer(west, "workers", "local")) as member:
+        wait_until(lambda: not member.poll(0.1) and "Stable" in queue(west, "list"), "the member")
+        produce(east, "orders", [b"three"])
+        queue(east, "reset", "workers", "--topic", "orders", "--to", "end")
+        wait_for_log(mirror, "group 'workers': its offsets are not copied")
+        behind = {"name": "workers", "partitions_behind": 1, "active_on_target": True}
+        assert operator.status(*selection)["groups"] == [behind]
+    wait_for_queue(west, "workers", 3)
+
+
+def test_a_queue_is_copied_although_a_setting_is_rejected(operator, regions, tenant, east, west):
+    create_topic(east, "orders")
+    produce(east, "orders", [b"one", b"two"])
+    settings = ("errors.deadletterqueue.topic.name=dead", "share.delivery.count.limit=7")
+    queue(east, "settings", "workers", *settings)
+    queue(east, "reset", "workers", "--topic", "orders", "--to", "1")
+    limited = regions[1].create_user(f"{tenant}/mirror")
+    for resource in (("--topic", "orders"), ("--group", "*")):
+        regions[1].allow(limited.login, *resource, "--operation", "all")
+    operator.add_context("limited", limited)
+    mirror = operator.start("--source", "east", "--target", "limited", "--topics", "orders")
+    wait_for_log(mirror, "the target rejects the setting errors.deadletterqueue.topic.name")
+    wait_for_queue(west, "workers", 1)
+    wait_for_queue_settings(west, "workers", {"share.delivery.count.limit": "7"})
 
 
 def test_the_mirror_stops_instead_of_mixing_histories(operator, regions, east, west):

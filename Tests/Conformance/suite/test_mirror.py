@@ -22,11 +22,15 @@ from harness.regions import (
     load,
     next_message,
     put_all,
+    queue,
     records,
     setting,
     wait_for_progress,
+    wait_for_queue,
+    wait_for_queue_settings,
 )
 from harness.runbook import Runbook
+from harness.share import drain
 from harness.system import wait_until
 
 link, regions, tenant = shared.link, shared.regions, shared.tenant
@@ -133,6 +137,26 @@ def test_the_guide_to_leaving_kafka(operator, east, west):
         lambda: produce(west, "orders", [b"new"], partition=0), "the promotion", ignore=KafkaException
     )
     assert written[0].offset() == 100
+
+
+def test_a_queue_keeps_its_settings_and_its_backlog(operator, east, west):
+    create_topic(east, "orders")
+    with load(east, ["orders"]) as more:
+        more()
+    # The first two transactions take offsets 0 to 21. The third is aborted, and is a gap in the copy.
+    backlog = [record[4] for record in records(east, "orders") if record[1] >= 25]
+    settings = {"errors.deadletterqueue.topic.name": "dead", "share.delivery.count.limit": "7"}
+    queue(east, "settings", "workers", *map("=".join, settings.items()))
+    queue(east, "reset", "workers", "--topic", "orders", "--to", "25")
+
+    mirror = operator.start(*BOTH, "--topics", "orders")
+    wait_for_queue(west, "workers", 25)
+    wait_for_queue_settings(west, "workers", settings)
+    operator.catch_up(*BOTH, "--topics", "orders")
+    operator.cli("mirror", "promote", "--target", "west", "--timeout", "30")
+    mirror.finish()
+    delivered = [value for value, _ in drain(west, "workers", "orders", len(backlog))]
+    assert backlog and sorted(delivered) == sorted(backlog)
 
 
 def test_keyspaces_are_copied_from_and_to_etcd(operator, tmp_path, east, west):

@@ -14,12 +14,19 @@ public struct CommittedOffset: Sendable, Equatable {
     }
 }
 
+extension ListGroupsResponse.Group {
+    public var isShareGroup: Bool { groupType.lowercased() == "share" }
+}
+
 // Consumer groups for administrators.
 extension KafkaClient {
-    /// The consumer groups, or else the share groups, of all nodes by name.
-    public func groups(
-        areShared: Bool = false
-    ) async throws(KafkaClientError) -> [ListGroupsResponse.Group] {
+    /// The consumer groups of all nodes, by name.
+    public func groups() async throws(KafkaClientError) -> [ListGroupsResponse.Group] {
+        try await allGroups().filter { !$0.isShareGroup }
+    }
+
+    /// The consumer groups and share groups of all nodes, by name.
+    public func allGroups() async throws(KafkaClientError) -> [ListGroupsResponse.Group] {
         try await persist { () async throws(KafkaClientError) in
             var found: [ListGroupsResponse.Group] = []
             for broker in try await metadata(of: []).brokers {
@@ -28,9 +35,7 @@ extension KafkaClient {
                     at: broker.nodeID
                 )
                 try response.errorCode.check(about: "groups of node \(broker.nodeID)")
-                found += response.groups.filter {
-                    ($0.groupType.lowercased() == ShareGroupAdmin.groupType) == areShared
-                }
+                found += response.groups
             }
             return found.sorted { $0.groupID < $1.groupID }
         }

@@ -26,7 +26,7 @@ enum Limits {
     /// Groups, leases, keyspaces or partitions that are handled at once.
     static let concurrentCallsMax = 16
 
-    /// Topics in one DescribeConfigs request, and partitions in one OffsetCommit request.
+    /// Topics in one DescribeConfigs request, and partitions in one request that sets offsets.
     static let itemsPerRequestMax = 500
 
     /// Watched bytes of one keyspace above which its watch is closed until they are written.

@@ -2,47 +2,63 @@ internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
 
-/// Copies the committed offsets of consumer groups.
+/// Copies the committed offsets of consumer groups, and the start offsets of share groups.
 ///
 /// An offset on the target only moves forward, never past the copied records, and never while its group
 /// has members there.
 struct GroupOffsetCopier: Sendable {
+    /// A group of the source.
+    struct Group: Sendable, Hashable {
+        let name: String
+        let isShareGroup: Bool
+
+        /// Whether a group of this name has members on the target.
+        let isActive: Bool
+    }
+
+    typealias Offsets = [TopicPartition: GroupOffset]
+    typealias Positions = [TopicPartition: CopyPosition]
+
     let source: KafkaClient
     let target: KafkaClient
     let filter: NameFilter
 
-    /// The selected groups of the source, and whether each has members on the target.
-    func groups() async throws -> [(name: String, isActive: Bool)] {
+    /// The selected groups, by name.
+    func groups() async throws -> [Group] {
         let own = [PartitionStatus.group, PartitionCheckpoint.group]
         let active = Set(
-            try await target.groups().filter { !["", "Empty", "Dead"].contains($0.groupState) }.map(
-                \.groupID.text
-            )
+            try await target.allGroups().filter { !["", "Empty", "Dead"].contains($0.groupState) }
+                .map(\.groupID.text)
         )
-        let names = Set(try await source.groups().map(\.groupID.text))
-        return names.sorted().filter { filter.matches($0) && !own.contains($0) }.map {
-            ($0, active.contains($0))
+        let groups = try await source.allGroups().map {
+            let name = $0.groupID.text
+            return Group(name: name, isShareGroup: $0.isShareGroup, isActive: active.contains(name))
         }
+        return Set(groups).filter { filter.matches($0.name) && !own.contains($0.name) }
+            .sorted { $0.name < $1.name }
     }
 
-    /// The offsets that the target lacks.
-    func missingOffsets(
-        of group: String,
-        _ positions: [TopicPartition: CopyPosition]
-    ) async throws -> [TopicPartition: GroupOffset] {
-        var wanted: [TopicPartition: GroupOffset] = [:]
-        for (partition, committed) in try await source.groupOffsets(group) {
-            guard let offset = positions[partition]?.translate(committed.offset) else { continue }
-            wanted[partition] = GroupOffset(offset: offset, metadata: committed.metadata)
+    /// The copied partitions that a group consumes, and the offsets in them that the target lacks.
+    func compare(
+        _ group: Group,
+        _ positions: Positions
+    ) async throws -> (consumed: [TopicPartition], missing: Offsets) {
+        let original = try await offsets(of: group, on: source, positions)
+        guard !original.isEmpty else { return ([], [:]) }
+        let present = try await offsets(of: group, on: target, positions)
+        var missing: Offsets = [:]
+        for (partition, committed) in original where committed.offset >= 0 {
+            guard let offset = positions[partition]?.translate(committed.offset),
+                offset > present[partition]?.offset ?? -1
+            else { continue }
+            missing[partition] = GroupOffset(offset: offset, metadata: committed.metadata)
         }
-        guard !wanted.isEmpty else { return [:] }
-        let present = try await target.groupOffsets(group)
-        return wanted.filter { $0.value.offset > present[$0.key]?.offset ?? -1 }
+        return (Array(original.keys), missing)
     }
 
     /// Copies all groups once; one that fails does not hold up the others.
     func copy(_ trackers: PartitionTrackers, _ monitor: MirrorMonitor) async throws {
-        var known: [TopicPartition: CopyPosition] = [:]
+        var known: Positions = [:]
         for tracker in trackers.all { known[tracker.partition] = tracker.state.position }
         guard !known.isEmpty else { return }
         let (positions, groups) = (known, try await self.groups())
@@ -51,19 +67,44 @@ struct GroupOffsetCopier: Sendable {
             let subject = MirrorMonitor.Subject(.group, group.name)
             do {
                 // A topic may have been promoted since.
-                let missing = try await missingOffsets(of: group.name, positions).filter {
-                    trackers[$0.key]?.state.position != nil
-                }
-                guard !group.isActive || missing.isEmpty else {
-                    throw MirrorError.blocked(
-                        "its offsets are not copied while it has members on the target"
-                    )
-                }
-                try await target.commitOffsets(missing, group.name)
+                try await copy(group, positions) { trackers[$0]?.state.position != nil }
                 monitor.resolve(subject)
             } catch {
                 monitor.report(error, of: subject)
             }
         }
+    }
+
+    private func copy(
+        _ group: Group,
+        _ positions: Positions,
+        isMirrored: (TopicPartition) -> Bool
+    ) async throws {
+        let comparison = try await compare(group, positions)
+        let missing = comparison.missing.filter { isMirrored($0.key) }
+        guard !group.isActive || missing.isEmpty else {
+            throw MirrorError.blocked(
+                "its offsets are not copied while it has members on the target"
+            )
+        }
+        guard group.isShareGroup else { return try await target.commitOffsets(missing, group.name) }
+        guard !group.isActive, comparison.consumed.contains(where: isMirrored) else { return }
+        try await ShareGroupCopier(group.name, from: source, to: target)
+            .copy(startOffsets: missing.mapValues(\.offset))
+    }
+
+    /// A group's offsets in the copied partitions; -1 where a share group has not fetched yet.
+    private func offsets(
+        of group: Group,
+        on client: KafkaClient,
+        _ positions: Positions
+    ) async throws -> Offsets {
+        guard group.isShareGroup else {
+            return try await client.groupOffsets(group.name).filter { positions[$0.key] != nil }
+        }
+        let starts = try await ShareGroupAdmin(client).startOffsets(of: group.name) {
+            positions[$0] != nil
+        }
+        return starts.mapValues { GroupOffset(offset: $0) }
     }
 }

@@ -77,7 +77,7 @@ struct TopicInspector {
         let copier = GroupOffsetCopier(source: client, target: target, filter: settings.groups)
         let groups = try await copier.groups().concurrentMap(limit: Limits.concurrentCallsMax) {
             group in
-            let missing = try await copier.missingOffsets(of: group.name, positions)
+            let missing = try await copier.compare(group, positions).missing
             return MirrorReport.Group(
                 name: group.name,
                 partitionsBehind: missing.count,

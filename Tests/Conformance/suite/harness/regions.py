@@ -1,6 +1,7 @@
 """The fixtures and steps that the tests of `martlet mirror` share."""
 
 import itertools
+import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
@@ -96,6 +97,28 @@ def next_message(account, name, topic):
         message = wait_until(lambda: [m for m in [consumer.poll(0.2)] if m is not None], "a message")[0]
         assert not message.error(), message.error()
         return message
+
+
+def queue(account, *words):
+    return account.cli("queue", *words, role="kafka").stdout
+
+
+def wait_for_queue(account, name, start, topic="orders"):
+    """Wait until a share group's start offset in partition 0 is `start`."""
+
+    def has_arrived():
+        rows = json.loads(queue(account, "describe", name, "-o", "json"))["partitions"]
+        return (topic, 0, start) in [(row["topic"], row["partition"], row["start_offset"]) for row in rows]
+
+    wait_until(has_arrived, f"queue {name} to start at {start}", ignore=AssertionError)
+
+
+def wait_for_queue_settings(account, name, wanted):
+    def own():
+        rows = json.loads(queue(account, "settings", name, "-o", "json"))
+        return {row["name"]: row["value"] for row in rows if row["source"] == "queue"}
+
+    wait_until(lambda: own() == wanted, f"queue {name} to have {wanted}")
 
 
 def setting(account, topic, name):

@@ -3,9 +3,6 @@ internal import MartletKafkaWire
 
 /// Lists, describes, resets, configures and deletes share groups (KIP-932).
 public struct ShareGroupAdmin: Sendable {
-    /// The type that ListGroups reports for a share group.
-    static let groupType = "share"
-
     /// Kafka's numbers for a group's settings, and for `DYNAMIC_GROUP_CONFIG` as their source.
     private static let groupResource: Int8 = 32
     private static let groupSource: Int8 = 8
@@ -16,7 +13,7 @@ public struct ShareGroupAdmin: Sendable {
 
     /// The share groups of all brokers, by name.
     public func list() async throws(KafkaClientError) -> [(name: String, state: String)] {
-        try await client.groups(areShared: true).map { ($0.groupID.text, $0.groupState) }
+        try await client.allGroups().filter(\.isShareGroup).map { ($0.groupID.text, $0.groupState) }
     }
 
     /// Throws `refused(.groupIDNotFound, _)` if there is no such group, or it is a consumer group.
@@ -72,6 +69,33 @@ public struct ShareGroupAdmin: Sendable {
         } catch {
             guard error.code == .groupIDNotFound else { throw error }
             return nil
+        }
+    }
+
+    /// The start offsets in the selected partitions of a group's topics, with -1 where it has not fetched.
+    ///
+    /// The result is empty if the cluster has no such group. Unlike `describe`, this throws if a selected
+    /// partition is unavailable.
+    public func startOffsets(
+        of name: String,
+        where isSelected: @Sendable (TopicPartition) -> Bool
+    ) async throws(KafkaClientError) -> [TopicPartition: Int64] {
+        do throws(KafkaClientError) {
+            return try await client.persist { () async throws(KafkaClientError) in
+                var starts: [TopicPartition: Int64] = [:]
+                for topic in try await offsets(of: name) {
+                    for answer in topic.partitions {
+                        let partition = TopicPartition(topic.name.text, answer.index)
+                        guard isSelected(partition) else { continue }
+                        try answer.errorCode.check(about: partition.subject)
+                        starts[partition] = answer.startOffset
+                    }
+                }
+                return starts
+            }
+        } catch {
+            guard [.groupIDNotFound, .unsupportedVersion].contains(error.code) else { throw error }
+            return [:]
         }
     }
 

@@ -14,7 +14,7 @@ struct MirrorOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "The consumer groups whose offsets are copied. Repeatable. (default: *)",
+            "The consumer groups and share groups to copy. Repeatable. (default: *)",
             valueName: "pattern,..."
         )
     )
