@@ -99,6 +99,13 @@ struct Tidy {
         #expect(stale.map { "\($0.path) no longer uses \($0.words)" } == [])
     }
 
+    /// CI compiles only with assertions (ADR 56), so it would miss errors in the other configuration.
+    @Test func sourcesCompileAlikeWithAndWithoutAssertions() {
+        expectNone(in: SourceFile.sources, holding: ["AssertConfiguration", "DEBUG"]) {
+            $0.contains(/_is\w+AssertConfiguration|^ *#(if|elseif) .*DEBUG/)
+        }
+    }
+
     /// Mutants are patches in Tests/Mutants, which `Tools/mutants` applies to a scratch copy.
     @Test func sourcesContainNoMutants() {
         let places = SourceFile.all.filter { $0.path.hasPrefix("Sources/") }.flatMap { file in

@@ -12,9 +12,19 @@ final class EndOfInputGuard: ChannelInboundHandler {
     private var wasShortRead = false
     private var isPostponed = false
 
+    private static var areAssertionsOn: Bool {
+        var isEvaluated = false
+        func evaluate() -> Bool {
+            isEvaluated = true
+            return true
+        }
+        assert(evaluate())
+        return isEvaluated
+    }
+
     /// Puts the handler next to the socket, if assertions are on and it is not there yet.
     static func install(on channel: any Channel) {
-        guard _isDebugAssertConfiguration(), channel is any SocketOptionProvider else { return }
+        guard areAssertionsOn, channel is any SocketOptionProvider else { return }
         let pipeline = channel.pipeline.syncOperations
         guard (try? pipeline.context(handlerType: Self.self)) == nil else { return }
         // This fails only if the channel is already closed.
