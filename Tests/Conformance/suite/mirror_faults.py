@@ -21,13 +21,12 @@ from harness.regions import (
     keys,
     load,
     next_message,
-    queue,
     records,
     wait_for_progress,
     wait_for_queue,
     wait_for_queue_settings,
 )
-from harness.share import drain, share_consumer, take
+from harness.share import drain, queue, share_consumer, take
 from harness.system import wait_until
 from ports import free_port
 
@@ -87,12 +86,12 @@ def test_a_queue_only_moves_forward_and_only_without_members(operator, east, wes
         wait_for_queue_settings(west, "workers", {"share.delivery.count.limit": limit} if limit else {})
     wait_for_queue(west, "workers", 2)
     for name in ("excluded", "unrelated"):
-        assert name not in queue(west, "list")
+        assert name not in queue(west, "list").stdout
         wait_for_queue_settings(west, name, {})
 
     create_topic(west, "local")
     with closing(share_consumer(west, "workers", "local")) as member:
-        wait_until(lambda: not member.poll(0.1) and "Stable" in queue(west, "list"), "the member")
+        wait_until(lambda: not member.poll(0.1) and "Stable" in queue(west, "list").stdout, "the member")
         produce(east, "orders", [b"three"])
         queue(east, "reset", "workers", "--topic", "orders", "--to", "end")
         wait_for_log(mirror, "group 'workers': its offsets are not copied")

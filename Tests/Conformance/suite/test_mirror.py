@@ -22,7 +22,6 @@ from harness.regions import (
     load,
     next_message,
     put_all,
-    queue,
     records,
     setting,
     wait_for_progress,
@@ -30,7 +29,7 @@ from harness.regions import (
     wait_for_queue_settings,
 )
 from harness.runbook import Runbook
-from harness.share import drain
+from harness.share import drain, queue
 from harness.system import wait_until
 
 link, regions, tenant = shared.link, shared.regions, shared.tenant

@@ -12,6 +12,7 @@ from harness.admin import AdminAPI, console_url, with_admin_api
 from harness.console import Console, chromium
 from harness.runbook import Runbook
 from harness.sdk import run_swift_tests
+from harness.share import describe, queue
 
 
 @pytest.fixture(scope="module")
@@ -25,14 +26,6 @@ def cluster(make_module_cluster):
 @pytest.fixture(scope="module")
 def acme(cluster):
     return cluster.degrade().acme
-
-
-def queue(account, *words, **options):
-    return account.cli("queue", *words, role="kafka", **options)
-
-
-def describe(account, name):
-    return json.loads(queue(account, "describe", name, "-o", "json").stdout)
 
 
 def fill(account, name, count, partitions=1):

@@ -13,6 +13,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 from .etcd import rpc
 from .kafka import consume
 from .mirror import Operator, region
+from .share import describe, queue
 from .system import wait_until
 from .wan import Link
 
@@ -99,15 +100,11 @@ def next_message(account, name, topic):
         return message
 
 
-def queue(account, *words):
-    return account.cli("queue", *words, role="kafka").stdout
-
-
 def wait_for_queue(account, name, start, topic="orders"):
     """Wait until a share group's start offset in partition 0 is `start`."""
 
     def has_arrived():
-        rows = json.loads(queue(account, "describe", name, "-o", "json"))["partitions"]
+        rows = describe(account, name)["partitions"]
         return (topic, 0, start) in [(row["topic"], row["partition"], row["start_offset"]) for row in rows]
 
     wait_until(has_arrived, f"queue {name} to start at {start}", ignore=AssertionError)
@@ -115,7 +112,7 @@ def wait_for_queue(account, name, start, topic="orders"):
 
 def wait_for_queue_settings(account, name, wanted):
     def own():
-        rows = json.loads(queue(account, "settings", name, "-o", "json"))
+        rows = json.loads(queue(account, "settings", name, "-o", "json").stdout)
         return {row["name"]: row["value"] for row in rows if row["source"] == "queue"}
 
     wait_until(lambda: own() == wanted, f"queue {name} to have {wanted}")

@@ -1,11 +1,20 @@
-"""Share groups through librdkafka. `cluster` may also be an `Account`."""
+"""Share groups through librdkafka and `martlet queue`. `cluster` may also be an `Account`."""
 
+import json
 from contextlib import closing
 
 from confluent_kafka import AcknowledgeType, ShareConsumer
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
 
 from .system import wait_until
+
+
+def queue(account, *words, **options):
+    return account.cli("queue", *words, role="kafka", **options)
+
+
+def describe(account, name):
+    return json.loads(queue(account, "describe", name, "-o", "json").stdout)
 
 
 def configure(cluster, group, settings):
