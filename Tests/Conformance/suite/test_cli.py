@@ -3,6 +3,7 @@
 import json
 import os
 import pty
+import re
 import select
 import stat
 import subprocess
@@ -275,7 +276,11 @@ def test_progress_appears_only_on_a_terminal(single):
     with on_terminal(single, *bench, "60") as (_, expect, _):
         expect("running the benchmark")
     done = single.cli(*bench, "0.8")
-    assert (json.loads(done.stdout)["errors"], done.stderr) == (0, "")
+    assert json.loads(done.stdout)["errors"] == 0
+    notices = re.findall(r"^Note: (this is a development build.*)\.$", single.nodes[0].log, re.M)
+    assert done.stderr.splitlines() == [f"warning: {notice}" for notice in notices]
+    if ".build-test" in MARTLET.parts:
+        assert notices
 
 
 def test_structured_output(single, tmp_path, name):

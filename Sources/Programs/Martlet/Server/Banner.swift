@@ -5,9 +5,21 @@ import MartletNodeSettings
 struct Banner: CustomStringConvertible {
     let node: NodeConfiguration
 
+    /// A program that was started by a relative path, as `make run` does, may not be on `PATH`.
+    private let program =
+        CommandLine.arguments.first.flatMap { $0.hasPrefix("/") ? nil : $0 } ?? "martlet"
+
     var description: String {
         let title = "Martlet \(Version.number)  node \(node.name)  data \(node.dataDirectory)"
-        return (["\(title)  (\(membership))"] + table + suggestions).joined(separator: "\n")
+        let notes = [Version.buildNotice.map { "Note: \($0)." }, console].compactMap { $0 }
+        return (["\(title)  (\(membership))"] + table + notes + suggestions).joined(separator: "\n")
+    }
+
+    private var console: String? {
+        guard node.adminAPI.mode != .off, let http = node.listeners(of: .http).first else {
+            return nil
+        }
+        return "Web console: \(http.tls == nil ? "http" : "https")://\(local(http))/"
     }
 
     private var membership: String {
@@ -98,7 +110,7 @@ struct Banner: CustomStringConvertible {
         if let plain = etcd.first(where: { $0.tls == nil }) {
             let endpoints = "--endpoints \(local(plain))"
             return [
-                "Ready. Try:  martlet kv put \(endpoints) hello world",
+                "Ready. Try:  \(program) kv put \(endpoints) hello world",
                 "             etcdctl \(endpoints) get hello",
             ]
         }
@@ -109,7 +121,7 @@ struct Banner: CustomStringConvertible {
         let identity = secure.tls?.clientAuthority == nil ? "" : " --cert CERT_FILE --key KEY_FILE"
         return [
             first,
-            "With your TLS files:  martlet kv put --endpoints https://\(address) "
+            "With your TLS files:  \(program) kv put --endpoints https://\(address) "
                 + "--cacert CA_FILE\(identity) hello world",
         ]
     }

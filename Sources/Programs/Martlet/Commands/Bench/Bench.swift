@@ -1,5 +1,6 @@
 import ArgumentParser
 import MartletClientCore
+import MartletNode
 import MartletNodeSettings
 
 struct Bench: AsyncParsableCommand {
@@ -10,6 +11,10 @@ struct Bench: AsyncParsableCommand {
 }
 
 extension Bench {
+    static func warnOfDevelopmentBuild() {
+        if let notice = Version.buildNotice { Output.warn(notice) }
+    }
+
     /// Returns an option's value, or throws if it is out of range.
     static func within<Number: Comparable>(
         _ range: ClosedRange<Number>,

@@ -66,6 +66,7 @@ struct BenchKV: AsyncParsableCommand {
     @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
     func run() async throws {
+        Bench.warnOfDevelopmentBuild()
         let target = try etcd.target(.keyspace)
         var plan = try plan(for: target)
         do {

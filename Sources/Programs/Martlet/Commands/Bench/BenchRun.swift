@@ -55,6 +55,7 @@ struct BenchRun: AsyncParsableCommand {
     @OptionGroup(title: "Connection") var etcd: EtcdOptions
 
     func run() async throws {
+        Bench.warnOfDevelopmentBuild()
         let source = try TextFile.read(file)
         let workload = try workload(source)
         let urls = try NodeMeter.urls(in: metrics)

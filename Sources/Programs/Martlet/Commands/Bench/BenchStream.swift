@@ -53,6 +53,7 @@ struct BenchStream: AsyncParsableCommand {
     }
 
     func run() async throws {
+        Bench.warnOfDevelopmentBuild()
         try await kafka.withConnection { _, connection in
             let report = try await Progress.during("running the benchmark") {
                 try await StreamLoad.run(try plan(for: connection))
