@@ -2,788 +2,306 @@
 import Foundation
 import PackageDescription
 
-// The architecture: every module, its layer, and what it may use. An edge that does not point down
-// stops the build. Tests/Tidy holds each `import` to this table.
-
-enum Layer: Int { case base, core, wire, host, client, fronts, server, verification, programs }
-
-struct Module {
-    var name: String
-    var layer: Layer
-    var uses: [String] = []
-    var packages: [Target.Dependency] = []
-    var isC = false
-    /// Whether it is headers of the system alone; `libraries` are then of those who use it.
-    var isSystem = false
-    /// The system's libraries; `make build` links their static archives.
-    var libraries: [String] = []
-    /// What its tests use beyond the module itself and what it uses.
-    var testUses: [String] = []
-    var testPackages: [Target.Dependency] = []
-    /// Folders beside its tests with what they read.
-    var testVectors: [String] = []
-    var hasTests = true
-    /// Files and folders among its sources that are not compiled.
-    var excluded: [String] = []
-
-    var target: String { targetName(of: name) }
-
-    var folder: String { "\(layer)".prefix(1).uppercased() + "\(layer)".dropFirst() }
-}
-
-/// The name under which a module is imported.
+/// The layers from the bottom up, their modules, and the modules and products that each imports.
 ///
-/// Module names must be unique among all packages of a program that uses the SDK, so each has a prefix.
-func targetName(of module: String) -> String { module == "Martlet" ? module : "Martlet" + module }
+/// A module is in Sources/LAYER/NAME. With `|` it has tests in Tests/Unit/NAMETests, which also use
+/// what follows. An edge that points up stops the build, and Tests/Tidy checks every `import`.
+let table = """
+    [Base]
+    Bytes               CChecksum |
+    CChecksum
+    Credentials         Bytes Digests |
+    Digests             Bytes Crypto CryptoExtras |
+    Environment         Bytes Model
+    JSONSyntax
+    KeyspaceModel       Bytes
+    Model               |
+    Records             Bytes Model
 
-let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
-let nioPosix = Target.Dependency.product(name: "NIOPosix", package: "swift-nio")
-let nioEmbedded = Target.Dependency.product(name: "NIOEmbedded", package: "swift-nio")
-let nioHTTP1 = Target.Dependency.product(name: "NIOHTTP1", package: "swift-nio")
-let nioSSL = Target.Dependency.product(name: "NIOSSL", package: "swift-nio-ssl")
-let nioHTTP2 = Target.Dependency.product(name: "NIOHTTP2", package: "swift-nio-http2")
-let nioHPACK = Target.Dependency.product(name: "NIOHPACK", package: "swift-nio-http2")
-let protobuf = Target.Dependency.product(name: "SwiftProtobuf", package: "swift-protobuf")
-let crypto = Target.Dependency.product(name: "Crypto", package: "swift-crypto")
-let cryptoExtras = Target.Dependency.product(name: "CryptoExtras", package: "swift-crypto")
-let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
-let coreMetrics = Target.Dependency.product(name: "CoreMetrics", package: "swift-metrics")
-let tracing = Target.Dependency.product(name: "Tracing", package: "swift-distributed-tracing")
-let inMemoryTracing = Target.Dependency.product(
-    name: "InMemoryTracing",
-    package: "swift-distributed-tracing"
-)
-let serviceLifecycle = Target.Dependency.product(
-    name: "ServiceLifecycle",
-    package: "swift-service-lifecycle"
-)
-let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
-let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
-let hummingbird = Target.Dependency.product(name: "Hummingbird", package: "hummingbird")
-let hummingbirdCore = Target.Dependency.product(name: "HummingbirdCore", package: "hummingbird")
-let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-http-types")
-let x509 = Target.Dependency.product(name: "X509", package: "swift-certificates")
-let asn1 = Target.Dependency.product(name: "SwiftASN1", package: "swift-asn1")
-let jwtKit = Target.Dependency.product(name: "JWTKit", package: "jwt-kit")
-let httpClient = Target.Dependency.product(name: "AsyncHTTPClient", package: "async-http-client")
-let argumentParser = Target.Dependency.product(
-    name: "ArgumentParser",
-    package: "swift-argument-parser"
-)
+    [Core]
+    Access              Bytes KeyspaceModel Model |
+    Controller          Bytes Credentials Model |
+    Coordinators        Bytes Model HeapModule |
+    Keyspace            Access Bytes KeyspaceModel Model DequeModule |
+    RaftCore            Bytes Model DequeModule |
+    Streams             Bytes Digests Model Records |
 
-let modules: [Module] = [
-    Module(name: "Model", layer: .base),
-    Module(name: "CChecksum", layer: .base, isC: true, hasTests: false),
-    Module(name: "Bytes", layer: .base, uses: ["CChecksum"]),
-    Module(name: "Environment", layer: .base, uses: ["Bytes", "Model"], hasTests: false),
-    Module(name: "KeyspaceModel", layer: .base, uses: ["Bytes"], hasTests: false),
-    Module(name: "Records", layer: .base, uses: ["Bytes", "Model"], hasTests: false),
-    Module(name: "Digests", layer: .base, uses: ["Bytes"], packages: [crypto, cryptoExtras]),
-    Module(name: "Credentials", layer: .base, uses: ["Bytes", "Digests"]),
-    Module(name: "JSONSyntax", layer: .base, hasTests: false),
+    [Wire]
+    CCodecs
+    CExpat
+    CYAML
+    Compression         Bytes CCodecs Records | Streams
+    DNSWire             Bytes
+    DiagnosticReports   Bytes
+    EtcdWire            Bytes KeyspaceModel |
+    HTTP2Wire           Bytes | NIOCore NIOEmbedded NIOHPACK NIOHTTP2
+    KafkaWire           Bytes |
+    KeyspaceWire        Bytes Digests EtcdWire Keyspace KeyspaceModel Model
+    PeerWire            Bytes Model RaftCore |
+    RESPWire            Bytes |
+    SASLWire            Bytes Credentials |
+    TraceWire           Bytes Model |
+    XDSWire             Bytes EtcdWire
+    XML                 Bytes CExpat
+    YAML                CYAML |
 
-    Module(name: "RaftCore", layer: .core, uses: ["Bytes", "Model"], packages: [deque]),
-    Module(name: "Access", layer: .core, uses: ["Bytes", "KeyspaceModel", "Model"]),
-    Module(
-        name: "Keyspace",
-        layer: .core,
-        uses: ["Access", "Bytes", "KeyspaceModel", "Model"],
-        packages: [deque]
-    ),
-    Module(name: "Controller", layer: .core, uses: ["Bytes", "Credentials", "Model"]),
-    Module(name: "Coordinators", layer: .core, uses: ["Bytes", "Model"], packages: [heap]),
-    Module(name: "Streams", layer: .core, uses: ["Bytes", "Digests", "Model", "Records"]),
+    [Host]
+    Bcrypt              Bytes Credentials KeyspaceModel |
+    CPCRE2
+    CPosix
+    CProtobuf
+    CacheStore          Bytes Controller Model RESPWire |
+    ClusterMetrics      Bytes Controller Coordinators Groups Keyspace Model RaftCore Sessions
+                        Streams Telemetry |
+    ControlPlane        Bytes Controller Credentials Model PeerWire RaftCore Replication |
+    CoordinatorService  Bytes Controller Coordinators Groups KafkaWire Model Sessions Streams
+                        DequeModule |
+    Diagnostics         Bytes Compression Controller DiagnosticReports Environment Groups
+                        KeyspaceModel Model Sessions Streams Telemetry DequeModule | NodeRuntime
+                        SystemEnvironment
+    Encryption          Bytes Environment Journal Crypto | Simulation
+    EtcdSnapshot        Bcrypt Bytes Digests EtcdWire KeyspaceModel KeyspaceWire |
+    GRPCServer          Bytes HTTP2Wire NIOCore NIOHPACK NIOHTTP2
+    Groups              Access Bytes ControlPlane Controller Coordinators Digests Environment
+                        EtcdWire Journal Keyspace KeyspaceModel KeyspaceService KeyspaceWire Model
+                        PartitionService PeerWire RaftCore Replication Segments Streams DequeModule
+                        | SystemEnvironment
+    JSON                YAML
+    Journal             Bytes Environment Model | SystemEnvironment
+    KeyspaceService     Access Bytes EtcdWire Keyspace KeyspaceModel Model RaftCore Replication
+    Metering            Bytes Controller Digests Environment Groups Model Sessions Streams Telemetry
+                        DequeModule | NodeRuntime SystemEnvironment
+    NodeRuntime         Bytes ClusterMetrics Controller Environment Groups Model PeerWire RaftCore
+                        Sessions Telemetry | SystemEnvironment
+    NodeSettings        Bytes Controller Groups Model Telemetry UserInput YAML |
+    OIDC                NodeSettings Sessions Sockets Telemetry AsyncHTTPClient JWTKit NIOCore
+                        NIOHTTP1 NIOSSL |
+    OTLP                Bytes Compression Sessions Sockets Streams Telemetry TraceWire
+                        AsyncHTTPClient NIOCore NIOHTTP1 NIOSSL |
+    ObjectStorage       Bytes Digests |
+    PKI                 Crypto SwiftASN1 X509
+    PartitionService    Bytes ControlPlane Environment Model RaftCore Replication Segments Streams
+    Replication         Bytes Environment Journal Model PeerWire RaftCore |
+    S3Storage           Bytes Digests ObjectStorage Sockets UserInput XML AsyncHTTPClient Crypto
+                        NIOCore NIOHTTP1 NIOSSL | NIOPosix
+    Schemas             Bytes CPCRE2 CProtobuf JSONSyntax |
+    Segments            Bytes Compression Environment Model Streams | SystemEnvironment
+    Sessions            Bytes Controller Credentials Digests Environment Groups Model Telemetry
+                        TraceWire DequeModule |
+    SessionsNIO         Bytes Environment Sessions Transport NIOCore | NIOEmbedded
+    Sockets             Bytes NIOCore NIOPosix NIOSSL
+    SystemEnvironment   Bytes CPosix Environment Model DequeModule |
+    Telemetry           Controller Groups Keyspace Model PeerWire Logging |
+    Tiering             Bytes Compression Controller Environment Groups Model Segments Sessions
+                        Streams Telemetry Crypto |
+    Transport           Bytes Environment Model PeerWire Sockets DequeModule NIOCore NIOPosix NIOSSL
+                        |
+    UserInput           Model
 
-    Module(
-        name: "HTTP2Wire",
-        layer: .wire,
-        uses: ["Bytes"],
-        testPackages: [
-            nioHPACK, nioHTTP2, nioEmbedded, nioCore,
-        ]
-    ),
-    Module(
-        name: "EtcdWire",
-        layer: .wire,
-        uses: ["Bytes", "KeyspaceModel"],
-        testPackages: [protobuf]
-    ),
-    Module(
-        name: "KeyspaceWire",
-        layer: .wire,
-        uses: ["Bytes", "Digests", "EtcdWire", "Keyspace", "KeyspaceModel", "Model"],
-        hasTests: false
-    ),
-    Module(name: "KafkaWire", layer: .wire, uses: ["Bytes"], testVectors: ["Vectors"]),
-    Module(name: "SASLWire", layer: .wire, uses: ["Bytes", "Credentials"]),
-    Module(name: "RESPWire", layer: .wire, uses: ["Bytes"]),
-    Module(name: "DNSWire", layer: .wire, uses: ["Bytes"], hasTests: false),
-    Module(name: "PeerWire", layer: .wire, uses: ["Bytes", "Model", "RaftCore"]),
-    Module(name: "TraceWire", layer: .wire, uses: ["Bytes", "Model"]),
-    Module(name: "XDSWire", layer: .wire, uses: ["Bytes", "EtcdWire"], hasTests: false),
-    Module(name: "DiagnosticReports", layer: .wire, uses: ["Bytes"], hasTests: false),
-    Module(name: "CCodecs", layer: .wire, isC: true, isSystem: true, hasTests: false),
-    Module(
-        name: "Compression",
-        layer: .wire,
-        uses: ["Bytes", "CCodecs", "Records"],
-        libraries: ["lz4", "snappy", "z", "zstd"],
-        testUses: ["Model", "Streams"],
-        testVectors: ["Vectors"]
-    ),
-    Module(name: "CYAML", layer: .wire, isC: true, isSystem: true, hasTests: false),
-    Module(name: "YAML", layer: .wire, uses: ["CYAML"], libraries: ["yaml"]),
-    Module(name: "CExpat", layer: .wire, isC: true, isSystem: true, hasTests: false),
-    Module(
-        name: "XML",
-        layer: .wire,
-        uses: ["Bytes", "CExpat"],
-        libraries: ["expat"],
-        hasTests: false
-    ),
+    [Client]
+    AdminClient         Backup ClientCore ObjectStorage Resources Sockets AsyncHTTPClient NIOCore
+                        NIOHTTP1 NIOPosix NIOSSL |
+    Backup              Bytes ClientCore Controller Digests EtcdWire KafkaWire KeyspaceModel
+                        KeyspaceWire Model ObjectStorage Streams Crypto |
+    CSQLite
+    Client              Bytes ClientCore Compression EtcdWire FlagModel KafkaWire KeyspaceModel
+                        Model Records Resilience ServiceModel CoreMetrics DequeModule Logging
+                        NIOCore NIOPosix NIOSSL ServiceLifecycle Tracing | Testing InMemoryTracing
+    ClientCore          Bytes Compression Credentials EtcdWire HTTP2Wire KafkaWire KeyspaceModel
+                        Model Records SASLWire Sockets DequeModule NIOCore NIOHTTP1 NIOPosix NIOSSL
+                        | Streams NIOEmbedded
+    Doctor              Bytes ClientCore Compression DiagnosticReports EtcdWire KeyspaceModel Model
+                        Streams |
+    FlagModel           JSONSyntax |
+    Kubernetes          JSON Resilience YAML AsyncHTTPClient Logging NIOCore NIOHTTP1 NIOSSL |
+    Mirroring           Bytes Client ClientCore Compression EtcdWire KafkaWire KeyspaceModel Model
+                        Resilience Streams | Groups
+    OperatorCore        JSON Kubernetes Resources Crypto |
+    Query               Bytes CSQLite Client ClientCore Compression KafkaWire KeyspaceModel Model
+                        Records SchemaDecoding Schemas NIOPosix |
+    Resilience          CoreMetrics Logging |
+    Resources           ClientCore Controller KeyspaceModel |
+    SchemaDecoding      Client Schemas
+    ServiceModel
+    Workloads           Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Model NodeSettings
+                        Streams |
 
-    Module(
-        name: "Journal",
-        layer: .host,
-        uses: ["Bytes", "Environment", "Model"],
-        testUses: ["SystemEnvironment"]
-    ),
-    Module(
-        name: "Segments",
-        layer: .host,
-        uses: ["Bytes", "Compression", "Environment", "Model", "Streams"],
-        testUses: ["SystemEnvironment"]
-    ),
-    Module(
-        name: "Encryption",
-        layer: .host,
-        uses: ["Bytes", "Environment", "Journal"],
-        packages: [crypto],
-        testUses: ["Model", "Segments", "Simulation", "Streams"]
-    ),
-    Module(
-        name: "Replication",
-        layer: .host,
-        uses: ["Bytes", "Environment", "Journal", "Model", "PeerWire", "RaftCore"]
-    ),
-    Module(
-        name: "ControlPlane",
-        layer: .host,
-        uses: [
-            "Bytes", "Controller", "Credentials", "Model", "PeerWire", "RaftCore", "Replication",
-        ]
-    ),
-    Module(
-        name: "KeyspaceService",
-        layer: .host,
-        uses: [
-            "Access", "Bytes", "EtcdWire", "Keyspace", "KeyspaceModel", "Model", "RaftCore",
-            "Replication",
-        ],
-        hasTests: false
-    ),
-    Module(
-        name: "PartitionService",
-        layer: .host,
-        uses: [
-            "Bytes", "ControlPlane", "Environment", "Model", "RaftCore", "Replication", "Segments",
-            "Streams",
-        ],
-        hasTests: false
-    ),
-    Module(
-        name: "Groups",
-        layer: .host,
-        uses: [
-            "Access", "Bytes", "ControlPlane", "Controller", "Coordinators", "Credentials",
-            "Digests", "Environment",
-            "EtcdWire",
-            "Journal", "Keyspace", "KeyspaceModel", "KeyspaceService", "KeyspaceWire", "Model",
-            "PartitionService",
-            "PeerWire", "RaftCore", "Replication", "Segments",
-            "Streams",
-        ],
-        packages: [deque],
-        testUses: ["SystemEnvironment"]
-    ),
-    Module(name: "JSON", layer: .host, uses: ["YAML"], hasTests: false),
-    Module(name: "CacheStore", layer: .host, uses: ["Bytes", "Controller", "Model", "RESPWire"]),
-    Module(name: "CPCRE2", layer: .host, isC: true, isSystem: true, hasTests: false),
-    Module(name: "CProtobuf", layer: .host, isC: true, hasTests: false),
-    Module(
-        name: "Schemas",
-        layer: .host,
-        uses: ["Bytes", "CPCRE2", "CProtobuf", "JSONSyntax"],
-        libraries: ["pcre2-8", "protobuf"]
-    ),
-    Module(name: "ObjectStorage", layer: .host, uses: ["Bytes", "Digests"]),
-    Module(name: "Bcrypt", layer: .host, uses: ["Bytes", "Credentials", "KeyspaceModel"]),
-    Module(
-        name: "EtcdSnapshot",
-        layer: .host,
-        uses: ["Bcrypt", "Bytes", "Digests", "EtcdWire", "KeyspaceModel", "KeyspaceWire"],
-        testUses: ["Keyspace", "Model"]
-    ),
-    Module(name: "CPosix", layer: .host, isC: true, hasTests: false),
-    Module(
-        name: "SystemEnvironment",
-        layer: .host,
-        uses: ["Bytes", "CPosix", "Environment", "Model"],
-        packages: [deque]
-    ),
-    Module(name: "PKI", layer: .host, packages: [asn1, crypto, x509], hasTests: false),
-    Module(
-        name: "GRPCServer",
-        layer: .host,
-        uses: ["Bytes", "HTTP2Wire"],
-        packages: [nioCore, nioHPACK, nioHTTP2],
-        hasTests: false
-    ),
-    Module(name: "Sockets", layer: .host, packages: [nioCore, nioPosix], hasTests: false),
-    Module(
-        name: "Transport",
-        layer: .host,
-        uses: ["Bytes", "Environment", "Model", "PeerWire", "Sockets"],
-        packages: [deque, nioCore, nioPosix, nioSSL]
-    ),
+    [Fronts]
+    APIKit              Bytes ClientCore Controller Credentials Digests EtcdWire HTTPFront JSON
+                        KafkaWire KeyspaceModel Model NodeClient Resources Sessions HTTPTypes
+                        Hummingbird NIOCore |
+    AdminAPI            APIKit Backup BackupService Bytes Client ClientCore Controller Credentials
+                        DiagnosticReports Digests Doctor EtcdWire HTTPFront JSON KafkaWire
+                        KeyspaceModel Metering Model NodeClient Resources SchemaRegistry Sessions
+                        Streams WebAssets YAML HTTPTypes Hummingbird NIOCore |
+    BackupService       Backup Bytes ClientCore Controller CoordinatorService Credentials EtcdWire
+                        Groups KafkaFront KafkaWire KeyspaceModel Model NodeClient NodeRuntime
+                        ObjectStorage ServiceModel Sessions Streams Telemetry
+    CacheFront          APIKit Bytes CacheStore ClientCore Controller Credentials Environment
+                        EtcdWire Groups KeyspaceModel Model NodeClient NodeRuntime RESPWire Sessions
+                        SystemKeyspaces Telemetry HTTPTypes Hummingbird
+    Discovery           APIKit Bytes ClientCore Controller DNSWire EtcdWire KeyspaceModel NodeClient
+                        ServiceModel Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird
+                        NIOCore NIOPosix |
+    EtcdFront           Access Bcrypt Bytes Controller Credentials Digests Environment EtcdWire
+                        Groups HTTP2Wire Keyspace KeyspaceModel Model RaftCore Sessions Telemetry
+                        TraceWire DequeModule | EtcdHTTP NodeRuntime NIOCore NIOEmbedded
+    EtcdHTTP            EtcdFront HTTP2Wire SessionsNIO Transport NIOCore NIOHTTP1
+    FeatureFlags        APIKit Bytes ClientCore Controller Digests EtcdWire FlagModel KeyspaceModel
+                        Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
+    HTTPFront           Transport HTTPTypes Hummingbird HummingbirdCore Logging NIOCore NIOHTTP1 |
+                        NIOPosix
+    KafkaFront          Bytes Compression Controller CoordinatorService Coordinators Credentials
+                        Environment Groups KafkaWire Model SASLWire Sessions Streams Telemetry
+                        Tiering TraceWire DequeModule | Checkers NodeRuntime SystemEnvironment
+    NodeClient          Bytes ClientCore Controller Environment EtcdFront Groups KafkaFront
+                        KafkaWire Model NodeRuntime Sessions SessionsNIO Sockets NIOCore NIOPosix
+    QueryAPI            APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel NodeClient Query
+                        SchemaRegistry Schemas HTTPTypes Hummingbird
+    SchemaRegistry      APIKit Bytes Client ClientCore Controller Digests EtcdWire JSON
+                        KeyspaceModel NodeClient Schemas Sessions SystemKeyspaces DequeModule
+                        HTTPTypes Hummingbird |
+    SystemKeyspaces     APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel Model NodeClient
+                        Sessions
+    WebAssets
+    XDSFront            APIKit Bytes ClientCore Controller Discovery EtcdWire GRPCServer Groups
+                        HTTP2Wire HTTPFront KeyspaceModel Model PKI Sessions SystemKeyspaces
+                        Telemetry XDSProtocol HTTPTypes Hummingbird NIOCore
+    XDSProtocol         Bytes Controller EtcdWire JSON ServiceModel XDSWire NIOCore |
 
-    Module(
-        name: "Telemetry",
-        layer: .host,
-        uses: ["Controller", "Groups", "Keyspace", "Model", "PeerWire"],
-        packages: [logging],
-        testUses: ["Bytes", "EtcdWire", "KeyspaceModel", "RaftCore"]
-    ),
-    Module(
-        name: "Sessions",
-        layer: .host,
-        uses: [
-            "Bytes", "Controller", "Credentials", "Digests", "Environment", "Groups", "Model",
-            "Telemetry", "TraceWire",
-        ],
-        packages: [deque]
-    ),
-    Module(
-        name: "CoordinatorService",
-        layer: .host,
-        uses: [
-            "Bytes", "Controller", "Coordinators", "Groups", "KafkaWire", "Model", "Sessions",
-            "Streams",
-        ],
-        packages: [deque]
-    ),
-    Module(
-        name: "Tiering",
-        layer: .host,
-        uses: [
-            "Bytes", "Compression", "Controller", "Environment", "Groups", "Model", "Segments",
-            "Sessions", "Streams", "Telemetry",
-        ],
-        packages: [crypto]
-    ),
-    Module(
-        name: "Metering",
-        layer: .host,
-        uses: [
-            "Bytes", "Controller", "Digests", "Environment", "Groups", "Model", "Sessions",
-            "Streams",
-            "Telemetry",
-        ],
-        packages: [deque],
-        testUses: ["Journal", "NodeRuntime", "SystemEnvironment"]
-    ),
-    Module(
-        name: "Diagnostics",
-        layer: .host,
-        uses: [
-            "Bytes", "Compression", "Controller", "DiagnosticReports", "Environment", "Groups",
-            "KeyspaceModel", "Model", "Sessions", "Streams", "Telemetry",
-        ],
-        packages: [deque],
-        testUses: ["NodeRuntime", "PeerWire", "SystemEnvironment"]
-    ),
-    Module(
-        name: "SessionsNIO",
-        layer: .host,
-        uses: ["Bytes", "Environment", "Sessions", "Transport"],
-        packages: [nioCore],
-        testPackages: [nioEmbedded]
-    ),
-    Module(
-        name: "ClusterMetrics",
-        layer: .host,
-        uses: [
-            "Bytes", "Controller", "Coordinators", "Groups", "Keyspace", "Model", "RaftCore",
-            "Sessions", "Streams", "Telemetry",
-        ]
-    ),
-    Module(
-        name: "NodeRuntime",
-        layer: .host,
-        uses: [
-            "Bytes", "ClusterMetrics", "Controller", "Environment", "Groups", "Model", "PeerWire",
-            "RaftCore", "Sessions", "Telemetry",
-        ],
-        testUses: ["Journal", "SystemEnvironment"]
-    ),
-    Module(
-        name: "NodeSettings",
-        layer: .host,
-        uses: ["Bytes", "Controller", "Groups", "Model", "Telemetry", "YAML"]
-    ),
+    [Server]
+    Node                APIKit AdminAPI Backup BackupService Bytes CacheFront CacheStore ClientCore
+                        ClusterMetrics Controller DiagnosticReports Diagnostics Discovery Encryption
+                        Environment EtcdFront EtcdHTTP EtcdWire FeatureFlags Groups HTTPFront
+                        Journal KafkaFront Keyspace KeyspaceModel Metering Model NodeClient
+                        NodeRuntime NodeSettings OIDC OTLP ObjectStorage PeerWire QueryAPI RaftCore
+                        S3Storage SchemaRegistry Segments Sessions SessionsNIO Sockets
+                        SystemEnvironment SystemKeyspaces Telemetry Tiering Transport XDSFront
+                        AsyncHTTPClient HTTPTypes Hummingbird NIOCore NIOHTTP1 NIOPosix NIOSSL |
+    Testing             Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Model Node
+                        NodeSettings PKI NIOSSL | Logging
 
-    Module(
-        name: "OIDC",
-        layer: .host,
-        uses: ["NodeSettings", "Sessions", "Telemetry", "Transport"],
-        packages: [httpClient, jwtKit, nioCore, nioHTTP1, nioSSL]
-    ),
+    [Verification]
+    Checkers            Bytes KeyspaceModel Model |
+    Simulation          Access Bytes Checkers Controller CoordinatorService Coordinators Credentials
+                        Environment EtcdFront EtcdWire Groups HTTP2Wire Journal KafkaFront KafkaWire
+                        Keyspace KeyspaceModel Model NodeRuntime PeerWire RaftCore Segments Sessions
+                        Streams Tiering DequeModule HeapModule |
 
-    Module(
-        name: "S3Storage",
-        layer: .host,
-        uses: ["Bytes", "Digests", "NodeSettings", "ObjectStorage", "Transport", "XML"],
-        packages: [crypto, httpClient, nioCore, nioHTTP1, nioSSL],
-        testPackages: [nioPosix],
-        testVectors: ["Vectors"]
-    ),
+    [Programs]
+    HistoryCheck        Bytes Checkers EtcdWire KeyspaceModel ArgumentParser |
+    Martlet             AdminClient Backup BackupService Bcrypt Bytes Client ClientCore Controller
+                        Credentials DiagnosticReports Diagnostics Digests Doctor Encryption
+                        Environment EtcdFront EtcdSnapshot EtcdWire FlagModel Groups JSON Journal
+                        KafkaWire Keyspace KeyspaceModel Metering Mirroring Model Node NodeSettings
+                        ObjectStorage PKI Query RaftCore Resilience Resources SchemaDecoding Schemas
+                        ServiceModel Sockets Streams SystemEnvironment Telemetry Transport Workloads
+                        XDSProtocol YAML ArgumentParser AsyncHTTPClient HTTPTypes Hummingbird
+                        NIOCore NIOHTTP1 NIOPosix NIOSSL |
+    Operator            AdminClient Backup ClientCore JSON Kubernetes OperatorCore PKI Resources
+                        ArgumentParser HTTPTypes Hummingbird Logging NIOSSL
+    SDKBenchmark        Client Resilience ArgumentParser
+    Simulator           Controller Model Simulation ArgumentParser
+    TerraformProvider   AdminClient Bytes ClientCore Controller EtcdWire GRPCServer HTTP2Wire PKI
+                        Resources Sockets NIOCore NIOPosix NIOSSL |
+    """
 
-    Module(
-        name: "OTLP",
-        layer: .host,
-        uses: [
-            "Bytes", "Compression", "Sessions", "Streams", "Telemetry", "TraceWire", "Transport",
-        ],
-        packages: [httpClient, nioCore, nioHTTP1, nioSSL],
-        testUses: ["Model"]
-    ),
+/// What the fuzz targets use, with everything below it.
+let fuzzed = """
+    Backup CacheStore Client DNSWire Diagnostics Encryption EtcdHTTP EtcdSnapshot Metering
+    NodeClient NodeSettings Schemas SystemEnvironment XDSProtocol XML NIOCore NIOEmbedded
+    """
 
-    Module(
-        name: "EtcdFront",
-        layer: .fronts,
-        uses: [
-            "Access", "Bcrypt", "Bytes", "Controller", "Credentials", "Digests", "Environment",
-            "EtcdWire", "Groups", "HTTP2Wire", "Keyspace", "KeyspaceModel", "Model", "RaftCore",
-            "Sessions",
-            "Telemetry", "TraceWire",
-        ],
-        packages: [deque],
-        testUses: ["EtcdHTTP", "NodeRuntime", "PeerWire"],
-        testPackages: [nioCore, nioEmbedded]
-    ),
-    Module(
-        name: "EtcdHTTP",
-        layer: .fronts,
-        uses: ["EtcdFront", "HTTP2Wire", "SessionsNIO", "Transport"],
-        packages: [nioCore, nioHTTP1],
-        hasTests: false
-    ),
-
-    Module(
-        name: "KafkaFront",
-        layer: .fronts,
-        uses: [
-            "Bytes", "Compression", "Controller", "CoordinatorService", "Coordinators",
-            "Credentials", "Environment", "Groups", "KafkaWire", "Model", "SASLWire", "Sessions",
-            "Streams", "Telemetry", "Tiering", "TraceWire",
-        ],
-        packages: [deque],
-        testUses: ["Checkers", "Journal", "NodeRuntime", "SystemEnvironment"]
-    ),
-
-    Module(
-        name: "HTTPFront",
-        layer: .fronts,
-        uses: ["Transport"],
-        packages: [httpTypes, hummingbird, hummingbirdCore, logging, nioCore, nioHTTP1],
-        testPackages: [nioPosix]
-    ),
-
-    Module(
-        name: "NodeClient",
-        layer: .fronts,
-        uses: [
-            "Bytes", "ClientCore", "Controller", "Environment", "EtcdFront", "Groups", "KafkaFront",
-            "KafkaWire", "Model", "NodeRuntime", "Sessions", "SessionsNIO", "Sockets",
-        ],
-        packages: [nioCore, nioPosix],
-        hasTests: false
-    ),
-    Module(
-        name: "CacheFront",
-        layer: .fronts,
-        uses: [
-            "APIKit", "Bytes", "CacheStore", "ClientCore", "Controller", "Credentials",
-            "Environment", "EtcdWire", "Groups", "KeyspaceModel", "Model", "NodeClient",
-            "NodeRuntime", "RESPWire", "Sessions", "SystemKeyspaces", "Telemetry",
-        ],
-        packages: [httpTypes, hummingbird],
-        hasTests: false
-    ),
-    Module(
-        name: "Discovery",
-        layer: .fronts,
-        uses: [
-            "APIKit", "Bytes", "ClientCore", "Controller", "DNSWire", "EtcdWire", "KeyspaceModel",
-            "NodeClient", "ServiceModel", "Sessions", "SystemKeyspaces", "Telemetry",
-        ],
-        packages: [httpTypes, hummingbird, nioCore, nioPosix]
-    ),
-    Module(
-        name: "XDSProtocol",
-        layer: .fronts,
-        uses: ["Bytes", "Controller", "EtcdWire", "JSON", "ServiceModel", "XDSWire"],
-        packages: [nioCore]
-    ),
-    Module(
-        name: "XDSFront",
-        layer: .fronts,
-        uses: [
-            "APIKit", "Bytes", "ClientCore", "Controller", "Discovery", "EtcdWire", "GRPCServer",
-            "Groups", "HTTP2Wire", "HTTPFront", "KeyspaceModel", "Model", "PKI", "ServiceModel",
-            "Sessions", "SystemKeyspaces", "Telemetry", "XDSProtocol",
-        ],
-        packages: [httpTypes, hummingbird, nioCore],
-        hasTests: false
-    ),
-    Module(
-        name: "BackupService",
-        layer: .fronts,
-        uses: [
-            "Backup", "Bytes", "ClientCore", "Controller", "CoordinatorService", "Credentials",
-            "EtcdWire", "Groups", "KafkaFront", "KafkaWire", "KeyspaceModel", "Model", "NodeClient",
-            "NodeRuntime", "ObjectStorage", "ServiceModel", "Sessions", "Streams", "Telemetry",
-        ],
-        hasTests: false
-    ),
-    Module(
-        name: "APIKit",
-        layer: .fronts,
-        uses: [
-            "Bytes", "ClientCore", "Controller", "Credentials", "Digests", "EtcdWire", "HTTPFront",
-            "JSON", "KafkaWire", "KeyspaceModel", "Model", "NodeClient", "Resources", "Sessions",
-        ],
-        packages: [httpTypes, hummingbird, nioCore]
-    ),
-    Module(
-        name: "SystemKeyspaces",
-        layer: .fronts,
-        uses: [
-            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KeyspaceModel", "Model",
-            "NodeClient", "Sessions",
-        ],
-        hasTests: false
-    ),
-    Module(
-        name: "FeatureFlags",
-        layer: .fronts,
-        uses: [
-            "APIKit", "Bytes", "ClientCore", "Controller", "Digests", "EtcdWire", "FlagModel",
-            "KeyspaceModel", "Sessions", "SystemKeyspaces", "Telemetry",
-        ],
-        packages: [httpTypes, hummingbird]
-    ),
-    Module(
-        name: "QueryAPI",
-        layer: .fronts,
-        uses: [
-            "APIKit", "Bytes", "ClientCore", "Controller", "EtcdWire", "KeyspaceModel",
-            "NodeClient", "Query", "SchemaRegistry", "Schemas",
-        ],
-        packages: [httpTypes, hummingbird],
-        hasTests: false
-    ),
-    Module(
-        name: "SchemaRegistry",
-        layer: .fronts,
-        uses: [
-            "APIKit", "Bytes", "Client", "ClientCore", "Controller", "Digests", "EtcdWire", "JSON",
-            "KeyspaceModel", "NodeClient", "Schemas", "Sessions", "SystemKeyspaces",
-        ],
-        packages: [deque, httpTypes, hummingbird],
-        testUses: ["Keyspace"]
-    ),
-    Module(name: "WebAssets", layer: .fronts, isC: true, hasTests: false, excluded: ["console"]),
-    Module(
-        name: "AdminAPI",
-        layer: .fronts,
-        uses: [
-            "APIKit", "Backup", "BackupService",
-            "Bytes", "Client", "ClientCore", "Controller", "Credentials", "Digests", "EtcdWire",
-            "DiagnosticReports", "Doctor", "HTTPFront", "JSON",
-            "KafkaWire", "KeyspaceModel", "Metering", "Model", "NodeClient", "Resources",
-            "Sessions",
-            "Streams", "WebAssets", "YAML",
-            "SchemaRegistry",
-        ],
-        packages: [httpTypes, hummingbird, nioCore],
-        testPackages: [nioPosix],
-        excluded: ["openapi.yaml"]
-    ),
-
-    Module(
-        name: "Mirroring",
-        layer: .client,
-        uses: [
-            "Bytes", "Client", "ClientCore", "Compression", "EtcdWire", "KafkaWire",
-            "KeyspaceModel", "Model", "Resilience", "Streams",
-        ],
-        testUses: ["Groups", "Keyspace"]
-    ),
-    Module(
-        name: "Backup",
-        layer: .client,
-        uses: [
-            "Bytes", "ClientCore", "Controller", "Digests", "EtcdWire", "KafkaWire",
-            "KeyspaceModel",
-            "KeyspaceWire", "Model", "ObjectStorage", "Streams",
-        ],
-        packages: [crypto]
-    ),
-    Module(name: "FlagModel", layer: .client, uses: ["JSONSyntax"]),
-    Module(name: "Resilience", layer: .client, packages: [coreMetrics, logging]),
-    Module(name: "ServiceModel", layer: .client, hasTests: false),
-    Module(name: "Resources", layer: .client, uses: ["ClientCore", "Controller", "KeyspaceModel"]),
-    Module(
-        name: "AdminClient",
-        layer: .client,
-        uses: ["Backup", "ClientCore", "ObjectStorage", "Resources", "Transport"],
-        packages: [httpClient, nioCore, nioHTTP1, nioPosix, nioSSL]
-    ),
-    Module(
-        name: "ClientCore",
-        layer: .client,
-        uses: [
-            "Bytes", "Compression", "Credentials", "EtcdWire", "HTTP2Wire", "KafkaWire",
-            "KeyspaceModel", "Model", "Records", "SASLWire", "Sockets",
-        ],
-        packages: [deque, nioCore, nioHTTP1, nioPosix, nioSSL],
-        testPackages: [nioEmbedded]
-    ),
-    Module(
-        name: "Client",
-        layer: .client,
-        uses: [
-            "Bytes", "ClientCore", "Compression", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
-            "Records", "Resilience", "ServiceModel",
-            "FlagModel",
-        ],
-        packages: [
-            coreMetrics, deque, logging, nioCore, nioPosix, nioSSL, serviceLifecycle, tracing,
-        ],
-        testUses: ["Query", "Testing"],
-        testPackages: [inMemoryTracing]
-    ),
-    Module(name: "CSQLite", layer: .client, isC: true, hasTests: false),
-    Module(
-        name: "Query",
-        layer: .client,
-        uses: [
-            "Bytes", "CSQLite", "Client", "ClientCore", "Compression", "KafkaWire", "KeyspaceModel",
-            "Model", "Records", "SchemaDecoding", "Schemas",
-        ],
-        packages: [nioPosix],
-        libraries: ["sqlite3"]
-    ),
-    Module(name: "SchemaDecoding", layer: .client, uses: ["Client", "Schemas"], hasTests: false),
-    Module(
-        name: "Kubernetes",
-        layer: .client,
-        uses: ["JSON", "Resilience", "YAML"],
-        packages: [httpClient, logging, nioCore, nioHTTP1, nioSSL]
-    ),
-    Module(
-        name: "OperatorCore",
-        layer: .client,
-        uses: ["JSON", "Kubernetes", "Resources"],
-        packages: [crypto]
-    ),
-    Module(
-        name: "Doctor",
-        layer: .client,
-        uses: [
-            "Bytes", "ClientCore", "Compression", "DiagnosticReports", "EtcdWire", "KeyspaceModel",
-            "Model", "Streams",
-        ]
-    ),
-    Module(
-        name: "Workloads",
-        layer: .client,
-        uses: [
-            "Bytes", "Client", "ClientCore", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
-            "NodeSettings", "Streams",
-        ]
-    ),
-
-    Module(
-        name: "Node",
-        layer: .server,
-        uses: [
-            "FeatureFlags",
-            "AdminAPI", "Backup", "BackupService", "Bytes", "ClientCore", "ClusterMetrics",
-            "Controller", "DiagnosticReports", "Diagnostics", "Encryption", "Environment",
-            "Discovery", "XDSFront",
-            "EtcdFront", "EtcdHTTP", "EtcdWire", "Groups", "HTTPFront", "Journal", "KafkaFront",
-            "Keyspace", "KeyspaceModel", "Metering", "Model", "NodeClient", "NodeRuntime",
-            "NodeSettings", "OIDC", "OTLP", "ObjectStorage", "PeerWire", "RaftCore", "S3Storage",
-            "Segments", "Sessions", "SessionsNIO", "SystemEnvironment", "Telemetry", "Tiering",
-            "Transport",
-            "APIKit", "SystemKeyspaces",
-            "CacheFront", "CacheStore",
-            "QueryAPI",
-            "SchemaRegistry",
-        ],
-        packages: [httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL]
-    ),
-    Module(
-        name: "Testing",
-        layer: .server,
-        uses: [
-            "Bytes", "Client", "ClientCore", "EtcdWire", "KafkaWire", "KeyspaceModel", "Model",
-            "Node", "NodeSettings", "PKI",
-        ],
-        packages: [nioSSL],
-        testPackages: [logging]
-    ),
-
-    Module(
-        name: "Checkers",
-        layer: .verification,
-        uses: ["Bytes", "KeyspaceModel", "Model"]
-    ),
-    Module(
-        name: "Simulation",
-        layer: .verification,
-        uses: [
-            "Access", "Bytes", "Checkers", "Controller", "CoordinatorService", "Coordinators",
-            "Credentials", "Environment", "EtcdFront", "EtcdWire", "Groups", "HTTP2Wire", "Journal",
-            "KafkaFront",
-            "KafkaWire", "Keyspace", "KeyspaceModel", "Model", "NodeRuntime", "PeerWire",
-            "RaftCore",
-            "Segments", "Sessions", "Streams", "Tiering",
-        ],
-        packages: [deque, heap]
-    ),
-
-    Module(
-        name: "Martlet",
-        layer: .programs,
-        uses: [
-            "Backup", "BackupService",
-            "Bytes", "Client", "ClientCore", "ClusterMetrics", "Digests", "HTTPFront",
-            "NodeSettings",
-            "Controller", "Credentials",
-            "Encryption", "Environment",
-            "DiagnosticReports", "Diagnostics", "Doctor",
-            "Bcrypt", "EtcdFront", "EtcdHTTP", "EtcdSnapshot", "EtcdWire",
-            "Groups", "Journal", "KafkaFront", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
-            "PeerWire", "RaftCore", "Segments", "Streams", "SystemEnvironment", "Telemetry",
-            "AdminAPI", "Metering", "NodeClient", "NodeRuntime", "OIDC", "OTLP", "PKI", "Resources",
-            "Sessions", "SessionsNIO", "Tiering", "Transport", "Workloads", "YAML",
-            "JSON", "ServiceModel", "XDSProtocol",
-            "ObjectStorage", "S3Storage",
-            "AdminClient", "Mirroring", "Node", "Resilience",
-            "FlagModel",
-            "Query",
-            "SchemaDecoding", "Schemas",
-        ],
-        packages: [
-            argumentParser, httpClient, httpTypes, hummingbird, nioCore, nioHTTP1, nioPosix, nioSSL,
-        ]
-    ),
-    Module(
-        name: "Operator",
-        layer: .programs,
-        uses: [
-            "AdminClient", "Backup", "ClientCore", "JSON", "Kubernetes", "OperatorCore", "PKI",
-            "Resources",
-        ],
-        packages: [argumentParser, httpTypes, hummingbird, logging, nioSSL],
-        hasTests: false
-    ),
-    Module(
-        name: "TerraformProvider",
-        layer: .programs,
-        uses: [
-            "AdminClient", "Bytes", "ClientCore", "Controller", "EtcdWire", "GRPCServer",
-            "HTTP2Wire", "PKI", "Resources", "Transport",
-        ],
-        packages: [nioCore, nioPosix, nioSSL]
-    ),
-    Module(
-        name: "Simulator",
-        layer: .programs,
-        uses: ["Checkers", "Controller", "Model", "Simulation"],
-        packages: [argumentParser],
-        hasTests: false
-    ),
-    Module(
-        name: "HistoryCheck",
-        layer: .programs,
-        uses: ["Bytes", "Checkers", "EtcdWire", "KeyspaceModel"],
-        packages: [argumentParser]
-    ),
-    Module(
-        name: "SDKBenchmark",
-        layer: .programs,
-        uses: ["Client", "Resilience"],
-        packages: [argumentParser],
-        hasTests: false
-    ),
-    Module(
-        name: "GenerateEtcdWire",
-        layer: .programs,
-        hasTests: false
-    ),
-    Module(name: "GenerateKafkaWire", layer: .programs, hasTests: false),
+/// The packages on GitHub, and the products that the table takes from each.
+let packages: [(repository: String, versions: Range<Version>, products: String)] = [
+    // The CLI reads its experimental JSON help, which a minor release may change.
+    ("apple/swift-argument-parser", "1.8.2"..<"1.9.0", "ArgumentParser"),
+    ("apple/swift-asn1.git", "1.3.0"..<"2.0.0", "SwiftASN1"),
+    ("apple/swift-certificates", "1.21.1"..<"2.0.0", "X509"),
+    ("apple/swift-collections", "1.6.0"..<"2.0.0", "DequeModule HeapModule"),
+    ("apple/swift-crypto", "4.5.2"..<"5.0.0", "Crypto CryptoExtras"),
+    ("apple/swift-distributed-tracing.git", "1.7.3"..<"2.0.0", "InMemoryTracing Tracing"),
+    ("apple/swift-http-types", "1.8.0"..<"2.0.0", "HTTPTypes"),
+    ("apple/swift-log", "1.16.2"..<"2.0.0", "Logging"),
+    ("apple/swift-metrics.git", "2.13.0"..<"3.0.0", "CoreMetrics"),
+    ("apple/swift-nio", "2.101.2"..<"3.0.0", "NIOCore NIOEmbedded NIOHTTP1 NIOPosix"),
+    ("apple/swift-nio-http2", "1.46.0"..<"2.0.0", "NIOHPACK NIOHTTP2"),
+    ("apple/swift-nio-ssl", "2.37.6"..<"3.0.0", "NIOSSL"),
+    ("hummingbird-project/hummingbird", "2.28.1"..<"3.0.0", "Hummingbird HummingbirdCore"),
+    ("swift-server/async-http-client", "1.37.0"..<"2.0.0", "AsyncHTTPClient"),
+    ("swift-server/swift-service-lifecycle.git", "2.13.0"..<"3.0.0", "ServiceLifecycle"),
+    ("vapor/jwt-kit", "5.7.1"..<"6.0.0", "JWTKit"),
 ]
 
+/// The default traits of these packages link full Foundation.
+let withoutTraits = ["async-http-client", "hummingbird", "swift-http-types"]
+
+/// The system libraries that modules link; Tools/build makes the linker take their archives.
+let libraries = [
+    "Compression": "lz4 snappy z zstd", "Query": "sqlite3", "Schemas": "pcre2-8 protobuf",
+    "XML": "expat", "YAML": "yaml",
+]
+
+/// Modules that consist of a system library's headers.
+let systemModules = ["CCodecs", "CExpat", "CPCRE2", "CYAML"]
+
+/// Files and folders in a target's folder that are not compiled.
+let excluded = [
+    "MartletAdminAPI": "openapi.yaml", "MartletWebAssets": "console",
+    "CompressionTests": "Vectors", "KafkaWireTests": "Vectors", "S3StorageTests": "Vectors",
+]
+
+/// The library products.
+let sdk = ["Client", "Query", "Resilience", "Testing"]
+
+struct Module {
+    let name: String
+    let layer: String
+    let level: Int
+    let uses: [String]
+
+    /// Nil if the module has no tests.
+    let testUses: [String]?
+}
+
+func words(_ text: String?) -> [String] {
+    (text ?? "").split(whereSeparator: \.isWhitespace).map(String.init)
+}
+
+func fail(_ message: String) -> Never {
+    print("error: \(message)")
+    exit(1)
+}
+
+let modules = table.components(separatedBy: "\n\n").enumerated().flatMap { level, section in
+    let rows = section.replacingOccurrences(of: "\n ", with: " ").components(separatedBy: "\n")
+    return rows.dropFirst().map { row in
+        let parts = row.components(separatedBy: "|").map(words)
+        return Module(
+            name: parts[0][0],
+            layer: rows[0].filter(\.isLetter),
+            level: level,
+            uses: Array(parts[0].dropFirst()),
+            testUses: parts.dropFirst().first
+        )
+    }
+}
 let byName = Dictionary(uniqueKeysWithValues: modules.map { ($0.name, $0) })
 
 for module in modules {
-    for use in module.uses where (byName[use]?.layer.rawValue ?? .max) > module.layer.rawValue {
-        print("error: \(module.name) (\(module.layer)) must not use \(use): it is not below")
-        fatalError("Package.swift: an edge points up")
+    for use in module.uses where byName[use]?.level ?? 0 > module.level {
+        fail("\(module.name) (\(module.layer)) must not use \(use), which is in a higher layer")
     }
 }
 
-/// The modules that other packages can use, each as a library product.
-let sdk = ["Client", "Query", "Resilience", "Testing"]
+/// Module names must be unique among all packages of a program that uses the SDK, so each has a prefix.
+func targetName(of module: String) -> String { module == "Martlet" ? module : "Martlet" + module }
 
-/// The programs in Examples, which use only the SDK's public API.
-let examples = ["LeaderElectedJob", "LiveConfiguration", "OrderPipeline"]
+func packageName(of repository: String) -> String {
+    String(repository.drop { $0 != "/" }.dropFirst().prefix { $0 != "." })
+}
 
-/// Whether SwiftPM reads this manifest for another package: from a git tag, or in its own checkout.
-///
-/// Such a package gets the SDK alone. The variables below, warnings as errors, and the dependencies of
-/// our programs and tests do not apply to it.
-let isDependency =
-    Context.packageDirectory == "/"
-    || URL(fileURLWithPath: Context.packageDirectory).pathComponents.dropLast().last == "checkouts"
-        && FileManager.default.fileExists(atPath: Context.packageDirectory + "/../../repositories")
-
-let environment = isDependency ? [:] : Context.environment
-
-/// `MARTLET_MODULES=RaftCore,Bytes swift test` builds only these, what they use, and their tests.
-let wanted: [String] =
-    environment["MARTLET_MODULES"]?.split(separator: ",").map(String.init)
-    ?? (isDependency ? [] : modules.map(\.name) + ["Tidy", "FuzzTargets", "Examples"])
-
-/// What the fuzzer's targets decode with; the program that drives them is built with MARTLET_FUZZ.
-let fuzzed = [
-    "Backup", "FlagModel", "DNSWire",
-    "CacheStore", "RESPWire",
-    "Bytes", "Compression", "NodeSettings", "Controller", "CoordinatorService", "Coordinators",
-    "Credentials", "Encryption", "Environment", "EtcdFront", "EtcdHTTP", "Metering",
-    "ClusterMetrics", "Diagnostics", "NodeClient", "NodeRuntime", "Sessions",
-    "EtcdWire", "Groups", "HTTP2Wire", "Journal", "KafkaWire", "Keyspace", "KeyspaceModel", "Model",
-    "PeerWire", "RaftCore", "SASLWire", "Segments", "Streams", "SystemEnvironment", "Telemetry",
-    "EtcdSnapshot", "Tiering", "TraceWire", "Transport",
-    "ServiceModel", "XDSProtocol", "XDSWire", "XML",
-    "Client", "Schemas",
-]
-
-/// These modules and all that they use, however indirectly.
+/// These names and all that they use, however indirectly.
 func closure(of names: [String]) -> Set<String> {
     var found = Set<String>()
     var open = names
@@ -793,255 +311,130 @@ func closure(of names: [String]) -> Set<String> {
     return found
 }
 
-let usedByTests = wanted.compactMap { byName[$0] }.filter(\.hasTests).flatMap(\.testUses)
-let built = closure(
-    of: wanted + usedByTests + (wanted.contains("FuzzTargets") ? fuzzed : [])
-        + (isDependency || wanted.contains("Examples") ? sdk : [])
-)
-
-/// What a target depends on that uses these modules.
+/// The dependencies of a target that uses these names, including the indirect ones.
 ///
-/// A target is compiled again only for changes to what it names, and optimization across modules inlines
-/// the layout of types from further down: a module that was kept would crash.
-func reach(of names: [String]) -> [Target.Dependency] {
-    closure(of: names).sorted().map { .target(name: targetName(of: $0)) }
+/// A target is recompiled only for changes to what it names, and cross-module optimization inlines the
+/// layout of types from further down, so a stale module would crash.
+func edges(to names: [String]) -> [Target.Dependency] {
+    closure(of: names).sorted().compactMap { name in
+        if byName[name] != nil { return .target(name: targetName(of: name)) }
+        guard let source = packages.first(where: { words($0.products).contains(name) }) else {
+            fail("the table uses \(name), which is neither a module nor a product")
+        }
+        guard names.contains(name) else { return nil }
+        return .product(name: name, package: packageName(of: source.repository))
+    }
 }
+
+/// Whether SwiftPM reads this manifest for another package: from a git tag, or in its own checkout.
+///
+/// Such a package gets the SDK alone, without our programs, tests, variables and warnings as errors.
+let isDependency =
+    Context.packageDirectory == "/"
+    || URL(fileURLWithPath: Context.packageDirectory).pathComponents.dropLast().last == "checkouts"
+        && FileManager.default.fileExists(atPath: Context.packageDirectory + "/../../repositories")
 
 /// The settings of a new package, with which the examples and the manual's code are compiled.
 let plainSettings: [SwiftSetting] =
     [.swiftLanguageMode(.v6)] + (isDependency ? [] : [.treatAllWarnings(as: .error)])
 
-let settings: [SwiftSetting] =
-    plainSettings + [
-        .enableUpcomingFeature("ExistentialAny"),
-        .enableUpcomingFeature("InternalImportsByDefault"),
-        .enableUpcomingFeature("MemberImportVisibility"),
-        .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
-    ]
+let features = [
+    "ExistentialAny", "InternalImportsByDefault", "MemberImportVisibility",
+    "NonisolatedNonsendingByDefault",
+]
 
-/// Snappy and libprotobuf are C++, so their static archives need the C++ runtime.
-func linkerSettings(for libraries: [String]) -> [LinkerSetting] {
-    libraries.map { .linkedLibrary($0) }
-        + (libraries.contains("snappy") || libraries.contains("protobuf")
-            ? [.linkedLibrary("stdc++", .when(platforms: [.linux]))] : [])
+extension Target {
+    func at(_ folder: String, uses: [String] = [], isPlain: Bool = false) -> Target {
+        path = folder
+        dependencies += edges(to: uses)
+        exclude = words(excluded[name])
+        swiftSettings = plainSettings + (isPlain ? [] : features.map { .enableUpcomingFeature($0) })
+        return self
+    }
+
+    func linking(_ names: [String]) -> Target {
+        let needsCxx = names.contains { ["snappy", "protobuf"].contains($0) }
+        linkerSettings =
+            names.map { .linkedLibrary($0) }
+            + (needsCxx ? [.linkedLibrary("stdc++", .when(platforms: [.linux]))] : [])
+        return self
+    }
 }
 
+let used = closure(of: isDependency ? sdk : modules.map(\.name))
+var products: [Product] = sdk.map(targetName).map { .library(name: $0, targets: [$0]) }
 var targets: [Target] = []
-var products: [Product] = sdk.filter(built.contains).map(targetName).map {
-    .library(name: $0, targets: [$0])
-}
-var usedPackages: [Target.Dependency] = []
 
-for module in modules where built.contains(module.name) {
-    let dependencies = reach(of: module.uses) + module.packages
-    let path =
-        module.name.hasPrefix("Generate")
-        ? "Tools/\(module.name)"
-        : "Sources/\(module.folder)/\(module.name)"
-    usedPackages += module.packages
-    if module.isSystem {
-        targets.append(.systemLibrary(name: module.target, path: path))
-    } else if module.isC {
-        targets.append(.target(name: module.target, path: path, exclude: module.excluded))
-    } else if module.layer == .programs {
-        products.append(.executable(name: module.name, targets: [module.target]))
-        targets.append(
-            .executableTarget(
-                name: module.target,
-                dependencies: dependencies,
-                path: path,
-                swiftSettings: settings
-            )
-        )
+/// Test targets by the name that selects them in `MARTLET_MODULES`.
+var tests: [String: Target] = [:]
+
+for module in modules where used.contains(module.name) {
+    let name = targetName(of: module.name)
+    let path = "Sources/\(module.layer)/\(module.name)"
+    if systemModules.contains(module.name) {
+        targets.append(.systemLibrary(name: name, path: path))
+    } else if module.layer == "Programs" {
+        products.append(.executable(name: module.name, targets: [name]))
+        targets.append(.executableTarget(name: name).at(path, uses: module.uses))
     } else {
-        targets.append(
-            .target(
-                name: module.target,
-                dependencies: dependencies,
-                path: path,
-                exclude: module.excluded,
-                swiftSettings: settings,
-                linkerSettings: linkerSettings(for: module.libraries)
-            )
-        )
+        let target = Target.target(name: name).at(path, uses: module.uses)
+        targets.append(target.linking(words(libraries[module.name])))
     }
-    if module.hasTests && wanted.contains(module.name) {
-        usedPackages += module.testPackages
-        let tested = [module.name] + module.uses + module.testUses
-        targets.append(
-            .testTarget(
-                name: "\(module.name)Tests",
-                dependencies: reach(of: tested) + module.packages + module.testPackages,
-                path: "Tests/Unit/\(module.name)Tests",
-                exclude: module.testVectors,
-                swiftSettings: settings
-            )
-        )
+    if let testUses = module.testUses {
+        tests[module.name] = Target.testTarget(name: "\(module.name)Tests")
+            .at("Tests/Unit/\(module.name)Tests", uses: [module.name] + module.uses + testUses)
     }
 }
 
-if wanted.contains("Tidy") {
-    targets.append(.testTarget(name: "Tidy", path: "Tests/Tidy", swiftSettings: settings))
-}
-
-if wanted.contains("Examples") {
-    let libraries = [logging, serviceLifecycle]
-    let client = ["Client", "Resilience"].map {
-        Target.Dependency.target(name: targetName(of: $0))
-    }
+if !isDependency {
+    let client = ["Client", "Logging", "ServiceLifecycle"]
     targets += [
-        .target(
-            name: "ExampleSupport",
-            dependencies: client + libraries,
-            path: "Examples/ExampleSupport",
-            swiftSettings: plainSettings
-        ),
-        .testTarget(
-            name: "MartletSnippets",
-            dependencies: client + libraries + ["MartletQuery", "MartletTesting"],
-            path: "Tests/Snippets",
-            swiftSettings: plainSettings
-        ),
+        .executableTarget(name: "GenerateEtcdWire").at("Tools/GenerateEtcdWire"),
+        .executableTarget(name: "GenerateKafkaWire").at("Tools/GenerateKafkaWire"),
+        .target(name: "MartletFuzzTargets").at("Tests/Fuzz/Targets", uses: words(fuzzed)),
+        .target(name: "ExampleSupport").at("Examples/ExampleSupport", uses: client, isPlain: true),
     ]
-    targets += examples.map {
-        .executableTarget(
-            name: $0,
-            dependencies: client + libraries + ["ExampleSupport"],
-            path: "Examples/\($0)",
-            swiftSettings: plainSettings
-        )
+    targets += ["LeaderElectedJob", "LiveConfiguration", "OrderPipeline"].map {
+        Target.executableTarget(name: $0, dependencies: ["ExampleSupport"])
+            .at("Examples/\($0)", uses: client, isPlain: true)
     }
-}
+    tests["Tidy"] = Target.testTarget(name: "Tidy").at("Tests/Tidy")
+    tests["Examples"] = Target.testTarget(name: "MartletSnippets")
+        .at("Tests/Snippets", uses: client + sdk, isPlain: true)
+    tests["FuzzTargets"] =
+        Target.testTarget(name: "FuzzReplay", dependencies: ["MartletFuzzTargets"])
+        .at("Tests/Fuzz/Replay", uses: words(fuzzed))
 
-if wanted.contains("FuzzTargets") {
-    usedPackages.append(nioCore)
-    targets += [
-        .target(
-            name: "MartletFuzzTargets",
-            dependencies: reach(of: fuzzed) + [nioCore, nioEmbedded],
-            path: "Tests/Fuzz/Targets",
-            swiftSettings: settings
-        ),
-        .testTarget(
-            name: "FuzzReplay",
-            dependencies: ["MartletFuzzTargets", "MartletBytes"],
-            path: "Tests/Fuzz/Replay",
-            swiftSettings: settings
-        ),
-    ]
-}
+    let selected = words(
+        Context.environment["MARTLET_MODULES"]?.replacingOccurrences(of: ",", with: " ")
+    )
+    for name in selected.isEmpty ? tests.keys.sorted() : selected {
+        guard let target = tests[name] else {
+            fail("\(name) has no tests; choose from \(tests.keys.sorted().joined(separator: ", "))")
+        }
+        targets.append(target)
+    }
 
-if environment["MARTLET_FUZZ"] != nil {
-    #if arch(arm64)
-    let machine = "aarch64"
-    #else
-    let machine = "x86_64"
-    #endif
-    // The Makefile says where the toolchain keeps it (SWIFT_RESOURCES).
-    let libFuzzer: [LinkerSetting] = [
-        .linkedLibrary("clang_rt.fuzzer_no_main-\(machine)"), .linkedLibrary("stdc++"),
-    ]
-    targets.append(
-        .executableTarget(
-            name: "Fuzz",
-            dependencies: ["MartletFuzzTargets", "MartletBytes"],
-            path: "Tests/Fuzz/Program",
-            swiftSettings: settings + [.enableExperimentalFeature("Extern")],
-            linkerSettings: libFuzzer
-        )
-    )
-}
-
-let usedProducts = usedPackages.map { "\($0)" }
-let needs = { (products: Target.Dependency...) in
-    products.contains { usedProducts.contains("\($0)") }
-}
-
-var dependencies: [Package.Dependency] = []
-if needs(nioCore, nioPosix, nioEmbedded, nioHTTP1) {
-    dependencies.append(.package(url: "https://github.com/apple/swift-nio", from: "2.101.2"))
-}
-if needs(nioSSL) {
-    dependencies.append(.package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"))
-}
-if needs(nioHTTP2, nioHPACK) {
-    dependencies.append(.package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"))
-}
-if needs(protobuf) {
-    dependencies.append(
-        .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: [])
-    )
-}
-if needs(crypto, cryptoExtras) {
-    dependencies.append(.package(url: "https://github.com/apple/swift-crypto", from: "4.5.2"))
-}
-if needs(logging) {
-    dependencies.append(.package(url: "https://github.com/apple/swift-log", from: "1.16.2"))
-}
-if needs(coreMetrics) {
-    dependencies.append(.package(url: "https://github.com/apple/swift-metrics.git", from: "2.13.0"))
-}
-if needs(tracing) {
-    dependencies.append(
-        .package(url: "https://github.com/apple/swift-distributed-tracing.git", from: "1.7.3")
-    )
-}
-if needs(serviceLifecycle) {
-    dependencies.append(
-        .package(url: "https://github.com/swift-server/swift-service-lifecycle.git", from: "2.13.0")
-    )
-}
-if needs(deque, heap) {
-    dependencies.append(.package(url: "https://github.com/apple/swift-collections", from: "1.6.0"))
-}
-if needs(hummingbird, hummingbirdCore) {
-    dependencies.append(
-        .package(
-            url: "https://github.com/hummingbird-project/hummingbird",
-            from: "2.28.1",
-            traits: []
-        )
-    )
-}
-if needs(httpTypes) {
-    dependencies.append(
-        .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0", traits: [])
-    )
-}
-if needs(x509) {
-    dependencies.append(
-        .package(url: "https://github.com/apple/swift-certificates", from: "1.21.1")
-    )
-}
-if needs(asn1) {
-    dependencies.append(.package(url: "https://github.com/apple/swift-asn1.git", from: "1.3.0"))
-}
-if needs(jwtKit) {
-    dependencies.append(.package(url: "https://github.com/vapor/jwt-kit", from: "5.7.1"))
-}
-if needs(httpClient) {
-    dependencies.append(
-        .package(
-            url: "https://github.com/swift-server/async-http-client",
-            from: "1.37.0",
-            traits: []
-        )
-    )
-}
-if needs(argumentParser) {
-    dependencies.append(
-        // The CLI reads its experimental JSON help, which a minor release may change.
-        .package(
-            url: "https://github.com/apple/swift-argument-parser",
-            .upToNextMinor(from: "1.8.2")
-        )
-    )
+    // Only `Tools/build address` can link libFuzzer, and it names the library.
+    if let libFuzzer = Context.environment["MARTLET_FUZZ"] {
+        let fuzz = Target.executableTarget(name: "Fuzz", dependencies: ["MartletFuzzTargets"])
+            .at("Tests/Fuzz/Program", uses: ["Bytes"]).linking([libFuzzer, "stdc++"])
+        fuzz.swiftSettings?.append(.enableExperimentalFeature("Extern"))
+        targets.append(fuzz)
+    }
 }
 
 let package = Package(
     name: "martlet",
     platforms: [.macOS(.v26)],
     products: products,
-    dependencies: dependencies,
-    targets: targets
+    dependencies: packages.filter { !used.isDisjoint(with: words($0.products)) }.map {
+        .package(
+            url: "https://github.com/\($0.repository)",
+            $0.versions,
+            traits: withoutTraits.contains(packageName(of: $0.repository)) ? [] : [.defaults]
+        )
+    },
+    targets: targets,
+    cxxLanguageStandard: .cxx17
 )

@@ -17,7 +17,7 @@ struct Budget {
         let core = size { $0.layer == "Core" }
         let tests = size { file in
             ModuleTable.current.modules.values.contains {
-                $0.layer == "core" && file.path.hasPrefix("Tests/Unit/\($0.name)Tests/")
+                $0.layer == "Core" && file.path.hasPrefix("Tests/Unit/\($0.name)Tests/")
             }
         }
         print("budget: tests of Core : Core is \(tests) : \(core) lines (target 1.5)")

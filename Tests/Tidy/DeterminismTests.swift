@@ -28,7 +28,7 @@ struct DeterminismTests {
 
     @Test func whatIsSimulatedNeverWalksAHash() {
         for module in ModuleTable.current.modules.values
-        where module.layer == "core" || LineRule.simulated.contains(module.name) {
+        where module.layer == "Core" || LineRule.simulated.contains(module.name) {
             let files = SourceFile.sources.filter { $0.module == module.name }
             #expect(HashWalk(of: files).faults == [])
             #expect(HashWalk(of: files).ties == [])

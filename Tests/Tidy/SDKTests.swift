@@ -3,25 +3,13 @@ import Testing
 
 /// What the SDK promises to the packages that depend on it.
 struct SDKTests {
-    /// MartletClient and every module that it uses, however indirectly.
-    private var clientModules: [ModuleTable.Module] {
-        var found: [String: ModuleTable.Module] = [:]
-        var open = ["Client"]
-        while let name = open.popLast() {
-            guard found[name] == nil, let module = ModuleTable.current.modules[name] else {
-                continue
-            }
-            found[name] = module
-            open += module.uses
-        }
-        return Array(found.values)
-    }
+    private let clientModules = ModuleTable.current.closure(of: "Client")
 
     @Test func theClientBuildsNoServerCode() {
         let modules = clientModules
         #expect(Set(modules.map(\.name)).isSuperset(of: ["ClientCore", "Resilience", "Bytes"]))
         let server = modules.filter {
-            !["base", "wire", "client"].contains($0.layer) && $0.name != "Sockets"
+            !["Base", "Wire", "Client"].contains($0.layer) && $0.name != "Sockets"
         }
         #expect(server.map(\.name) == [])
     }

@@ -60,9 +60,21 @@ struct Tidy {
         let lying = Set(
             SourceFile.all.filter { $0.layer != "" }.map { "Sources/\($0.layer)/\($0.module)" }
         )
-        let stated = ModuleTable.current.modules.values
-            .filter { !$0.isC && !$0.name.hasPrefix("Generate") }.map(\.folder)
+        let stated = ModuleTable.current.modules.values.map(\.folder)
         #expect(lying.subtracting(stated).sorted() == [])
+    }
+
+    @Test func everyFolderOfUnitTestsIsBuilt() {
+        let folders = SourceFile.all.map { $0.path.split(separator: "/") }
+            .filter { $0.count > 3 && $0[1] == "Unit" }.map { String($0[2]) }
+        let built = ModuleTable.current.modules.values.filter(\.hasTests).map { $0.name + "Tests" }
+        #expect(Set(folders).subtracting(built) == [])
+    }
+
+    @Test(arguments: ["Operator", "S3Storage", "TerraformProvider"])
+    func clientsOfOtherServersDoNotBuildTheEngine(_ name: String) {
+        let used = ModuleTable.current.closure(of: name).map(\.name)
+        #expect(Set(used).intersection([name, "Journal", "RaftCore"]) == [name])
     }
 
     @Test func functionsFitAScreenAndFilesHaveOneSubject() {

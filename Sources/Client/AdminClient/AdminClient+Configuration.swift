@@ -1,5 +1,5 @@
 public import MartletClientCore
-internal import MartletTransport
+internal import MartletSockets
 public import NIOSSL
 
 extension AdminClient {

@@ -1,3 +1,5 @@
+internal import MartletModel
+
 /// Where a member is reached by others, as etcd writes it: `http://host:port` or `https://host:port`.
 public struct PeerURL: Sendable, Equatable {
     public var host: String

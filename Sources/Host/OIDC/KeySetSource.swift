@@ -2,7 +2,7 @@ internal import AsyncHTTPClient
 internal import FoundationEssentials
 internal import Glibc
 internal import MartletNodeSettings
-internal import MartletTransport
+internal import MartletSockets
 internal import NIOCore
 internal import NIOHTTP1
 internal import NIOSSL

@@ -1,7 +1,7 @@
 internal import AsyncHTTPClient
 internal import MartletBytes
+internal import MartletSockets
 internal import MartletTraceWire
-internal import MartletTransport
 internal import NIOCore
 internal import NIOHTTP1
 internal import NIOSSL

@@ -1,7 +1,7 @@
 internal import AsyncHTTPClient
 internal import MartletBytes
 internal import MartletObjectStorage
-internal import MartletTransport
+internal import MartletSockets
 internal import MartletXML
 internal import NIOCore
 internal import NIOHTTP1

@@ -1,4 +1,4 @@
-internal import MartletNodeSettings
+internal import MartletUserInput
 internal import MartletObjectStorage
 
 /// A bucket's settings, completed from the `AWS_*` variables and AWS's defaults.
@@ -102,12 +102,5 @@ struct AWSVariables {
             if let url = self[name] { return try ObjectStoreSettings.Endpoint(url, label: name) }
         }
         return nil
-    }
-}
-
-extension StringProtocol {
-    var trimmed: String {
-        let start = drop(while: \.isWhitespace)
-        return String(start.dropLast(start.reversed().prefix(while: \.isWhitespace).count))
     }
 }

@@ -1,7 +1,7 @@
 public import MartletBytes
 internal import FoundationEssentials
 internal import NIOHTTP1
-public import MartletNodeSettings
+public import MartletUserInput
 public import MartletObjectStorage
 public import NIOSSL
 

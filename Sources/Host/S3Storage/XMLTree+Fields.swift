@@ -1,4 +1,5 @@
 internal import FoundationEssentials
+internal import MartletUserInput
 internal import MartletXML
 
 extension XMLTree {

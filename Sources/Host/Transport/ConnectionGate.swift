@@ -1,3 +1,4 @@
+internal import MartletSockets
 public import NIOCore
 public import NIOSSL
 internal import Synchronization

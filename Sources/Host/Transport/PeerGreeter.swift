@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletPeerWire
+internal import MartletSockets
 internal import NIOCore
 
 /// The dialled connection's handler: says hello, checks the answer, then pings.

@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletModel
 internal import MartletPeerWire
+internal import MartletSockets
 internal import NIOCore
 internal import NIOSSL
 

@@ -1,4 +1,5 @@
 public import MartletModel
+internal import MartletSockets
 public import NIOSSL
 internal import Synchronization
 

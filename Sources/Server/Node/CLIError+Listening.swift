@@ -1,7 +1,7 @@
 internal import MartletNodeSettings
 internal import Glibc
+internal import MartletSockets
 internal import NIOCore
-internal import MartletTransport
 
 extension CLIError {
     /// Explains why the listener for `role` (a protocol, or peer) could not be opened.

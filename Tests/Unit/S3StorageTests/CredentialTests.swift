@@ -1,5 +1,5 @@
 import Foundation
-import MartletNodeSettings
+import MartletUserInput
 import MartletObjectStorage
 import NIOHTTP1
 import Synchronization
@@ -110,19 +110,21 @@ import Testing
             let configuration = try S3Configuration(settings, environment: AWSVariables(variables))
             return "\(configuration.scheme)://\(configuration.host)\(configuration.path(of: "k"))"
         }
-        #expect(try address(bucket("s3://abc/p/")) == "https://abc.s3.us-east-1.amazonaws.com/p/k")
         #expect(
-            try address(bucket("s3://a.b"), ["AWS_REGION": "cn-north-1"])
+            try address(bucket("abc", prefix: "p")) == "https://abc.s3.us-east-1.amazonaws.com/p/k"
+        )
+        #expect(
+            try address(bucket("a.b"), ["AWS_REGION": "cn-north-1"])
                 == "https://s3.cn-north-1.amazonaws.com.cn/a.b/k"
         )
         #expect(
-            try address(bucket("s3://abc"), ["AWS_ENDPOINT_URL": "http://[::1]:80/"])
+            try address(bucket("abc"), ["AWS_ENDPOINT_URL": "http://[::1]:80/"])
                 == "http://[::1]/abc/k"
         )
         #expect(
-            try address(bucket("s3://abc", "-endpoint=https://s3.test:9000", "-addressing=virtual"))
+            try address(bucket("abc", at: "https://s3.test:9000", addressing: .virtual))
                 == "https://abc.s3.test:9000/k"
         )
-        #expect(throws: CLIError.self) { try address(bucket("s3://abc/../other")) }
+        #expect(throws: CLIError.self) { try address(bucket("abc", prefix: "../other")) }
     }
 }

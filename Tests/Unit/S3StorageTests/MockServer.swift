@@ -1,5 +1,5 @@
 import Foundation
-import MartletNodeSettings
+import MartletUserInput
 import MartletObjectStorage
 import NIOCore
 import NIOHTTP1
@@ -9,14 +9,16 @@ import Testing
 
 @testable import MartletS3Storage
 
-/// Parses a location and further flags, each without its `--object-store`.
-func bucket(_ location: String, _ flags: String...) throws -> ObjectStoreSettings.Bucket {
-    let words = (["=" + location] + flags).map { "--object-store" + $0 }
-    var bucket: ObjectStoreSettings.Bucket?
-    if case .s3(let parsed) = try ObjectStoreSettings(flags: words, environment: [:]) {
-        bucket = parsed
-    }
-    return try #require(bucket)
+func bucket(
+    _ name: String,
+    prefix: String = "",
+    at endpoint: String? = nil,
+    addressing: ObjectStoreSettings.Addressing = .auto
+) throws -> ObjectStoreSettings.Bucket {
+    var bucket = ObjectStoreSettings.Bucket(name: name, prefix: prefix)
+    bucket.endpoint = try endpoint.map { try .init($0, label: "the endpoint") }
+    bucket.addressing = addressing
+    return bucket
 }
 
 func failure(_ body: () async throws -> Void) async -> ObjectStoreError? {
@@ -86,7 +88,7 @@ final class MockServer: Sendable {
         policy: RetryPolicy = RetryPolicy(firstBackoff: .microseconds(10)),
         now: @escaping @Sendable () -> Date = { .now }
     ) throws -> S3Store {
-        let settings = try bucket("s3://bucket/p", "-endpoint=\(url)")
+        let settings = try bucket("bucket", prefix: "p", at: url)
         return try S3Store(
             settings,
             environment: environment,

@@ -64,7 +64,7 @@ import Testing
         let vectors = try JSONDecoder().decode([Vector].self, from: Data(contentsOf: file))
         #expect(vectors.count == 40)
         let configuration = try S3Configuration(
-            bucket("s3://bucket", "-endpoint=https://s3.test"),
+            bucket("bucket", at: "https://s3.test"),
             environment: AWSVariables([:])
         )
         for vector in vectors {

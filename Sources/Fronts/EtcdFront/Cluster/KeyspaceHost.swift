@@ -1,4 +1,5 @@
 internal import MartletController
+internal import MartletModel
 internal import MartletSessions
 
 /// An authority of the form `NAME.keyspace.DOMAIN[:PORT]`, which selects the keyspace `NAME`.

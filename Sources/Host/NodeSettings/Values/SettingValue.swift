@@ -131,10 +131,3 @@ public struct SettingValue: Sendable, Equatable {
         return number
     }
 }
-
-extension StringProtocol {
-    var trimmed: String {
-        let start = drop { $0.isWhitespace }
-        return String(start.dropLast(start.reversed().prefix { $0.isWhitespace }.count))
-    }
-}

@@ -1,4 +1,4 @@
-internal import MartletNodeSettings
+internal import MartletUserInput
 
 /// An access key, which prints as a placeholder so that it cannot reach a log.
 struct AWSCredentials: Sendable, Equatable, CustomStringConvertible, CustomReflectable {

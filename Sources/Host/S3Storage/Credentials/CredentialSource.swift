@@ -1,4 +1,4 @@
-internal import MartletNodeSettings
+internal import MartletUserInput
 
 /// Where S3 credentials come from.
 ///

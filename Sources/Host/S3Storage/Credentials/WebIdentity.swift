@@ -1,6 +1,6 @@
 internal import FoundationEssentials
 internal import MartletBytes
-internal import MartletNodeSettings
+internal import MartletUserInput
 internal import MartletObjectStorage
 internal import MartletXML
 internal import NIOHTTP1

@@ -1,6 +1,6 @@
 import MartletBytes
 import MartletPKI
-import MartletTransport
+import MartletSockets
 import NIOSSL
 
 /// What go-plugin requires of a plugin before the first call.

@@ -3,8 +3,8 @@ internal import MartletModel
 internal import MartletNodeSettings
 internal import MartletOTLP
 internal import MartletSessions
+internal import MartletSockets
 internal import MartletTelemetry
-internal import MartletTransport
 internal import NIOSSL
 
 extension NodeConfiguration {

@@ -1,7 +1,7 @@
 internal import AsyncHTTPClient
 internal import FoundationEssentials
 internal import MartletNodeSettings
-internal import MartletTransport
+internal import MartletSockets
 internal import NIOCore
 internal import NIOHTTP1
 internal import NIOPosix

@@ -2,7 +2,7 @@ internal import FoundationEssentials
 public import MartletNodeSettings
 public import MartletObjectStorage
 internal import MartletS3Storage
-internal import MartletTransport
+internal import MartletSockets
 internal import NIOSSL
 
 extension ObjectStoreSettings {

@@ -2,6 +2,7 @@ internal import MartletNodeSettings
 internal import MartletDiagnosticReports
 internal import Dispatch
 internal import Glibc
+internal import MartletSockets
 internal import NIOSSL
 internal import Synchronization
 internal import MartletTelemetry

@@ -1,4 +1,5 @@
 internal import MartletNodeSettings
+internal import MartletSockets
 internal import NIOSSL
 internal import Synchronization
 internal import MartletTransport

@@ -2,8 +2,8 @@ import MartletNode
 import ArgumentParser
 import MartletNodeSettings
 import FoundationEssentials
+import MartletSockets
 import NIOSSL
-import MartletTransport
 
 /// The TLS options of client commands, named like etcdctl's.
 struct TLSOptions: ParsableArguments {

@@ -3,7 +3,9 @@ internal import NIOPosix
 internal import NIOSSL
 
 #if canImport(Glibc)
-import Glibc
+internal import Glibc
+#else
+internal import Darwin
 #endif
 
 /// Describes a failure to connect or listen, using the system's error text.

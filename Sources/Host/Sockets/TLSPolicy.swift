@@ -1,6 +1,11 @@
-internal import Glibc
 internal import MartletBytes
 public import NIOSSL
+
+#if canImport(Glibc)
+internal import Glibc
+#else
+internal import Darwin
+#endif
 
 /// The certificate rules shared by listeners, peer connections and the CLI; they follow Go's, as etcd does.
 public enum TLSPolicy {
