@@ -2,10 +2,14 @@
 # The step runner behind .ci/run and Tools/verify. Source it, call `step` or `skip` for each step, then
 # `finish`. The sourcing script's arguments select steps by name; without arguments, all steps run.
 # A step fails if it exits non-zero, reports a failure, or runs out of time.
+# With RECORDS set, a step with a current result runs only if it is named, and with STATUS set none runs.
+
+# shellcheck source=Tools/records.sh
+source "$(dirname "${BASH_SOURCE[0]}")/records.sh"
 
 logs=$(mktemp -d)
 selected=("$@") known=()
-passed=0 failed=0 skipped=0
+passed=0 failed=0 skipped=0 stale=0
 session=''
 trap '[ -n "$session" ] && end_session "$session"; rm -rf "$logs"' EXIT
 trap 'exit 130' INT TERM
@@ -46,6 +50,18 @@ step() {
     local name=$1 budget=$2 log=$logs/$1.log started=$SECONDS code follower outcome=''
     shift 2
     is_selected "$name" || return 0
+    local fingerprint commit state result=passed failed_before=$failed
+    if [ -n "${RECORDS:-}" ]; then
+        fingerprint=$(fingerprint "$@") commit=$(git describe --always --dirty --exclude '*')
+        if [ -n "${STATUS:-}" ]; then
+            recorded_state "$name" "$fingerprint" || stale=$((stale + 1))
+            return
+        elif [ ${#selected[@]} -eq 0 ] && state=$(recorded_state "$name" "$fingerprint"); then
+            skipped=$((skipped + 1))
+            echo "$state" | tee -a "$logs/skips"
+            return
+        fi
+    fi
     if [ -n "${TOTAL_SECONDS:-}" ] && [ $((TOTAL_SECONDS - SECONDS)) -lt "$budget" ]; then
         budget=$((TOTAL_SECONDS - SECONDS))
     fi
@@ -69,6 +85,8 @@ step() {
     outcome=${outcome:-exit $code}
     count "$name" "$log" "$outcome"
     echo "=== $name: $outcome after $((SECONDS - started)) s" | tee -a "$logs/steps"
+    [ "$failed" -eq "$failed_before" ] || result=failed
+    [ -z "${RECORDS:-}" ] || record "$name" "$fingerprint" "$commit" "$result" $((SECONDS - started))
 }
 
 # skip <name> <reason>
@@ -155,6 +173,10 @@ finish() {
     for section in steps skips failures causes; do
         [ -s "$logs/$section" ] && printf '\n%s:\n' "${section^}" && cat "$logs/$section"
     done
+    if [ -n "${RECORDS:-}" ] && [ -n "${STATUS:-}" ]; then
+        echo "$stale stale"
+        exit $((stale + failed > 0))
+    fi
     summary="$passed passed, $failed failed"
     [ "$skipped" -gt 0 ] && summary+=", $skipped skipped"
     echo "$summary"

@@ -30,8 +30,9 @@ jobs:
           persist-credentials: false
       - name: Trust the checkout, which another user owns
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: make check-release TAG="$GITHUB_REF_NAME"
-      - run: make package provider sbom
+      - run: make package provider
+      - run: Packaging/check-release "$GITHUB_REF_NAME"
+      - run: Packaging/sbom
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: dist-${{ matrix.runner }}

@@ -41,4 +41,4 @@ jobs:
         run: .ci/run
       - name: Test the release build, and the chart's and the operator's whole life cycle
         if: github.event_name != 'pull_request'
-        run: make conformance kubernetes operator-lifecycle
+        run: make conformance verify BUILD=release STEPS='kubernetes operator-lifecycle'

@@ -1,5 +1,6 @@
 """The step runner and the probe report never turn a failure into a pass."""
 
+import re
 import subprocess
 from pathlib import Path
 
@@ -87,3 +88,53 @@ def test_an_unreached_probe_fails(hits, code, summary):
         TOOLS / "probes", input=report.format(0) + report.format(hits), capture_output=True, text=True
     )
     assert verdict(done) == (code, summary)
+
+
+def test_recorded_steps_resume_and_become_stale(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.org"]
+    subprocess.run([*git, "init", "-q"], check=True)
+    subprocess.run([*git, "commit", "-q", "--allow-empty", "-m", "start"], check=True)
+    commit = subprocess.check_output([*git, "rev-parse", "--short", "HEAD"], text=True).strip()
+    steps = "RECORDS=records; inputs=(a); step a 60 true; inputs=(b); step b 60 test -e fixed"
+
+    def ran(*selected):
+        return re.findall(r"^=== (\w): t", run_steps(steps, *selected).stdout, re.M)
+
+    assert ran() == ["a", "b"]
+    (tmp_path / "fixed").touch()
+    assert ran() == ["b"]
+    assert ran() == []
+    assert ran("a") == ["a"]
+    assert run_steps("STATUS=1; " + steps).returncode == 0
+    (tmp_path / "a").write_text("changed")
+    status = run_steps("STATUS=1; " + steps)
+    assert status.returncode == 1
+    states = re.findall(rf"^(\w) +(\w+) +passed at {commit}", status.stdout, re.M)
+    assert states == [("a", "stale"), ("b", "current")]
+    assert ran() == ["a"]
+
+
+@pytest.mark.parametrize(
+    ("ending", "code", "summary"),
+    [
+        ("echo 2 passed, 0 failed", 0, "5 passed, 0 failed"),
+        ("echo 0 passed, 2 failed; exit 1", 1, "3 passed, 2 failed"),
+        ("kill -KILL $$", 1, "3 passed, 1 failed"),
+    ],
+)
+def test_simulation_modes_are_added_up(ending, code, summary, tmp_path):
+    simulator = tmp_path / "Simulator"
+    simulator.write_text(f'#!/bin/sh\nif [ "$1" = --core ]; then {ending}; else echo 3 passed, 0 failed; fi')
+    simulator.chmod(0o755)
+    done = subprocess.run([TOOLS / "simulate", simulator, "core,keys"], capture_output=True, text=True)
+    assert verdict(done) == (code, summary)
+
+
+@pytest.mark.parametrize(("pattern", "passes"), [("good", True), ("", False), ("typo", False)])
+def test_a_crashed_test_module_or_an_empty_selection_fails(pattern, passes, tmp_path):
+    bundle = tmp_path / "martletPackageTests.xctest"
+    cases = "*--list-tests) echo A.bad; echo B.good ;; *=A*) kill -KILL $$ ;;"
+    bundle.write_text(f'#!/bin/sh\ncase "$*" in {cases} esac')
+    bundle.chmod(0o755)
+    assert (subprocess.run([TOOLS / "unit-tests", tmp_path, pattern]).returncode == 0) == passes

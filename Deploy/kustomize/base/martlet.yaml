@@ -1,4 +1,4 @@
-# Generated from the Helm chart by `make kustomize`. Do not edit.
+# Generated from the Helm chart by Packaging/kustomize-base. Do not edit.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

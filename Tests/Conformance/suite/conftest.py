@@ -105,9 +105,15 @@ def name(request):
 
 
 def pytest_collection_modifyitems(config, items):
+    """Without -m, leave out the tests that carry one of the markers in pytest.ini."""
+    if config.option.markexpr:
+        return
+    slow = {"faults", "lifecycle", "released", "sanitized"}
     if os.environ.get("FULL_TESTS") != "1":
-        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("long")])
-        items[:] = [item for item in items if not item.get_closest_marker("long")]
+        slow.add("long")
+    deselected = [item for item in items if any(mark.name in slow for mark in item.iter_markers())]
+    config.hook.pytest_deselected(items=deselected)
+    items[:] = [item for item in items if item not in deselected]
 
 
 @pytest.hookimpl(wrapper=True)

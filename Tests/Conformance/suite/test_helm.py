@@ -134,7 +134,7 @@ def test_the_service_monitor_selects_one_service_under_a_job_that_the_alerts_mat
 def test_the_kustomize_base_and_the_example_follow_the_chart():
     path = f"{os.path.dirname(program('helm'))}:{os.environ['PATH']}"
     base = run("Packaging/kustomize-base", cwd=ROOT, env={"PATH": path}).stdout
-    assert base == (ROOT / "Deploy/kustomize/base/martlet.yaml").read_text(), "run `make kustomize`"
+    assert base == (ROOT / "Deploy/kustomize/base/martlet.yaml").read_text(), "regenerate the base"
     for overlay in ("dev", "ha"):
         assert (
             MARTLET_IMAGE

@@ -165,7 +165,7 @@ def test_install_rejects_a_relative_prefix(unpacked, tmp_path):
 def test_make_install_does_not_build_under_sudo(checkout):
     def builds(sudo_user):
         plan = run("make", "--dry-run", "install", env={"SUDO_USER": sudo_user}, cwd=checkout)
-        return "swift build" in plan.stdout
+        return "Tools/build release" in plan.stdout
 
     assert builds("") and not builds("alice")
 
@@ -260,7 +260,7 @@ def test_notices_cover_the_statically_linked_libraries(unpacked):
     notices = (unpacked / "share/doc/martlet/THIRD-PARTY-NOTICES").read_text()
     titles = " ".join(re.findall(r"^======== (.*)$", notices, re.MULTILINE))
     manifest = (ROOT / "Package.swift").read_text()
-    archives = re.findall(r'"(\w+)"', " ".join(re.findall(r"libraries: \[(.*?)\]", manifest)))
+    archives = " ".join(re.findall(r': "(.*?)"', re.search(r"let libraries = \[([^]]*)", manifest)[1])).split()
     assert "zstd" in archives
     packages = ["swift-argument-parser", "swift-collections", "LLHTTP", "async-http-client", "jwt-kit"]
     packages += [

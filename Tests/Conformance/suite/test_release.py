@@ -50,7 +50,7 @@ def test_the_workflows_call_existing_targets_with_the_projects_toolchain():
 
 
 def test_the_sbom_lists_what_is_linked(checkout, version):
-    make(checkout, "sbom")
+    run("Packaging/sbom", cwd=checkout)
     (path,) = checkout.glob("dist/*.cdx.json")
     bom = json.loads(path.read_text())
     digest = run("sha256sum", checkout / "bin/martlet").stdout.split()[0]
@@ -66,10 +66,10 @@ def test_a_release_needs_matching_versions_and_notes(checkout, version):
     (checkout / "CHANGELOG.md").write_text(
         f"## Unreleased\n- later\n## Release {version}\n- new\n## Release 0\n- old\n"
     )
-    errors = make(checkout, "check-release", "TAG=v99.0.0", check=False).stderr
+    errors = run("Packaging/check-release", "v99.0.0", cwd=checkout, check=False).stderr
     for what in ("the version of bin/martlet", "the appVersion in", "no section '## Release 99.0.0'"):
         assert what in errors
-    make(checkout, "check-release", f"TAG=v{version}")
+    run("Packaging/check-release", f"v{version}", cwd=checkout)
     assert (checkout / "dist/release-notes.md").read_text() == "- new\n"
 
 

@@ -2,18 +2,18 @@ internal import Glibc
 internal import MartletCheckers
 internal import MartletSimulation
 
-/// Plants each mutant and counts the seeds until it is found, from ten different seeds on; prints
+/// Plants each mutant and counts the seeds until it is found, in several ranges of seeds; prints
 /// Markdown.
 struct MutantTable {
     let seedsMax: UInt64
     let firstSeed: UInt64
+    let ranges: UInt64
     let jobs: Int
 
     /// Which are planted, as `Mutant.all` numbers them.
     let places: [Int]
 
     /// Ranges begin so far apart that none meets the next.
-    private static let ranges: UInt64 = 10
     private static let rangePause: UInt64 = 100_000
 
     /// Seeds after which a mutant is to be found in more than half of the ranges.
@@ -29,7 +29,7 @@ struct MutantTable {
         var isSpurious: Bool
     }
 
-    /// What the ten ranges of one mutant came to; nil where it was not found.
+    /// What the ranges of one mutant came to; nil where it was not found.
     private struct Row: Sendable {
         var place: Int
         var findings: [Finding?]
@@ -56,7 +56,7 @@ struct MutantTable {
 
     /// Whether each was found soon enough, and only by seeds that pass without it.
     func run() async -> Bool {
-        print("| mutant | found by | seeds until found, median | worst of \(Self.ranges) ranges |")
+        print("| mutant | found by | seeds until found, median | worst of \(ranges) ranges |")
         print("|---|---|---|---|")
         var rows: [Row] = []
         await withTaskGroup(of: Row.self) { group in
@@ -86,7 +86,7 @@ struct MutantTable {
         let names = row.invariants.map { "\($0.rawValue) \($0)" }.joined(separator: ", ")
         let worst =
             row.worst < .max
-            ? text(row.worst) : "\(text(row.worst)), \(row.killed.count) of \(Self.ranges) ranges"
+            ? text(row.worst) : "\(text(row.worst)), \(row.killed.count) of \(ranges) ranges"
         return "| \(Mutant.all[row.place].name) | \(names) | \(text(row.median)) | \(worst) |"
     }
 
@@ -114,7 +114,7 @@ struct MutantTable {
     }
 
     private func row(_ place: Int) -> Row {
-        let findings = (0..<Self.ranges).map { range in
+        let findings = (0..<ranges).map { range in
             firstFinding(of: Mutant.all[place], from: firstSeed + range * Self.rangePause)
         }
         return Row(place: place, findings: findings)
