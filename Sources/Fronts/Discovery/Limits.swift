@@ -21,6 +21,9 @@ enum Limits {
     /// How often a change is tried while other requests change the same instance.
     static let changeAttempts = 5
 
+    /// The age at which a registration's client may have given up; the SDK's shortest timeout.
+    static let registrationPatience = Duration.seconds(1)
+
     /// DNS queries that a node works on at once; more are dropped.
     static let queriesMax = 1_024
 

@@ -24,16 +24,21 @@ struct CatalogStore: Sendable {
     let service: String
 
     /// Creates or replaces an instance, on a new lease.
+    ///
+    /// A request can outlive its client's timeout. Once it is older than `Limits.registrationPatience`,
+    /// it fails rather than overwrite a change that may be a retry's or a successor's.
     func register(_ value: InstanceRecord.Value, ttlSeconds: Int) async throws {
-        try await requireRoom(forInstance: value.instance.id)
+        let deadline = ContinuousClock.now + Limits.registrationPatience
+        let cached = try await catalogs.cached(of: caller.identity.tenant)
+        try cached.view.requireRoom(for: service, instance: value.instance.id)
         let (key, bytes) = (key(of: value.instance.id), try StoredJSON.encode(value))
         try await catalogs.keyspace.write(for: caller) { client in
             let grant = LeaseGrantRequest(ttl: Int64(ttlSeconds))
             let lease: LeaseGrantResponse = try await client.call(.leaseGrant, grant)
             let put = PutRequest(key: key, value: bytes, lease: lease.id, prevKv: true)
-            let response: PutResponse = try await client.call(.put, put)
+            let old = try await Self.replace(put, seenAt: cached.revision, until: deadline, client)
             // If this fails, the lease has no key left and expires by itself.
-            if let old = response.prevKv?.lease, old != 0 { try? await Self.revoke(old, client) }
+            if let old, old.lease != 0 { try? await Self.revoke(old.lease, client) }
         }
     }
 
@@ -93,7 +98,8 @@ struct CatalogStore: Sendable {
 
     /// Replaces the policy if it is still at revision `expected`, and returns its new revision.
     func setPolicy(_ policy: ServicePolicy, ifAt expected: Int64?) async throws -> Int64 {
-        try await requireRoom(forInstance: nil)
+        let catalog = try await catalogs.cached(of: caller.identity.tenant).view
+        try catalog.requireRoom(for: service, instance: nil)
         let key = CatalogKey.policy(service: service).bytes
         let put = PutRequest(key: key, value: try StoredJSON.encode(policy))
         let revision = try await catalogs.keyspace.write(for: caller) {
@@ -132,9 +138,34 @@ struct CatalogStore: Sendable {
         return response.kvs.first.flatMap { InstanceRecord($0, id: id) }
     }
 
-    private func requireRoom(forInstance id: String?) async throws {
-        let catalog = try await catalogs.cached(of: caller.identity.tenant).view
-        try catalog.requireRoom(for: service, instance: id)
+    /// Overwrites only what was written by `revision` or before the deadline, and returns it.
+    private static func replace(
+        _ put: PutRequest,
+        seenAt revision: Int64,
+        until deadline: ContinuousClock.Instant,
+        _ client: EtcdClient
+    ) async throws -> KeyValue? {
+        var revision = revision
+        repeat {
+            let isUnchanged = Compare(
+                result: .less,
+                target: .mod,
+                key: put.key,
+                targetUnion: .modRevision(revision + 1)
+            )
+            let write = RequestOp(request: .requestPut(put))
+            let request = TxnRequest(compare: [isUnchanged], success: [write])
+            let response: TxnResponse = try await client.call(.txn, request)
+            if case .responsePut(let result)? = response.responses.first?.response {
+                return result.prevKv
+            }
+            revision = response.header?.revision ?? revision
+        } while ContinuousClock.now < deadline
+        try? await revoke(put.lease, client)
+        throw APIError(
+            .unavailable,
+            "the instance changed while this registration was delayed: try again"
+        )
     }
 
     /// Returns the new revision, or nil if the key is not at revision `expected`.
