@@ -40,7 +40,10 @@ public struct FeatureLevel: Identifier {
     /// Share groups, system keyspaces, and ACLs for schemas, flags, services and the cache.
     public static let services = FeatureLevel(10)
 
-    public static let newest = services
+    /// Lock and Campaign calls that fence the cleanups of earlier calls with the same lease.
+    public static let fencing = FeatureLevel(11)
+
+    public static let newest = fencing
 }
 
 extension MetadataImage {

@@ -121,6 +121,12 @@ public enum Limits {
     /// How long the lease lives that a lock or a campaign without one gets; etcd's for sessions.
     public static let sessionSeconds: Int64 = 60
 
+    /// Claims of successful Lock and Campaign calls that a node remembers per keyspace.
+    static let grantedClaimsMax = 256
+
+    /// Attempts of a Lock or Campaign call to claim a key that other calls keep changing.
+    static let adoptionsMax = 16
+
     /// After a refusal, a recipe that must not give up tries again after this.
     public static let recipeRestNanoseconds: UInt64 = 500_000_000
 

@@ -7,15 +7,24 @@ import Testing
 
 /// Conversations with the recipe of Lock and Campaign: what comes in, what it asks for.
 @Suite struct QueueRecipeTests {
+    private struct Driver {
+        var recipe: QueueRecipe
+        var claims = QueueClaims()
+        var isDone: Bool { recipe.isDone }
+
+        mutating func start() -> [RecipeEffect] { recipe.start() }
+        mutating func step(_ input: RecipeInput) -> [RecipeEffect] { recipe.step(input, &claims) }
+    }
+
     private let lockKey: ByteSlice = "a/1f"
     private let look = RecipeEffect.lookForPredecessor(
         QueueLook(prefix: "a/", key: "a/1f", createRevision: 9)
     )
-    private let leave = RecipeEffect.propose(.leave("a/1f", createRevision: 9))
+    private let leave = RecipeEffect.propose(.withdraw("a/1f", claim: 9))
     private let noLeader = GRPCStatus(.unknown, "etcdserver: no leader")
 
-    private func lock(lease: Int64 = 0x1f) -> QueueRecipe {
-        QueueRecipe(LockRequest(name: "a", lease: lease))
+    private func lock(lease: Int64 = 0x1f) -> Driver {
+        Driver(recipe: QueueRecipe(LockRequest(name: "a", lease: lease)))
     }
 
     private func entered(_ succeeded: Bool = true, at revision: Int64 = 9) -> RecipeInput {
@@ -32,17 +41,17 @@ import Testing
     private func queue(
         _ predecessor: ByteSlice?,
         at revision: Int64,
-        isMine: Bool = true
+        written: Int64? = 9
     )
         -> RecipeInput
     {
-        .queue(QueueView(revision: revision, predecessor: predecessor, holdsPlace: isMine))
+        .queue(QueueView(revision: revision, predecessor: predecessor, modRevision: written))
     }
 
     private let gone = RecipeInput.happened([Event(type: .delete, kv: KeyValue(key: "a/1"))])
 
     /// A lock that has entered at revision 9 behind `a/1`.
-    private func waiting() -> QueueRecipe {
+    private func waiting() -> Driver {
         var recipe = lock()
         _ = recipe.start()
         _ = recipe.step(entered())
@@ -54,7 +63,7 @@ import Testing
         var recipe = lock()
         #expect(recipe.start() == [.propose(.enter(lockKey, value: .empty, lease: 0x1f))])
         #expect(recipe.step(entered()) == [look])
-        #expect(recipe.step(queue(nil, at: 12)) == [.answer(.lock(key: lockKey, revision: 9))])
+        #expect(recipe.step(queue(nil, at: 12)) == [.answer(.lock(key: lockKey, revision: 12))])
         #expect(recipe.isDone)
     }
 
@@ -88,7 +97,7 @@ import Testing
         _ = recipe.step(queue(nil, at: 15))
         _ = recipe.step(.readable)
         #expect(
-            recipe.step(queue(nil, at: 15, isMine: false))
+            recipe.step(queue(nil, at: 15, written: nil))
                 == [.fail(GRPCStatus(.unknown, "mutex: session is expired"))]
         )
         #expect(recipe.isDone)
@@ -106,6 +115,7 @@ import Testing
     @Test func aLeaseThatIsInTheQueueKeepsItsPlace() {
         var recipe = lock()
         _ = recipe.start()
+        recipe.claims.insert(9)
         let earlier = KeyValue(key: lockKey, createRevision: 9, modRevision: 9, version: 1)
         #expect(recipe.step(found(earlier, at: 20)) == [look])
         #expect(recipe.step(queue(nil, at: 20)) == [.answer(.lock(key: lockKey, revision: 20))])
@@ -192,8 +202,8 @@ import Testing
         #expect(recipe.step(.happened([proclaimed])) == [])
     }
 
-    private func campaign(_ value: ByteSlice) -> QueueRecipe {
-        QueueRecipe(CampaignRequest(name: "a", lease: 0x1f, value: value))
+    private func campaign(_ value: ByteSlice) -> Driver {
+        Driver(recipe: QueueRecipe(CampaignRequest(name: "a", lease: 0x1f, value: value)))
     }
 
     private let leader = LeaderKey(name: "a", key: "a/1f", rev: 9, lease: 0x1f)
@@ -215,23 +225,31 @@ import Testing
         _ = recipe.start()
         #expect(
             recipe.step(found(earlier, at: 20)) == [
-                .propose(.proclaim(lockKey, createRevision: 9, value: "w", lease: 0x1f))
+                .propose(.adopt(earlier, newValue: "w", lease: 0x1f))
             ]
         )
         #expect(recipe.step(entered(at: 21)) == [look])
-        #expect(recipe.step(queue(nil, at: 21)) == [.answer(.campaign(leader, revision: 20))])
+        #expect(
+            recipe.step(queue(nil, at: 21, written: 21)) == [
+                .answer(.campaign(leader, revision: 20))
+            ]
+        )
 
         var same = campaign("v")
         _ = same.start()
+        same.claims.insert(earlier.modRevision)
         #expect(same.step(found(earlier, at: 20)) == [look])
     }
 
-    @Test func aSecondCampaignWhoseKeyGoesMeanwhileDoesNotLead() {
+    @Test func aSecondCampaignWhoseKeyGoesMeanwhileEntersAgain() {
         var recipe = campaign("w")
         _ = recipe.start()
         _ = recipe.step(found(KeyValue(key: lockKey, createRevision: 9, value: "v"), at: 20))
-        #expect(recipe.step(entered(false, at: 21)) == [.fail(.notLeader)])
-        #expect(recipe.isDone)
+        #expect(
+            recipe.step(entered(false, at: 21)) == [
+                .propose(.enter(lockKey, value: "w", lease: 0x1f))
+            ]
+        )
     }
 
     @Test func theOutcomeOfAProclamationIsNotTakenForTheLeaving() {
@@ -239,7 +257,8 @@ import Testing
         _ = recipe.start()
         _ = recipe.step(found(KeyValue(key: lockKey, createRevision: 9, value: "v"), at: 20))
         #expect(recipe.step(.cancelled) == [])
-        #expect(recipe.step(entered(at: 21)) == [leave])
+        #expect(recipe.step(entered(at: 21)) == [look])
+        #expect(recipe.step(queue("a/1", at: 21)) == [.propose(.withdraw(lockKey, claim: 21))])
         #expect(!recipe.isDone)
         #expect(recipe.step(entered(at: 22)) == [])
         #expect(recipe.isDone)
@@ -253,6 +272,6 @@ import Testing
         _ = recipe.step(gone)
         _ = recipe.step(queue(nil, at: 15))
         _ = recipe.step(.readable)
-        #expect(recipe.step(queue(nil, at: 17, isMine: false)) == [.fail(.notLeader)])
+        #expect(recipe.step(queue(nil, at: 17, written: nil)) == [.fail(.notLeader)])
     }
 }

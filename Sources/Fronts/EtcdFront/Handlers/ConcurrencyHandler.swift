@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspace
@@ -16,10 +17,17 @@ final class ConcurrencyHandler: CallHandler {
     /// The election that each `Leader` call inspects once its linearizable read completes.
     private var pendingLeaderQueries = SlotMap<ByteSlice>()
 
+    /// The key that each `Unlock` call deletes once its linearizable read completes.
+    private var pendingUnlocks = SlotMap<ByteSlice>()
+
     init(_ calls: ActiveCalls, _ runner: RecipeRunner) {
         self.calls = calls
         self.runner = runner
         proposer = CommandProposer(calls)
+    }
+
+    private var allNodesClaim: Bool {
+        calls.context.shard.controlPlane.cluster.commonLevel >= .fencing
     }
 
     func receive(_ call: Call, _ message: ByteSlice) {
@@ -27,11 +35,13 @@ final class ConcurrencyHandler: CallHandler {
         case .lock:
             guard let request: LockRequest = calls.decode(call, message) else { return }
             let access = TxnRequest.queueing(for: request.name, lease: request.lease)
-            start(.queue(QueueRecipe(request)), call, needing: access)
+            let recipe = QueueRecipe(request, allNodesClaim: allNodesClaim)
+            start(.queue(recipe), call, needing: access)
         case .campaign:
             guard let request: CampaignRequest = calls.decode(call, message) else { return }
             let access = TxnRequest.queueing(for: request.name, lease: request.lease)
-            start(.queue(QueueRecipe(request)), call, needing: access)
+            let recipe = QueueRecipe(request, allNodesClaim: allNodesClaim)
+            start(.queue(recipe), call, needing: access)
         case .proclaim: proclaim(call, message)
         case .observe:
             guard let request: LeaderRequest = calls.decode(call, message) else { return }
@@ -40,7 +50,8 @@ final class ConcurrencyHandler: CallHandler {
             start(.observe(ObserveRecipe(request)), call, needing: .looking(at: request.name))
         case .unlock:
             guard let request: UnlockRequest = calls.decode(call, message) else { return }
-            propose(call, .deleteRange, DeleteRangeRequest(key: request.key), Keyspace.check)
+            pendingUnlocks.insert(request.key, for: call.id)
+            calls.requestRead(call, of: call.group)
         case .resign:
             guard let request: ResignRequest = calls.decode(call, message) else { return }
             guard let leader = request.leader else { return calls.fail(call, .leaderKeyMissing) }
@@ -61,8 +72,12 @@ final class ConcurrencyHandler: CallHandler {
             calls.reply(call, UnlockResponse(header: response.header))
         case .applied(.success(.txn(var response))):
             calls.completeHeader(&response.header, call)
+            if call.method == .unlock {
+                return calls.reply(call, UnlockResponse(header: response.header))
+            }
             calls.reply(call, ResignResponse(header: response.header))
         case .readable:
+            if let key = pendingUnlocks.remove(call.id) { unlock(key, call) }
             if let name = pendingLeaderQueries.remove(call.id) { replyWithLeader(of: name, call) }
         default: calls.fail(call, ifFailed: result)
         }
@@ -76,7 +91,24 @@ final class ConcurrencyHandler: CallHandler {
 
     func release(_ call: Call) {
         pendingLeaderQueries.remove(call.id)
+        pendingUnlocks.remove(call.id)
         runner.cancel(call)
+    }
+
+    /// Deletes the key only as it exists now.
+    ///
+    /// The proposal can outlive the call, and by then the client may have unlocked through another
+    /// node and locked again.
+    private func unlock(_ key: ByteSlice, _ call: Call) {
+        guard let machine = calls.requireMachine(call) else { return }
+        let read = RangeRequest(key: key)
+        let current = try? machine.keyspace.range(read).kvs.first
+        // A comparison needs read permission. Unlock does not, but every caller of Lock has it.
+        if machine.isGuarded, (try? machine.keyspace.authorize(read, by: call.login)) == nil {
+            return propose(call, .deleteRange, DeleteRangeRequest(key: key), Keyspace.check)
+        }
+        let leave = TxnRequest.leave(key, createRevision: current?.createRevision ?? 0)
+        propose(call, .txn, leave, Keyspace.check)
     }
 
     private func proclaim(_ call: Call, _ message: ByteSlice) {

@@ -15,7 +15,7 @@ extension Keyspace {
                 QueueView(
                     revision: revision.number,
                     predecessor: try range(request).kvs.first?.key,
-                    holdsPlace: own?.createRevision == look.createRevision
+                    modRevision: own?.createRevision == look.createRevision ? own?.modRevision : nil
                 )
             )
         } catch {

@@ -3,12 +3,19 @@ internal import MartletKeyspaceModel
 
 /// One call of Lock or Campaign: from entering a queue of keys to being its first.
 ///
-///     granting → entering ─→ (proclaiming) → looking ⇄ waiting
-///                                              │ nobody is before me, and …
-///                      … I did not wait: answer ┴ I waited: confirming → looking → answer
+///     granting → entering → (adopting) → looking ⇄ waiting
+///                                           │ no predecessor
+///                                           └→ (confirming → looking) → (reclaiming) → answer
 ///
-/// Who gives up, or whose caller does, leaves the queue again, however often that must be tried: a
-/// key that nobody waits behind would keep the others out.
+/// A call that is abandoned deletes its key, which would otherwise block the queue. That deletion can
+/// be delayed indefinitely, and a retry with the same lease uses the same key. Three rules keep it
+/// from deleting a holder's key, where a claim is the revision at which a call wrote the key:
+///
+/// 1. The deletion applies only if the call's claim is still the key's last write.
+/// 2. A call succeeds only if its claim is the last write at a revision at which the key is first.
+/// 3. A call that claims an existing key deletes it only if it has since seen a predecessor.
+///
+/// Rules 1 and 2 fence the claims before a holder's, and rule 3 those after it.
 struct QueueRecipe {
     private enum Purpose: Equatable {
         case lock
@@ -23,41 +30,61 @@ struct QueueRecipe {
 
         /// The keyspace's when it entered.
         var enteredRevision: Int64
+
+        /// Whether the key is known to have had no holder when the call claimed it.
+        var isRemovable: Bool
     }
 
     private enum Stage: Equatable {
         case entered
         case waited
         case confirmed
+
+        /// The caller left during the adoption; the look only decides whether the key is removable.
+        case abandoned
     }
 
     private enum State: Equatable {
         case idle(lease: Int64)
         case granting
         case entering(lease: Int64, isWanted: Bool)
-        case proclaiming(Place, isWanted: Bool)
+
+        /// Claiming the key that another call with the same lease has written.
+        case adopting(Place, isWanted: Bool)
         case looking(Place, Stage)
         case waiting(Place)
         case confirming(Place)
         case restingToConfirm(Place)
 
+        /// Claiming the key again, because it is first but was written since this call's claim.
+        case reclaiming(Place)
+
         /// The status is for a caller who still waits.
-        case leaving(Place, GRPCStatus?)
-        case restingToLeave(Place, GRPCStatus?)
+        case leaving(TxnRequest, GRPCStatus?)
+        case restingToLeave(TxnRequest, GRPCStatus?)
         case done
     }
 
     private let name: ByteSlice
     private let purpose: Purpose
+
+    /// False if an older node, which ignores rule 2, may serve a retry of this call.
+    private let allNodesClaim: Bool
     private var state: State
 
-    init(_ request: LockRequest) {
+    /// The claim that this call holds in `QueueClaims`.
+    private var claim: Int64?
+    private var failedAdoptions = 0
+
+    init(_ request: LockRequest, allNodesClaim: Bool = true) {
+        self.allNodesClaim = allNodesClaim
         name = request.name
         purpose = .lock
         state = .idle(lease: request.lease)
     }
 
-    init(_ request: CampaignRequest) {
+    init(_ request: CampaignRequest, allNodesClaim: Bool = true) {
+        self.allNodesClaim = allNodesClaim
         name = request.name
         purpose = .campaign(value: request.value)
         state = .idle(lease: request.lease)
@@ -72,20 +99,20 @@ struct QueueRecipe {
         return [.grant(seconds: Limits.sessionSeconds)]
     }
 
-    mutating func step(_ input: RecipeInput) -> [RecipeEffect] {
-        switch input {
+    mutating func step(_ input: RecipeInput, _ claims: inout QueueClaims) -> [RecipeEffect] {
+        defer { if isDone, let claim = claim.take() { claims.release(claim) } }
+        return switch input {
         case .granted(let lease): state == .granting ? enter(lease) : []
-        case .applied(let response): apply(response)
+        case .applied(let response): apply(response, &claims)
         case .rejected(let status), .refused(let status): take(status)
         case .readable: becomeConfirmed()
-        case .queue(let view): look(at: view)
-        case .queueTooLong: giveUp(.tooManyInQueue)
+        case .queue(let view): look(at: view, &claims)
+        case .queueTooLong, .watchRefused: giveUp(.tooManyInQueue, &claims)
         case .happened(let events):
             events.contains { $0.type == .delete } ? lookAgain() : []
         case .watchEnded: lookAgain()
-        case .watchRefused: giveUp(.tooManyInQueue)
         case .retry: retry()
-        case .cancelled: cancel()
+        case .cancelled: cancel(&claims)
         case .first: []
         }
     }
@@ -93,27 +120,36 @@ struct QueueRecipe {
     private mutating func enter(_ lease: Int64) -> [RecipeEffect] {
         state = .entering(lease: lease, isWanted: true)
         let key = RecipeKeys.key(of: name, lease: lease)
-        return [.propose(.enter(key, value: value, lease: lease))]
+        return [.propose(.enter(key, value: value ?? .empty, lease: lease))]
     }
 
     /// A lock's key has no value.
-    private var value: ByteSlice {
+    private var value: ByteSlice? {
         switch purpose {
-        case .lock: .empty
+        case .lock: nil
         case .campaign(let value): value
         }
     }
 
-    private mutating func apply(_ response: TxnResponse) -> [RecipeEffect] {
+    private mutating func apply(
+        _ response: TxnResponse,
+        _ claims: inout QueueClaims
+    ) -> [RecipeEffect] {
         switch state {
-        case .entering(let lease, let isWanted): return entered(lease, isWanted, response)
-        case .proclaiming(let place, isWanted: false): return leave(place, nil)
-        case .proclaiming(let place, isWanted: true):
-            guard response.succeeded else { return end(.fail(.notLeader)) }
-            return look(from: place, .entered)
-        case .leaving(_, let status):
-            state = .done
-            return status.map { [.fail($0)] } ?? []
+        case .entering(let lease, let isWanted): return entered(lease, isWanted, response, &claims)
+        case .adopting(let place, let isWanted) where response.succeeded:
+            recordClaim(response.revision, &claims)
+            return look(from: place, isWanted ? .entered : .abandoned)
+        case .adopting(let place, let isWanted):
+            guard isWanted else { return end(nil) }
+            // Another call has claimed or deleted the key since this one read it.
+            failedAdoptions += 1
+            return failedAdoptions < Limits.adoptionsMax ? enter(place.lease) : end(.tooManyInQueue)
+        case .reclaiming(let place):
+            guard response.succeeded else { return end(lost) }
+            recordClaim(response.revision, &claims)
+            return succeed(place, at: response.revision, &claims)
+        case .leaving(_, let status): return end(status)
         case .idle, .granting, .looking, .waiting, .confirming, .restingToConfirm,
             .restingToLeave, .done:
             return []
@@ -123,31 +159,35 @@ struct QueueRecipe {
     private mutating func entered(
         _ lease: Int64,
         _ isWanted: Bool,
-        _ response: TxnResponse
+        _ response: TxnResponse,
+        _ claims: inout QueueClaims
     ) -> [RecipeEffect] {
-        let revision = response.header?.revision ?? 0
         let earlier = response.succeeded ? nil : response.firstKeyValue
         let place = Place(
             key: RecipeKeys.key(of: name, lease: lease),
             lease: lease,
-            createRevision: earlier?.createRevision ?? revision,
-            enteredRevision: revision
+            createRevision: earlier?.createRevision ?? response.revision,
+            enteredRevision: response.revision,
+            isRemovable: earlier == nil
         )
-        guard isWanted else { return leave(place, nil) }
-        guard case .campaign(let value) = purpose, let earlier, earlier.value != value else {
+        guard let earlier else {
+            recordClaim(response.revision, &claims)
+            return isWanted ? look(from: place, .entered) : leave(place, nil, &claims)
+        }
+        guard isWanted else { return end(nil) }
+        let newValue = value == earlier.value ? nil : value
+        if newValue == nil, claims.share(earlier.modRevision) {
+            claim = earlier.modRevision
             return look(from: place, .entered)
         }
-        state = .proclaiming(place, isWanted: true)
-        return [
-            .propose(
-                .proclaim(
-                    place.key,
-                    createRevision: place.createRevision,
-                    value: value,
-                    lease: lease
-                )
-            )
-        ]
+        state = .adopting(place, isWanted: true)
+        return [.propose(.adopt(earlier, newValue: newValue, lease: lease))]
+    }
+
+    private mutating func recordClaim(_ revision: Int64, _ claims: inout QueueClaims) {
+        if let claim { claims.release(claim) }
+        claims.insert(revision)
+        claim = revision
     }
 
     private mutating func look(from place: Place, _ stage: Stage) -> [RecipeEffect] {
@@ -163,8 +203,10 @@ struct QueueRecipe {
         ]
     }
 
-    private mutating func look(at view: QueueView) -> [RecipeEffect] {
-        guard case .looking(let place, let stage) = state else { return [] }
+    private mutating func look(at view: QueueView, _ claims: inout QueueClaims) -> [RecipeEffect] {
+        guard case .looking(var place, let stage) = state else { return [] }
+        if view.predecessor != nil { place.isRemovable = true }
+        if stage == .abandoned { return leave(place, nil, &claims) }
         if let predecessor = view.predecessor {
             state = .waiting(place)
             return [
@@ -177,15 +219,24 @@ struct QueueRecipe {
                 )
             ]
         }
-        switch stage {
-        case .entered: return end(.answer(answer(place, at: place.enteredRevision)))
-        case .waited:
+        if stage == .waited {
             state = .confirming(place)
             return [.confirm]
-        case .confirmed:
-            guard view.holdsPlace else { return end(.fail(lost)) }
-            return end(.answer(answer(place, at: view.revision)))
         }
+        guard let lastWrite = view.modRevision else { return end(lost) }
+        if lastWrite == claim { return succeed(place, at: view.revision, &claims) }
+        state = .reclaiming(place)
+        return [.propose(.reclaim(place.key, createRevision: place.createRevision))]
+    }
+
+    private mutating func succeed(
+        _ place: Place,
+        at revision: Int64,
+        _ claims: inout QueueClaims
+    ) -> [RecipeEffect] {
+        if let claim { claims.grant(claim) }
+        state = .done
+        return [.answer(answer(place, at: revision))]
     }
 
     private mutating func lookAgain() -> [RecipeEffect] {
@@ -221,16 +272,14 @@ struct QueueRecipe {
     /// A command or read failed.
     private mutating func take(_ status: GRPCStatus) -> [RecipeEffect] {
         switch state {
-        case .granting, .entering(_, isWanted: true): return end(.fail(status))
-        case .entering(_, isWanted: false):
-            state = .done
-            return []
-        case .proclaiming(let place, let isWanted): return leave(place, isWanted ? status : nil)
+        case .granting, .reclaiming: return end(status)
+        case .entering(_, let isWanted), .adopting(_, let isWanted):
+            return end(isWanted ? status : nil)
         case .confirming(let place):
             state = .restingToConfirm(place)
             return [.rest]
-        case .leaving(let place, let status):
-            state = .restingToLeave(place, status)
+        case .leaving(let request, let status):
+            state = .restingToLeave(request, status)
             return [.rest]
         case .idle, .looking, .waiting, .restingToConfirm, .restingToLeave, .done: return []
         }
@@ -241,59 +290,68 @@ struct QueueRecipe {
         case .restingToConfirm(let place):
             state = .confirming(place)
             return [.confirm]
-        case .restingToLeave(let place, let status): return leave(place, status)
-        case .idle, .granting, .entering, .proclaiming, .looking, .waiting, .confirming, .leaving,
-            .done:
+        case .restingToLeave(let request, let status):
+            state = .leaving(request, status)
+            return [.propose(request)]
+        case .idle, .granting, .entering, .adopting, .looking, .waiting, .confirming, .reclaiming,
+            .leaving, .done:
             return []
         }
     }
 
-    private mutating func giveUp(_ status: GRPCStatus) -> [RecipeEffect] {
+    private mutating func giveUp(
+        _ status: GRPCStatus,
+        _ claims: inout QueueClaims
+    ) -> [RecipeEffect] {
         switch state {
-        case .looking(let place, _), .waiting(let place): return leave(place, status)
-        case .idle, .granting, .entering, .proclaiming, .confirming, .restingToConfirm, .leaving,
-            .restingToLeave, .done:
+        case .looking(let place, let stage):
+            return leave(place, stage == .abandoned ? nil : status, &claims)
+        case .waiting(let place): return leave(place, status, &claims)
+        case .idle, .granting, .entering, .adopting, .confirming, .restingToConfirm, .reclaiming,
+            .leaving, .restingToLeave, .done:
             return []
         }
     }
 
     /// What is under way is waited for: only then is it known what is to be taken back.
-    private mutating func cancel() -> [RecipeEffect] {
+    private mutating func cancel(_ claims: inout QueueClaims) -> [RecipeEffect] {
         switch state {
-        case .idle, .granting:
-            state = .done
-            return []
-        case .entering(let lease, _):
-            state = .entering(lease: lease, isWanted: false)
-            return []
-        case .proclaiming(let place, _):
-            state = .proclaiming(place, isWanted: false)
-            return []
+        case .idle, .granting, .reclaiming, .done: state = .done
+        case .entering(let lease, _): state = .entering(lease: lease, isWanted: false)
+        case .adopting(let place, _): state = .adopting(place, isWanted: false)
         case .looking(let place, _), .waiting(let place), .confirming(let place),
             .restingToConfirm(let place):
-            return leave(place, nil)
-        case .leaving(let place, _):
-            state = .leaving(place, nil)
-            return []
-        case .restingToLeave(let place, _):
-            state = .restingToLeave(place, nil)
-            return []
-        case .done: return []
+            return leave(place, nil, &claims)
+        case .leaving(let request, _): state = .leaving(request, nil)
+        case .restingToLeave(let request, _): state = .restingToLeave(request, nil)
         }
+        return []
     }
 
-    private mutating func leave(_ place: Place, _ status: GRPCStatus?) -> [RecipeEffect] {
-        state = .leaving(place, status)
-        return [.propose(.leave(place.key, createRevision: place.createRevision))]
+    private mutating func leave(
+        _ place: Place,
+        _ status: GRPCStatus?,
+        _ claims: inout QueueClaims
+    ) -> [RecipeEffect] {
+        guard let claim = claim.take(), claims.release(claim), place.isRemovable else {
+            return end(status)
+        }
+        var request = TxnRequest.withdraw(place.key, claim: claim)
+        if !allNodesClaim { request = request.unlessFirst(place.createRevision, in: name) }
+        state = .leaving(request, status)
+        return [.propose(request)]
     }
 
-    private mutating func end(_ effect: RecipeEffect) -> [RecipeEffect] {
+    /// Ends without success; the status is nil if the caller has gone.
+    private mutating func end(_ status: GRPCStatus?) -> [RecipeEffect] {
         state = .done
-        return [effect]
+        return status.map { [.fail($0)] } ?? []
     }
 }
 
 extension TxnResponse {
+    fileprivate var revision: Int64 { header?.revision ?? 0 }
+
     /// What the first operation, a range, has read.
     fileprivate var firstKeyValue: KeyValue? {
         guard case .responseRange(let range)? = responses.first?.response else { return nil }

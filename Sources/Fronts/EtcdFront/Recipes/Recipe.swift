@@ -11,7 +11,7 @@ internal import MartletKeyspaceModel
 //     ProclaimRecipe   Proclaim: a new value for the key of one who leads
 //     ObserveRecipe    Observe: who leads, and whatever its leaders proclaim
 //
-// RecipeRunner executes their effects. Unlock, Leader and Resign take one step and need no recipe;
+// RecipeRunner executes their effects. Unlock, Leader and Resign end with their call and need no recipe;
 // see ConcurrencyHandler.
 //
 // The order of a queue is that of create revisions, which never changes: once this node has applied
@@ -42,11 +42,11 @@ enum Recipe {
     }
 
     /// An input that the recipe does not wait for, because its caller has gone, changes nothing.
-    mutating func step(_ input: RecipeInput) -> [RecipeEffect] {
+    mutating func step(_ input: RecipeInput, _ claims: inout QueueClaims) -> [RecipeEffect] {
         switch self {
         case .queue(var recipe):
             defer { self = .queue(recipe) }
-            return recipe.step(input)
+            return recipe.step(input, &claims)
         case .proclaim(var recipe):
             defer { self = .proclaim(recipe) }
             return recipe.step(input)
@@ -143,6 +143,6 @@ struct QueueView: Equatable {
     /// The youngest of the keys that are older than one's own.
     var predecessor: ByteSlice?
 
-    /// Whether one's own key is still the one that entered.
-    var holdsPlace: Bool
+    /// The last write of the call's key; nil if the key that entered has been deleted.
+    var modRevision: Int64?
 }

@@ -49,11 +49,38 @@ extension TxnRequest {
 
     /// Gives a place in a queue back, if it is still the same place.
     static func leave(_ key: ByteSlice, createRevision: Int64) -> TxnRequest {
-        let delete = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
-        return TxnRequest(
-            compare: [exists(key, createRevision: createRevision)],
-            success: [delete]
+        TxnRequest(compare: [exists(key, createRevision: createRevision)], success: [delete(key)])
+    }
+
+    /// Claims another call's key, unless it has changed since it was read as `earlier`.
+    static func adopt(_ earlier: KeyValue, newValue: ByteSlice?, lease: Int64) -> TxnRequest {
+        TxnRequest(
+            compare: [isUnchanged(earlier.key, since: earlier.modRevision)],
+            success: [newValue.map { put(earlier.key, $0, lease) } ?? touch(earlier.key)]
         )
+    }
+
+    /// Claims a key that is first in its queue, if it is still the same place.
+    static func reclaim(_ key: ByteSlice, createRevision: Int64) -> TxnRequest {
+        TxnRequest(compare: [exists(key, createRevision: createRevision)], success: [touch(key)])
+    }
+
+    /// Deletes an abandoned call's key, unless it has been written since the call's claim.
+    static func withdraw(_ key: ByteSlice, claim: Int64) -> TxnRequest {
+        TxnRequest(compare: [isUnchanged(key, since: claim)], success: [delete(key)])
+    }
+
+    /// Runs this transaction only while the queue has a key older than `createRevision`.
+    func unlessFirst(_ createRevision: Int64, in name: ByteSlice) -> TxnRequest {
+        let prefix = RecipeKeys.prefix(of: name)
+        let noneIsOlder = Compare(
+            result: .greater,
+            target: .create,
+            key: prefix,
+            targetUnion: .createRevision(createRevision - 1),
+            rangeEnd: RecipeKeys.end(of: prefix)
+        )
+        return TxnRequest(compare: [noneIsOlder], failure: [RequestOp(request: .requestTxn(self))])
     }
 
     /// All that waiting in a queue takes of a keyspace, for whoever wants to know whether he may.
@@ -71,6 +98,18 @@ extension TxnRequest {
 
     private static func put(_ key: ByteSlice, _ value: ByteSlice, _ lease: Int64) -> RequestOp {
         RequestOp(request: .requestPut(PutRequest(key: key, value: value, lease: lease)))
+    }
+
+    private static func touch(_ key: ByteSlice) -> RequestOp {
+        RequestOp(request: .requestPut(PutRequest(key: key, ignoreValue: true, ignoreLease: true)))
+    }
+
+    private static func delete(_ key: ByteSlice) -> RequestOp {
+        RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key)))
+    }
+
+    private static func isUnchanged(_ key: ByteSlice, since revision: Int64) -> Compare {
+        Compare(result: .equal, target: .mod, key: key, targetUnion: .modRevision(revision))
     }
 
     private static func exists(_ key: ByteSlice, createRevision: Int64) -> Compare {

@@ -25,6 +25,8 @@ final class RecipeRunner {
     /// The recipe of each active call.
     private var recipeOfCall = SlotMap<SlotID>()
 
+    private var claims: [GroupID: QueueClaims] = [:]
+
     /// Recipes that retry at `retryAt`, oldest first.
     private var backingOff: [SlotID] = []
     private var retryAt = Instant.zero
@@ -97,10 +99,13 @@ final class RecipeRunner {
         for id in running.ids {
             if let state = running[id], groups.contains(state.call.group) { finish(id, state) }
         }
+        for group in groups { claims[group] = nil }
     }
 
     private func step(_ id: SlotID, _ input: RecipeInput) {
-        if let effects = running[id]?.recipe.step(input) { execute(effects, of: id) }
+        guard let group = running[id]?.call.group else { return }
+        let effects = running[id]?.recipe.step(input, &claims[group, default: QueueClaims()])
+        execute(effects ?? [], of: id)
     }
 
     private func reject(_ id: SlotID, _ error: KeyspaceError) {

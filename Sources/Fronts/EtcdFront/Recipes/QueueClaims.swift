@@ -1,0 +1,44 @@
+/// The claims on lock and election keys that this node's calls hold in one keyspace.
+///
+/// A claim is the revision at which a call wrote its key. Only this node can withdraw it, so another
+/// call on this node can share it without a write, and sees the same revisions as in etcd.
+/// Forgetting an unused claim is safe: the next call writes the key again.
+struct QueueClaims {
+    private struct Claim {
+        /// The calls that rely on the claim, plus one while it is in `granted`.
+        var references = 1
+        var isGranted = false
+    }
+
+    private var claims: [Int64: Claim] = [:]
+
+    /// The last `Limits.grantedClaimsMax` claims under which a call succeeded, oldest first.
+    private var granted: [Int64] = []
+
+    /// Records that a call has written its key at `revision`.
+    mutating func insert(_ revision: Int64) { claims[revision] = Claim() }
+
+    /// Adds a call to a claim; returns false if the claim is unknown or may have been withdrawn.
+    mutating func share(_ revision: Int64) -> Bool {
+        claims[revision]?.references += 1
+        return claims[revision] != nil
+    }
+
+    /// Records that a call has succeeded under the claim, which is then never withdrawn.
+    mutating func grant(_ revision: Int64) {
+        guard claims[revision]?.isGranted == false else { return }
+        claims[revision]?.isGranted = true
+        claims[revision]?.references += 1
+        granted.append(revision)
+        if granted.count > Limits.grantedClaimsMax { release(granted.removeFirst()) }
+    }
+
+    /// Removes a call from a claim, and returns whether no waiter or holder relies on it any longer.
+    @discardableResult
+    mutating func release(_ revision: Int64) -> Bool {
+        guard var claim = claims[revision] else { preconditionFailure("a claim is released once") }
+        claim.references -= 1
+        claims[revision] = claim.references > 0 ? claim : nil
+        return claim.references == 0 && !claim.isGranted
+    }
+}
