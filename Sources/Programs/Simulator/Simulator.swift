@@ -50,6 +50,9 @@ struct Simulator: AsyncParsableCommand {
     @Flag(help: "Without faults and under load: leases must expire on time.")
     var leases = false
 
+    @Flag(help: "With Lock and Campaign calls that are abandoned and retried on other nodes.")
+    var locks = false
+
     @Flag(help: "With topics, while nodes are replaced in overlapping steps over slow transfers.")
     var replacements = false
 
@@ -98,6 +101,7 @@ struct Simulator: AsyncParsableCommand {
         if queues { campaign.options = { SimulationOptions(queuesSeed: $0) } }
         if tiering { campaign.options = { SimulationOptions(tieringSeed: $0) } }
         if access { campaign.options = { SimulationOptions(accessSeed: $0) } }
+        if locks { campaign.options = { SimulationOptions(locksSeed: $0) } }
         if leases { campaign.options = { SimulationOptions(leaseSeed: $0) } }
         if replacements { campaign.options = { SimulationOptions(replacementSeed: $0) } }
         if combined { campaign.options = { SimulationOptions(combinedSeed: $0) } }

@@ -90,6 +90,9 @@ public enum Invariant: String, Sendable, CaseIterable {
     /// Under a stable leader a lease ends at most half a second after its TTL.
     case leaseLateness = "L5"
 
+    /// A lock or an election has one holder, whose key stays until it releases it or its lease ends.
+    case mutualExclusion = "L6"
+
     /// Once one must log in, nobody is served who may not.
     case accessDenied = "A1"
 

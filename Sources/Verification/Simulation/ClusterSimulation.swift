@@ -58,6 +58,7 @@ public final class ClusterSimulation {
             alarms, upgrades,
             registrations, PlacementWorkload(host), TenancyWorkload(cluster), tiering,
             QueueWorkload(clientNetwork, monitor: monitors.streams),
+            LockServiceWorkload(clientNetwork, monitors: monitors),
         ]
         faults = FaultInjector(
             host: host,

@@ -59,6 +59,8 @@ public enum Mark: Int, CaseIterable, Sendable {
     case readServedByLeader, readServedByFollower, readAskedOfOldLeader, staleSerializableRead
     case transactionSucceeded, transactionFailed, futureRevisionRefused
     case lockTaken, guardedWrite, staleHolderRefused
+    case lockGranted, campaignWon, forwardedLockGranted
+    case lockCallAbandoned, lockRetryWonElsewhere, holderAbandonedLockCall
     case compactedRead, compactedAtDeletion, historyExpired, outOfSpace, corruptionAlarmed
     case connectedToOtherShard, loggedIn, saslLoggedIn, saslRejected
     case guestServed, permissionDenied, loginMissing, loginEnded

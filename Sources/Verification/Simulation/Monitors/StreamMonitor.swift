@@ -38,7 +38,8 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
     /// Learns of new groups and placements as soon as any node has applied them.
     func turnComputed(_ effects: ShardEffects, on host: ShardHost) {
         diskReadCount += effects.recordReads.count
-        guard options.streams.isOn, host.observed.hasNewMetadata, let image = host.shard.metadata
+        guard options.streams.isOn || options.placesSecondKeyspace, host.observed.hasNewMetadata,
+            let image = host.shard.metadata
         else { return }
         if coordinators.isEmpty, !image.coordinators.isEmpty {
             let all = image.coordinators.map(\.group)

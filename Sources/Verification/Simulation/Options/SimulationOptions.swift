@@ -47,6 +47,8 @@ public struct SimulationOptions: Sendable {
     var placementPause: UInt64 = 0
     /// The same for `TenancyWorkload`.
     var tenancyPause: UInt64 = 0
+    /// The number of clients of `LockServiceWorkload`.
+    var lockClients = 0
     /// The number of racks that the nodes are spread over; zero: they name none.
     var racks = 0
     /// The largest number of shards on a node.

@@ -89,7 +89,9 @@ final class LeadershipWorkload: SimulationComponent, Workload, NodeObserver, Tur
             case .refused(.notLeader), .refused(.notTransferred), .refused(.tooManyRequests):
                 mark(.leadershipNotTransferred)
             case .refused(.notVoter)
-            where options.changesMembers || options.nodes > Controller.controlVotersMax: continue
+            where options.changesMembers || options.placesSecondKeyspace
+                || options.nodes > Controller.controlVotersMax:
+                continue
             default:
                 throw Violation(.orderlyStop, "a valid transfer ends with \(completion.result)")
             }

@@ -58,7 +58,13 @@ final class ProvisioningWorkload: SimulationComponent, Workload {
         guard let node = cluster.reachableNodes.randomElement(using: &random),
             let image = node.metadata, image.isFounded
         else { return }
-        if lacksKeyspace {
+        if lacksKeyspace, options.placesSecondKeyspace {
+            let request = CreatePlacedKeyspaceRequest(
+                name: ObservedKeyspace.secondName,
+                policy: KeyspacePolicy(replicas: 3)
+            )
+            etcd.send(.createPlacedKeyspace, request, to: node)
+        } else if lacksKeyspace {
             etcd.send(
                 .createKeyspace,
                 CreateKeyspaceRequest(name: ObservedKeyspace.secondName),
