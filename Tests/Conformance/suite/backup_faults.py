@@ -12,8 +12,8 @@ from harness.admin import with_admin_api
 from harness.cluster import MARTLET
 from harness.regions import records
 from harness.system import Process
+from harness.tiering import TIERED, local_start
 from harness.vault import ROOT_TOKEN, VAULT, Vault
-from test_tiered_storage import TIERED, local_start
 
 
 @pytest.fixture(scope="module")

@@ -7,25 +7,20 @@ import pty
 import select
 import signal
 import struct
-import tarfile
 import termios
 from contextlib import suppress
 
 import grpc
 import pytest
 
-from harness import PASSWORD, SUITE, Process, create_topic, rpc, wait_until
+from harness import PASSWORD, Process, create_topic, rpc, run, wait_until
 from harness.diagnosis import TOLERANT, Faults, doctor, read_bundle, wait_for_check
+from released import FEATURE_LEVELS, FIRST, LAST, stored_cluster
 
 
 @pytest.mark.timeout(600)
 def test_a_held_upgrade_and_open_access(make_cluster):
-    data = SUITE / "released" / "5426670"
-    ports = json.loads((data / "nodes-3.json").read_text())["ports"]
-    cluster = make_cluster(3, secured=True, start=False, ports=ports, flags=["--hold-feature-level"])
-    with tarfile.open(data / "nodes-3.tar.xz") as archive:
-        archive.extractall(cluster.folder)
-    cluster.auth_enabled = True
+    cluster = stored_cluster(make_cluster, FIRST, flags=["--hold-feature-level"])
     cluster.start()
     checks = wait_for_check(cluster, "version-skew", "warning", "the upgrade is not finalized")
     assert checks["version-skew"]["fix"] == "martlet cluster upgrade finalize"
@@ -127,12 +122,21 @@ def test_nodes_of_the_last_release(make_cluster):
     new, old = cluster.nodes[0], cluster.nodes[2]
     old.binary = os.environ["RELEASED_MARTLET"]
     cluster.start()
-    checks = wait_for_check(
-        cluster, "version-skew", "warning", "an older version runs on n3", TOLERANT, node=new
-    )
-    assert checks["disk"]["status"] == "unknown"
-    assert "runs an older version" in checks["disk"]["fix"]
-    assert json.loads(cluster.cli("top", "-o", "json", node=new).stdout)["missing_nodes"] == ["n3"]
+    commit = os.environ.get("RELEASED_COMMIT", LAST)
+    status = json.loads(cluster.cli("cluster", "upgrade", "status", "-o", "json", node=new).stdout)
+    if commit != FIRST and run(old.binary, "--version").stdout != run(new.binary, "--version").stdout:
+        skew = ("warning", "versions differ")
+    elif status["newest_level"] > FEATURE_LEVELS[commit]:
+        skew = ("warning", "an older version runs on n3")
+    else:
+        skew = ("ok", f"feature level {FEATURE_LEVELS[commit]}")
+    checks = wait_for_check(cluster, "version-skew", *skew, TOLERANT, node=new)
+    # The first release sends no diagnostic reports.
+    is_silent = commit == FIRST
+    assert (checks["disk"]["status"] == "unknown") == is_silent
+    assert not is_silent or "runs an older version" in checks["disk"]["fix"]
+    missing = json.loads(cluster.cli("top", "-o", "json", node=new).stdout)["missing_nodes"]
+    assert missing == (["n3"] if is_silent else [])
     checks = doctor(cluster, node=old)
-    assert (checks["quorum"]["status"], checks["disk"]["status"]) == ("ok", "unknown")
+    assert (checks["quorum"]["status"], checks["disk"]["status"] == "unknown") == ("ok", is_silent)
     assert "malformed" not in old.log

@@ -1,33 +1,41 @@
 """A rolling upgrade from $RELEASED_MARTLET under load, with a held feature level and rollbacks.
 
+$RELEASED_COMMIT names the release that this binary was built from.
 `make upgrade` runs this file. It has no `test_` prefix because it needs a second build.
 """
 
+import json
 import os
-import tarfile
 from contextlib import ExitStack
 
 import pytest
 
-from fixtures import encrypted
 from harness import MARTLET, run, wait_until
 from harness.workloads import JavaPipeline, Keys, package_index, wait_for_progress
-from released import state
+from released import FEATURE_LEVELS, FIRST, LAST, services, state, unpack
+
+COMMIT = os.environ.get("RELEASED_COMMIT", LAST)
+HOLD = "--hold-feature-level"
 
 
 def restart(node, binary, loads):
     assert node.stop() == 0
     wait_for_progress(loads, f"with {node} stopped")
     node.binary = binary
-    node.flags = ["--hold-feature-level"] if binary == MARTLET else []
+    node.flags = [flag for flag in node.flags if flag != HOLD] + ([HOLD] if binary == MARTLET else [])
     node.start()
     wait_for_progress(loads, f"with {node} running {binary}")
 
 
-def test_the_release_rejects_an_encrypted_directory(make_cluster):
+def levels(cluster):
+    status = json.loads(cluster.cli("cluster", "upgrade", "status", "-o", "json").stdout)
+    return status["level"], status["newest_level"]
+
+
+@pytest.mark.skipif(COMMIT != FIRST, reason="this release supports encryption")
+def test_the_first_release_rejects_an_encrypted_directory(make_cluster):
     node = make_cluster(1, start=False, binary=os.environ["RELEASED_MARTLET"]).nodes[0]
-    with tarfile.open(encrypted.ARCHIVE) as archive:
-        archive.extractall(node.cluster.folder)
+    unpack("encrypted", node.cluster.folder)
 
     def files():
         return {path: path.read_bytes() for path in node.data.rglob("*") if path.is_file()}
@@ -42,12 +50,30 @@ def test_the_release_rejects_an_encrypted_directory(make_cluster):
 @pytest.mark.timeout(1800)
 def test_a_rolling_upgrade_loses_nothing(make_cluster, java):
     packages = package_index(int(os.environ.get("PACKAGE_COUNT", 0)) or None)
-    # The release needs IP addresses in peer certificates.
+    # The first release needs IP addresses in peer certificates.
     cluster = make_cluster(
-        3, secured=True, dns_only=False, client_certs=True, binary=os.environ["RELEASED_MARTLET"]
+        3, secured=True, dns_only=False, client_certs=True, start=False, binary=os.environ["RELEASED_MARTLET"]
     )
-    state.write(cluster, "before")
-    written = {"before": state.read(cluster, "before")}
+    tenants = services.start(cluster) if COMMIT != FIRST else None
+    cluster.start()
+    written = {}
+
+    def read(prefix):
+        return state.read(cluster, prefix), tenants and services.read(tenants, prefix)
+
+    def write(prefix):
+        state.write(cluster, prefix)
+        if tenants:
+            services.write(tenants, prefix)
+        written[prefix] = read(prefix)
+
+    def check(prefix):
+        (core, found), (expected_core, expected) = read(prefix), written[prefix]
+        assert core == expected_core
+        # Either version may have served either result.
+        assert services.without_additions(found, expected) == services.without_additions(expected, found)
+
+    write("before")
     with ExitStack() as stack:
         loads = [
             stack.enter_context(JavaPipeline(cluster)).start(java, packages),
@@ -58,20 +84,27 @@ def test_a_rolling_upgrade_loses_nothing(make_cluster, java):
             restart(node, MARTLET, loads)
             # The old nodes must be able to apply every kind of command that a new node proposes.
             cluster.cli("cluster", "transfer-leader", node.name)
-            state.write(cluster, node.name)
-            written[node.name] = state.read(cluster, node.name)
+            write(node.name)
             assert cluster.running == cluster.nodes
             # The last rollback follows writes by a cluster of only new nodes.
             restart(node, cluster.binary, loads)
-            assert state.read(cluster, node.name) == written[node.name]
+            check(node.name)
             restart(node, MARTLET, loads)
 
         cluster.binary = MARTLET
-        assert "feature level 5;" in cluster.cli("cluster", "upgrade", "status").stdout
+        level, newest = levels(cluster)
+        assert level == FEATURE_LEVELS[COMMIT]
         wait_until(lambda: cluster.cli("cluster", "upgrade", "finalize"), "finalize", ignore=AssertionError)
-        cluster.replace(cluster.nodes[0])
+        assert levels(cluster) == (newest, newest)
+        new = cluster.new_node()
+        if tenants:
+            services.prepare(tenants, new)
+        cluster.replace(cluster.nodes[0], new=new)
         wait_for_progress(loads, "after a replacement")
         for load in loads:
             load.stop()
             load.verify()
-    assert {prefix: state.read(cluster, prefix) for prefix in written} == written
+    for prefix in written:
+        check(prefix)
+        if tenants:
+            services.resume(tenants, prefix)

@@ -6,7 +6,6 @@ import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -410,15 +409,3 @@ def test_the_schedule_survives_its_node_and_expires_old_backups(make_cluster, tm
     for each in listed():
         offline(tmp_path, "delete", each["id"])
     assert listed() == []
-
-
-def test_a_stored_backup_of_format_1_is_restored(make_cluster, tmp_path):
-    shutil.copytree(Path(__file__).parent / "fixtures/backup-1", tmp_path, dirs_exist_ok=True)
-    flags = ["--backup-store", tmp_path, "--encryption-key-file", tmp_path / "wrapping.key"]
-    cluster = make_cluster(1, flags=[*flags, "--admin-api", "anonymous"])
-    (stored,) = json.loads(offline(tmp_path, "list", "-o", "json").stdout)
-    restore_anonymously(cluster, stored["id"])
-    assert [(m.offset(), m.value()) for m in consume(cluster, "orders")] == [(1, b"two"), (2, b"three")]
-    assert committed(cluster, "billing", "orders", 1)[0].offset == 2
-    assert "world" in cluster.etcdctl("get", "hello").stdout
-    assert "alice" in cluster.cli("user", "list").stdout

@@ -2,7 +2,6 @@
 
 import json
 import os
-import tarfile
 
 import grpc
 import pytest
@@ -11,7 +10,6 @@ from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, C
 from harness import (
     MARTLET,
     PASSWORD,
-    SUITE,
     Process,
     consume,
     create_topic,
@@ -21,6 +19,7 @@ from harness import (
     run,
     wait_until,
 )
+from released import FIRST, stored_cluster
 
 REGIONS = {"n1": "eu", "n2": "eu", "n3": "eu", "n4": "us"}
 ADMIN_COMMANDS = [
@@ -293,12 +292,7 @@ def test_a_server_without_the_calls_is_named_as_the_cause(tmp_path):
 
 @pytest.mark.timeout(600)
 def test_an_upgrade_is_held_and_finalized(make_cluster):
-    data = SUITE / "released" / "5426670"
-    ports = json.loads((data / "nodes-3.json").read_text())["ports"]
-    cluster = make_cluster(3, secured=True, start=False, ports=ports, flags=["--hold-feature-level"])
-    with tarfile.open(data / "nodes-3.tar.xz") as archive:
-        archive.extractall(cluster.folder)
-    cluster.auth_enabled = True
+    cluster = stored_cluster(make_cluster, FIRST, flags=["--hold-feature-level"])
     cluster.start()
     wait_until(lambda: as_json(cluster, "cluster upgrade status")["can_finalize"], "the nodes' versions")
     status = as_json(cluster, "cluster upgrade status")

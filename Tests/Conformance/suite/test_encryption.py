@@ -4,15 +4,15 @@ import base64
 import json
 import os
 import signal
-import tarfile
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from fixtures.encrypted import ARCHIVE, CANARY, RECORDS, WRAPPING_KEY, has_snapshot_of_segments, write_records
 from harness import MARTLET, consume, produce, run, wait_until
 from harness.runbook import Runbook
 from harness.vault import ROOT_TOKEN, VAULT, Vault
+from released import unpack
+from released.encrypted import CANARY, RECORDS, WRAPPING_KEY, has_snapshot_of_segments, write_records
 
 PAGE = "docs/operations/encryption.md"
 KEY_FILE = "--encryption-key-file"
@@ -60,8 +60,7 @@ def refusal(node, *flags, env=None, code=1):
 def stored(make_cluster):
     """A stopped node on the stored encrypted directory, with no key in its flags."""
     cluster = make_cluster(1, start=False)
-    with tarfile.open(ARCHIVE) as archive:
-        archive.extractall(cluster.folder)
+    unpack("encrypted", cluster.folder)
     node = cluster.nodes[0]
     for path in node.folder.rglob("*"):
         os.chown(path, os.geteuid(), os.getegid())
@@ -74,6 +73,8 @@ def check_stored_data(node, *flags):
     cluster = node.cluster.start()
     assert values(cluster, "orders") == RECORDS
     assert [cluster.etcd().get(key) for key in (b"first", b"second")] == [CANARY, CANARY]
+    produce(cluster, "cold", [b"next"])
+    assert values(cluster, "cold") == [CANARY, b"next"]
     assert "corrupt" not in node.log
     assert node.stop() == 0
 

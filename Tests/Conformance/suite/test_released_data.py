@@ -1,43 +1,61 @@
-"""Data directories and a backup written by a release open whole. See released/generate.py."""
+"""Data directories and backups written by the releases open whole. See released/generate.py."""
 
 import json
-import tarfile
+import shutil
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
 
-from harness import MARTLET, PASSWORD, SUITE, consume, create_topic, produce, run, wait_until
-from released import state
+from harness import MARTLET, PASSWORD, create_topic, produce, run, wait_until
+from released import FIRST, FOLDER, LAST, encrypted, manifest, services, state, stored_cluster, unpack
+from released.services import values
+from released.state import PREFIXES
 
-DATA = SUITE / "released" / "5426670"
-PREFIXES = ("snapshot", "journal")
+pytestmark = pytest.mark.timeout(600)
+
 DAY = 86_400_000
 
 
-def manifest(size):
-    return json.loads((DATA / f"nodes-{size}.json").read_text())
+def for_each_prefix(check):
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(check, PREFIXES))
 
 
-def values(cluster, topic):
-    return [message.value() for message in consume(cluster, topic)]
+@pytest.mark.parametrize("size", [pytest.param(1, marks=pytest.mark.long), 3])
+def test_data_directories_of_the_first_release_open_whole(make_cluster, size):
+    check_state(stored_cluster(make_cluster, FIRST, size).start(), manifest(FIRST, size)["state"])
 
 
-@pytest.mark.timeout(600)
-@pytest.mark.parametrize("size", [1, 3])
-def test_data_directories_open_whole(make_cluster, size):
-    expected = manifest(size)["state"]
-    # The members' addresses are part of the stored state.
-    cluster = make_cluster(size, secured=True, start=False, ports=manifest(size)["ports"])
-    with tarfile.open(DATA / f"nodes-{size}.tar.xz") as archive:
-        archive.extractall(cluster.folder)
-    cluster.auth_enabled = True
-    cluster.start()
-    for prefix in PREFIXES:
+def test_data_directories_with_tenants_and_services_open_whole(make_cluster):
+    cluster = stored_cluster(make_cluster, LAST, client_certs=True)
+    for node in cluster.nodes:
+        node.env["MARTLET_SHARDS"] = ""
+    tenants = services.start(cluster)
+    for_each_prefix(lambda prefix: check_services(tenants, prefix))
+    for_each_prefix(lambda prefix: services.resume(tenants, prefix))
+    check_state(cluster, manifest(LAST)["state"])
+    head = manifest(LAST)["audit head"]
+    assert services.verify_audit_log(tenants, "--head", head) != head
+
+
+def check_services(tenants, prefix, is_restored=False):
+    expected = manifest(LAST)["services"][prefix]
+    if is_restored:
+        # Instances register again after a restore.
+        expected["service"]["instances"] = []
+    assert services.without_additions(services.read(tenants, prefix), expected) == expected
+
+
+def check_state(cluster, expected):
+    def check(prefix):
         assert state.read(cluster, prefix) == expected[prefix]
         check_permissions(cluster, prefix)
         check_producer_sequence(cluster, prefix)
         check_open_transaction_is_aborted(cluster, prefix)
+
+    for_each_prefix(check)
     check_retention_keeps_unset_timestamps(cluster, expected)
 
     # The directories now hold the writes of both versions.
@@ -90,14 +108,58 @@ def check_retention_keeps_unset_timestamps(cluster, expected):
     assert {topic: state.read_records(cluster, topic) for topic in topics} == topics
 
 
-@pytest.mark.parametrize("size", [1, 3])
-def test_the_backup_restores(make_cluster, size):
+@pytest.mark.parametrize(("commit", "size"), [(FIRST, 1), (FIRST, 3), (LAST, 1)])
+def test_a_keyspace_backup_restores(make_cluster, commit, size):
     cluster = make_cluster(size, start=False)
     for node in cluster.nodes:
         target = ["--data-dir", node.data, "--name", node.name, *node.membership]
-        run(MARTLET, "snapshot", "restore", DATA / "backup.snapshot", *target)
+        run(MARTLET, "snapshot", "restore", FOLDER / commit / "backup.snapshot", *target)
     cluster.auth_enabled = True
     cluster.start()
-    for prefix, expected in manifest(1)["state"].items():
+    for prefix, expected in manifest(commit, 1 if commit == FIRST else 3)["state"].items():
         assert state.read_default_keyspace(cluster, prefix) == expected["default keyspace"]
         check_permissions(cluster, prefix)
+    cluster.etcd().put(b"next", b"written")
+
+
+def test_a_cluster_backup_restores(make_cluster):
+    cluster = make_cluster(1, secured=True, client_certs=True, start=False)
+    unpack("backups", cluster.folder)
+    tenants = services.start(cluster)
+    services.backup(tenants, "restore", manifest(LAST)["backup"], "--skip-existing")
+
+    def check(prefix):
+        expected = manifest(LAST)["state"][prefix]
+        for topic in (f"{prefix}-{name}" for name in ("codecs", "compacted", "trimmed")):
+            assert state.read_records(cluster, topic) == expected["topics"][topic]["records"]
+        assert {group: state.read_offset(cluster, prefix, group) for group in state.GROUPS} == expected[
+            "offsets"
+        ]
+        check_services(tenants, prefix, is_restored=True)
+        admin = tenants.certificate(f"{prefix}/admin")
+        services.resume_system_keyspaces(admin)
+        assert produce(admin, "cold", [b"three"])[0].offset() == 2
+
+    for_each_prefix(check)
+
+
+def test_an_encrypted_cluster_backup_restores(make_cluster):
+    cluster = make_cluster(1, start=False, flags=encrypted.FLAGS)
+    node = cluster.nodes[0]
+    unpack("encrypted", cluster.folder)
+    shutil.rmtree(node.data)
+    cluster.start()
+    listed = run(MARTLET, "backup", "list", "--object-store", node.folder / "backups", "-o", "json")
+    run(
+        MARTLET,
+        "backup",
+        "restore",
+        json.loads(listed.stdout)[0]["id"],
+        "--endpoints",
+        node.http,
+        "--timeout",
+        "30",
+    )
+    produce(cluster, "orders", [b"next"])
+    assert values(cluster, "orders") == [*encrypted.RECORDS, b"next"]
+    assert values(cluster, "cold") == [cluster.etcd().get(b"second")] == [encrypted.CANARY]

@@ -3,13 +3,12 @@
 import json
 import shutil
 import socket
-import tarfile
 from contextlib import ExitStack
 
 import pytest
 
-from fixtures import sharded
 from harness import consume, create_topic, produce, wait_until
+from released import sharded, unpack
 
 PARTITIONS = 8
 
@@ -147,8 +146,7 @@ def test_a_damaged_directory_does_not_grow_and_is_still_repaired(make_cluster):
 
 def test_a_stored_directory_with_several_shards_opens_whole(make_cluster):
     cluster = make_cluster(1, start=False)
-    with tarfile.open(sharded.ARCHIVE) as archive:
-        archive.extractall(cluster.folder)
+    unpack("sharded", cluster.folder)
     use_shards(cluster.nodes[0], None)
     cluster.start()
     assert "watermarks" not in cluster.nodes[0].log
@@ -156,6 +154,7 @@ def test_a_stored_directory_with_several_shards_opens_whole(make_cluster):
     for name in (f"shards-{count}" for count in sharded.SHARD_COUNTS):
         assert [int(message.value()) for message in consume(cluster, name)] == list(range(sharded.PARTITIONS))
         assert cluster.etcd(keyspace=name).get(b"key") == name.encode()
+        assert produce(cluster, name, [b"next"], partition=0)[0].offset() == 1
 
 
 @pytest.mark.parametrize("fault", ["rolled back", "missing", "exchanged"])

@@ -2,14 +2,12 @@
 
 import json
 import subprocess
-import tarfile
 from contextlib import closing
 
 import pytest
 from confluent_kafka import AcknowledgeType, KafkaException
 
-from fixtures import share_groups
-from harness import consume, create_topic, produce, wait_until
+from harness import create_topic, produce
 from harness.admin import with_admin_api
 from harness.share import configure, drain, share_consumer, take
 
@@ -72,16 +70,3 @@ def test_a_restored_group_continues_at_its_first_unfinished_record(tenants, acme
     backup_id = json.loads(backup("create"))["id"]
     backup("restore", backup_id, "--topic", f"acme/{name}", "--as", "copy")
     assert drain(acme, name, "copy", 2) == [(b"2", 1), (b"3", 1)]
-
-
-def test_stored_progress_opens(make_cluster):
-    cluster = make_cluster(1, start=False)
-    with tarfile.open(share_groups.ARCHIVE) as archive:
-        archive.extractall(cluster.folder)
-    cluster.start()
-    assert drain(cluster, "workers", "jobs", 1) == [(b"released", 2)]
-    pending = 'martlet_sharegroup_pending_dead_letters{tenant="default",sharegroup="workers",topic="jobs"}'
-    assert cluster.nodes[0].metric(pending) == 1
-    create_topic(cluster, "dead")
-    letters = wait_until(lambda: consume(cluster, "dead"), "the dead letter")
-    assert {letter.value() for letter in letters} == {b"rejected"}

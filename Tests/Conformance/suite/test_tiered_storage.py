@@ -5,18 +5,17 @@ The tests are stages in the life of one cluster, so that they share its waits fo
 
 import os
 from contextlib import closing
-from functools import cache
 from types import SimpleNamespace
 
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, OffsetSpec
-from kafka.protocol.consumer import FetchRequest, ListOffsetsRequest
+from kafka.protocol.consumer import FetchRequest
 
 from harness import consume, create_topic, produce, wait_until
 from harness.tenants import Tenants
+from harness.tiering import TIERED, connect, local_start
 
-TIERED = {"remote.storage.enable": "true", "local.retention.bytes": "0", "retention.ms": "-1"}
 KAFKA_STORAGE_ERROR = 56
 START = 1_700_000_000_000
 VALUES = [b"plaintext %06d " % number + os.urandom(30_000) for number in range(300)]
@@ -41,26 +40,6 @@ def offset(account, topic, spec):
         return admin.list_offsets({partition: spec}, request_timeout=30)[partition].result(60)
 
     return wait_until(found, "an offset", ignore=KafkaException).offset
-
-
-def local_start(account, name):
-    """The earliest local offset, which librdkafka cannot ask for; None without a leader."""
-    topic = ListOffsetsRequest.ListOffsetsTopic
-    topics = [topic(name=name, partitions=[topic.ListOffsetsPartition(partition_index=0, timestamp=-4)])]
-    for node in getattr(account, "cluster", account).running:
-        response = connect(account, node).call(ListOffsetsRequest(version=8, replica_id=-1, topics=topics))
-        if (answer := response.topics[0].partitions[0]).error_code == 0:
-            return answer.offset
-    return None
-
-
-def connect(account, node):
-    return connect_once(account, node, node.process)
-
-
-@cache
-def connect_once(account, node, _process):
-    return account.raw_kafka(node)
 
 
 def fetch(account, node, name, start):

@@ -4,7 +4,8 @@ import pytest
 from confluent_kafka import KafkaException
 
 from harness import create_topic, produce, wait_until
-from test_tiered_storage import KAFKA_STORAGE_ERROR, TIERED, VALUES, fetch, local_start, values
+from harness.tiering import TIERED, local_start
+from test_tiered_storage import KAFKA_STORAGE_ERROR, VALUES, fetch, values
 
 
 def create_tiered(cluster, name, **config):

@@ -17,15 +17,17 @@ from ports import free_port
 from .tenants import Tenants
 
 
+def add_http_listeners(node):
+    cluster = node.cluster
+    for role, security in (("http-tls", "tls=on"), ("http-mtls", f"client-ca-file={cluster.ca.cert}")):
+        port = node.ports[role] = free_port()
+        node.flags += ["--listener", f"protocol=http,name={role},address={cluster.host}:{port},{security}"]
+
+
 def with_admin_api(cluster):
     """Start a stopped, secured cluster with the ports `http-tls` and `http-mtls`. Returns its `Tenants`."""
     for node in cluster.nodes:
-        for role, security in (("http-tls", "tls=on"), ("http-mtls", f"client-ca-file={cluster.ca.cert}")):
-            port = node.ports[role] = free_port()
-            node.flags += [
-                "--listener",
-                f"protocol=http,name={role},address={cluster.host}:{port},{security}",
-            ]
+        add_http_listeners(node)
     return Tenants(cluster)
 
 

@@ -142,6 +142,7 @@ class Cluster:
         self.ca = Authority(self.folder) if secured else None
         self.client_identity = self.ca.issue(USER) if client_certs else None
         self.auth_enabled = False
+        self.auth_required = False
         self._resources = ExitStack()
         self.nodes = [Node(self, f"n{n}", ports and ports[f"n{n}"]) for n in range(1, size + 1)]
         for node in self.nodes:

@@ -25,6 +25,16 @@ def region(cluster, name, link=None):
     return Tenants(cluster).degrade()
 
 
+def mirror_command(action, *words, **sides):
+    """`martlet mirror` for the accounts `source` and `target`, which have certificates."""
+    command = [sides["target"].cluster.binary, "mirror", action, *words, "--timeout", "60"]
+    for side, account in sides.items():
+        options = {"kafka-endpoints": account.bootstrap, "etcd-endpoints": account.endpoints}
+        options |= {"cacert": account.ca.cert} | account.client_identity._asdict()
+        command += [f"--{side}-{option}={value}" for option, value in options.items()]
+    return command
+
+
 class Operator:
     """Runs commands with the contexts in `folder`. Leaving its `with` block kills its mirrors."""
 

@@ -162,10 +162,11 @@ class Tenants:
         self.root = Account(cluster, USER, PASSWORD)
         # A new cluster rejects this until its nodes have agreed on a feature level.
         wait_until(
-            lambda: self.admin.cli("cluster", "secure", "--admin", USER),
+            lambda: cluster.auth_required or self.admin.cli("cluster", "secure", "--admin", USER),
             "authentication to be required",
             ignore=AssertionError,
         )
+        cluster.auth_required = True
         self.sync()
 
     def add_certificate_listeners(self, node):

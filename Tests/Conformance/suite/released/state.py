@@ -19,6 +19,7 @@ from kafka.record.util import calc_crc32c
 from harness import PASSWORD, consume, create_topic, produce, rpc, wait_until
 from harness.workloads import CODECS
 
+PREFIXES = ("snapshot", "journal")
 # The timestamp of hand-built records, in milliseconds: 2023-11-14.
 TIMESTAMP = 1_700_000_000_000
 PRODUCER_ID = 987_654_321
@@ -197,9 +198,10 @@ def read(cluster, prefix):
 
 
 def _list(cluster, kind, prefix):
-    return sorted(
-        line.split()[0] for line in cluster.cli(kind, "list").stdout.splitlines() if line.startswith(prefix)
-    )
+    lines = cluster.cli(kind, "list").stdout.splitlines()
+    names = [line.split()[0] for line in lines if line.startswith(prefix)]
+    # A name with a slash belongs to another tenant.
+    return sorted(name for name in names if "/" not in name)
 
 
 def read_default_keyspace(cluster, prefix):
