@@ -1,0 +1,116 @@
+"""Lists the commands, flags, routes, metrics and public SDK symbols of a build. From the suite's folder:
+
+    python -m released.interface >released/COMMIT/interface.txt
+
+$MARTLET names the binary, and $MARTLET_PROGRAMS the folder of the build that has the SDK's modules.
+"""
+
+import json
+import re
+import tempfile
+
+import grpc
+
+from harness import MARTLET, ROOT, Cluster, run
+from harness.admin import AdminAPI
+
+from . import symbols
+
+METHODS = ("get", "put", "post", "patch", "delete")
+PROBES = ["health", "livez", "readyz", "version", "metrics"]
+# The third-party APIs on the HTTP port, which the OpenAPI document does not describe.
+ROOT_PATHS = [
+    *("contexts", "schemas", "schemas/types", "subjects", "subjects/{name}", "subjects/{name}/versions"),
+    *("config", "config/{name}", "mode", "mode/{name}"),
+    *("schemas/ids/{id}" + end for end in ("", "/schema", "/subjects", "/versions")),
+    *("subjects/{name}/versions/{version}" + end for end in ("", "/schema", "/referencedby")),
+    *("compatibility/subjects/{name}/versions" + end for end in ("", "/{version}")),
+    *(f"{base}ofrep/v1/evaluate/flags{end}" for base in ("", "flag-sets/{name}/") for end in ("", "/{key}")),
+]
+
+
+def commands():
+    return _commands(json.loads(run(MARTLET, "--experimental-dump-help").stdout)["command"], "command")
+
+
+def _commands(command, parent):
+    """One line per command or alias, with its flags. A flag that takes a value ends with `=`."""
+    flags = {
+        ("--" if name["kind"] == "long" else "-") + name["name"] + "=" * (argument["kind"] == "option")
+        for argument in command.get("arguments", [])
+        for name in argument.get("names", [])
+    }
+    for name in (command["commandName"], *command.get("aliases", [])):
+        yield _line(f"{parent} {name}", flags)
+        for child in command.get("subcommands", []):
+            yield from _commands(child, f"{parent} {name}")
+
+
+def _line(subject, parts):
+    return " | ".join(filter(None, [subject, " ".join(sorted(parts))]))
+
+
+def entries(lines):
+    """What must be kept of each line: its subject, alone and with each of its parts."""
+    split = (line.partition(" | ") for line in lines)
+    return {f"{subject} {part}".strip() for subject, _, parts in split for part in ("", *parts.split())}
+
+
+def _in_sources(file, pattern):
+    """The matches in the source files of that name, whichever module has them."""
+    return [
+        found for path in ROOT.glob(f"Sources/**/{file}") for found in re.findall(pattern, path.read_text())
+    ]
+
+
+def routes(node):
+    """The routes that a plaintext node serves, with the query parameters of the admin API."""
+    http, etcd = AdminAPI(f"http://{node.http}"), AdminAPI(node.url)
+    # RouteContractTests compares this document with the routes.
+    document = http.get("openapi.json")
+    shared = {
+        f"#/components/parameters/{name}": each for name, each in document["components"]["parameters"].items()
+    }
+    for path, item in document["paths"].items():
+        for method in item.keys() & METHODS:
+            listed = item.get("parameters", []) + item[method].get("parameters", [])
+            parameters = [shared.get(each.get("$ref"), each) for each in listed]
+            query = [each["name"] for each in parameters if each["in"] == "query"]
+            yield _line(f"route http {method.upper()} /api/v1{path}", query)
+    for path in ROOT_PATHS:
+        headers = http.send("OPTIONS", "/" + re.sub(r"{\w+}", "1", path))[1]
+        yield from (f"route http {method} /{path}" for method in re.findall(r"\w+", headers.get("Allow", "")))
+    for port, client in (("http", http), ("etcd", etcd)):
+        yield from (
+            f"route {port} GET /{path}" for path in ("", *PROBES) if client.send("GET", f"/{path}")[0] == 200
+        )
+    # A malformed request shows that a method exists, without running it.
+    for name in _in_sources("GatewayRoutes.swift", r'"([a-z/-]+)": \.'):
+        for path in (f"/v3/{name}", f"/v3beta/{name}"):
+            if etcd.send("POST", path, "?")[0] != 404:
+                yield f"route etcd POST {path}"
+    channel = node.cluster.etcd().channel
+    for path in _in_sources("EtcdMethod.swift", r'"(/[\w.]+/\w+)"'):
+        try:
+            next(channel.unary_stream(path)(b"\xff", timeout=60), None)
+        except grpc.RpcError as error:
+            if error.code() == grpc.StatusCode.UNIMPLEMENTED:
+                continue
+        yield f"route grpc {path}"
+
+
+def metrics(node):
+    """Each metric's type and labels, and whether an idle node has it."""
+    exported = re.findall(r"^# TYPE (\w+)", node.get("/metrics")[1], re.M)
+    # MetricTableTests compares this page with the node's table of metrics.
+    page = (ROOT / "docs/reference/metrics.md").read_text()
+    for name, kind, labels in re.findall(r"^\| `(\w+)` \| (\w+) \| (.*?) \|", page, re.M):
+        yield _line(f"metric {name} {kind}", re.findall(r"\w+", labels) + ["(idle)"] * (name in exported))
+    for name in _in_sources("*.swift", r"martlet_(?:mirror|operator|resilience)_\w+"):
+        yield f"metric {name}"
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as folder, Cluster(folder, 1) as cluster:
+        [node] = cluster.start().nodes
+        print(*sorted({*commands(), *routes(node), *metrics(node), *symbols.public()}), sep="\n")
