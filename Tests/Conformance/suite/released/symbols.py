@@ -42,9 +42,10 @@ def _extract(library, build_flags, own_modules, folder):
     flags = ["-module-name", library, "-I", PROGRAMS / "Modules", "-output-dir", output]
     flags += ["-minimum-access-level", "public", "-skip-synthesized-members"]
     flags += [f"-experimental-allowed-reexported-modules={','.join(own_modules)}"]
+    flags += ["-module-cache-path", folder / "cache"]
     rest = iter(build_flags)
     for word in rest:
-        if word in ("-Xcc", "-target", "-module-cache-path"):
+        if word in ("-Xcc", "-target"):
             flags += [word, next(rest)]
     run("swift", "symbolgraph-extract", *flags, timeout=600)
     return [json.loads(path.read_text()) for path in output.iterdir()]
