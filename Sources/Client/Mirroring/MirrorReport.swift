@@ -1,3 +1,5 @@
+internal import MartletClientCore
+
 /// The state of a target's copies, read from the two clusters and not from a running mirror.
 public struct MirrorReport: Sendable {
     public enum State: String, Sendable {
@@ -47,7 +49,7 @@ public struct MirrorReport: Sendable {
         /// Offsets or revisions that are not copied; nil if that is unknown.
         public var lag: Int64? {
             let lags = positions.compactMap(\.lag)
-            return lags.isEmpty || lags.count < positions.count ? nil : lags.reduce(0, &+)
+            return lags.isEmpty || lags.count < positions.count ? nil : lags.saturatingSum
         }
     }
 

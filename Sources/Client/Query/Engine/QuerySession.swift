@@ -69,7 +69,8 @@ final class QuerySession {
                 hint: "run the query again if the topic was recreated"
             )
         }
-        statistics.expiredOffsets += min(start, range.upperBound) - offset
+        let expired = min(start, range.upperBound) - offset
+        statistics.expiredOffsets = [statistics.expiredOffsets, expired].saturatingSum
         return RecordPage(batches: [], nextOffset: start, byteCount: 0)
     }
 

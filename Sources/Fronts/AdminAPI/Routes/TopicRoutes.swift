@@ -108,7 +108,7 @@ private struct TopicRow: Encodable {
             guard let start = starts[key], let end = ends[key] else { return nil }
             return max(0, end - start)
         }
-        messages = counts.count == partitions ? counts.reduce(0, +) : nil
+        messages = counts.count == partitions ? counts.saturatingSum : nil
     }
 }
 

@@ -58,7 +58,7 @@ public struct ShareGroupAdmin: Sendable {
             state: group.groupState,
             members: members,
             partitions: rows.values.sorted { ($0.topic, $0.partition) < ($1.topic, $1.partition) },
-            lag: isComplete ? rows.values.compactMap(\.lag).reduce(0, +) : nil
+            lag: isComplete ? rows.values.compactMap(\.lag).saturatingSum : nil
         )
     }
 
