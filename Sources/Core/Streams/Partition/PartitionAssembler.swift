@@ -109,9 +109,7 @@ public struct PartitionAssembler: Sendable {
     }
 
     private mutating func add(_ aborted: AbortedTransaction) throws(DecodeError) {
-        guard partition.aborted.list.count < Limits.transactionsAbortedMax else {
-            throw .tooLarge("more than \(Limits.transactionsAbortedMax) aborted transactions")
-        }
+        // `transactionsAbortedMax` does not bound the list, which drops deleted and compacted entries late.
         if let last = partition.aborted.list.last, aborted.lastOffset <= last.lastOffset {
             throw .malformed("aborted transactions out of order")
         }

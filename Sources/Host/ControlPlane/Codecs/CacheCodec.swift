@@ -50,7 +50,11 @@ enum CacheCodec {
         guard !reader.isAtEnd else { return CacheOwnership() }
         let epoch = try reader.varint()
         guard epoch > 0 else { throw .malformed("the cache's epoch is zero") }
-        let members = try Codec.founders(from: &reader)
+        // Removed nodes stay members of the cache until their leases end.
+        var members: [NodeID] = []
+        for _ in 0..<(try Codec.count(from: &reader, limit: 2 * Controller.nodesMax)) {
+            members.append(NodeID(try reader.integer()))
+        }
         let departedCount = try Codec.count(from: &reader, limit: 2 * Controller.nodesMax)
         var tenures: [CacheOwnership.Tenure] = []
         for _ in 0..<departedCount + (members.isEmpty ? 0 : CacheOwnership.partitionCount) {

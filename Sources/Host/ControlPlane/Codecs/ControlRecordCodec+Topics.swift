@@ -62,9 +62,12 @@ extension ControlRecordCodec {
         }
     }
 
-    static func settings(from reader: inout ByteReader) throws(DecodeError) -> [TopicSetting] {
+    static func settings(
+        from reader: inout ByteReader,
+        limit: Int = Controller.topicSettingsMax
+    ) throws(DecodeError) -> [TopicSetting] {
         var settings: [TopicSetting] = []
-        for _ in 0..<(try count(from: &reader, limit: Controller.topicSettingsMax)) {
+        for _ in 0..<(try count(from: &reader, limit: limit)) {
             let name = try reader.lengthPrefixed().text
             settings.append(TopicSetting(name: name, value: try reader.lengthPrefixed().text))
         }
@@ -107,7 +110,8 @@ extension ControlRecordCodec {
                     name: try reader.lengthPrefixed().text,
                     id: try topicID(from: &reader),
                     partitions: try groups(from: &reader, limit: Controller.partitionsOfTopicMax),
-                    settings: try settings(from: &reader)
+                    // A tenant's regions add one setting to those of the creation.
+                    settings: try settings(from: &reader, limit: Controller.topicSettingsMax + 1)
                 )
             )
         }

@@ -143,6 +143,9 @@ enum SnapshotChunkKind: UInt8 {
 
     /// The chunks of an `EncodedSnapshot`, after an empty one that marks the type.
     case encoded = 0x40
+
+    /// A leading part of the next chunk's content, which is too large for one chunk of the file.
+    case fragment = 0x41
 }
 
 /// A keyspace that is put together again from its chunks.
@@ -167,7 +170,7 @@ struct KeyspaceAssembler {
         _ reader: inout ByteReader
     ) throws(DecodeError) {
         switch kind {
-        case .controlImage, .partition, .coordinator, .partitionSegments, .encoded:
+        case .controlImage, .partition, .coordinator, .partitionSegments, .encoded, .fragment:
             throw .malformed("unexpected chunk kind in a keyspace snapshot")
         case .keyspaceHeader:
             guard current == nil else { throw .malformed("duplicate header") }

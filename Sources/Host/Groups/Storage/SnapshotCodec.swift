@@ -17,11 +17,7 @@ enum SnapshotCodec {
         to writer: SnapshotWriter<Storage>
     ) throws(StorageError) {
         switch source {
-        case .control(let image):
-            var chunk = ByteWriter()
-            chunk.byte(SnapshotChunkKind.controlImage.rawValue)
-            chunk.slice(image.encoded)
-            try writer.append(chunk.slice)
+        case .control(let image): try append(image.encoded, as: .controlImage, to: writer)
         case .keyspace(let keyspace): try save(keyspace, to: writer)
         case .partition(let replica): try save(replica, to: writer)
         case .coordinator(let state):
@@ -47,15 +43,21 @@ enum SnapshotCodec {
         while let chunk = chunks.next() { try append(chunk, as: .partition, to: writer) }
     }
 
+    /// Writes fragments only if the chunk does not fit otherwise, because older versions reject them.
     private static func append<Storage: Disk>(
         _ chunk: ByteSlice,
         as kind: SnapshotChunkKind,
         to writer: SnapshotWriter<Storage>
     ) throws(StorageError) {
-        var whole = ByteWriter(capacity: chunk.count + 1)
-        whole.byte(kind.rawValue)
-        whole.slice(chunk)
-        try writer.append(whole.slice)
+        var start = 0
+        repeat {
+            let end = min(chunk.count, start + MartletJournal.Limits.chunkBytesMax - 1)
+            var part = ByteWriter(capacity: end - start + 1)
+            part.byte((end < chunk.count ? SnapshotChunkKind.fragment : kind).rawValue)
+            part.slice(chunk[start..<end])
+            try writer.append(part.slice)
+            start = end
+        } while start < chunk.count
     }
 
     private static func save<Storage: Disk>(
@@ -128,6 +130,7 @@ private struct SourceAssembler {
     private var segments = SegmentManifest()
     private var coordinator: CoordinatorAssembler?
     private var encodedChunks: [ByteSlice] = []
+    private var fragments = ByteWriter()
 
     mutating func receive(_ chunk: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(chunk)
@@ -135,8 +138,14 @@ private struct SourceAssembler {
         guard let kind = SnapshotChunkKind(rawValue: number) else {
             throw .malformed("unknown chunk kind \(number)")
         }
-        let rest = chunk[1..<chunk.count]
+        var rest = chunk[1..<chunk.count]
+        if kind != .fragment, fragments.count > 0 {
+            fragments.slice(rest)
+            (rest, fragments) = (fragments.slice, ByteWriter())
+            reader = ByteReader(rest)
+        }
         switch kind {
+        case .fragment: fragments.slice(rest)
         case .controlImage: image = try MetadataImage(decoding: rest)
         case .keyspaceHeader, .keyspaceRecords, .keyspaceLeases, .keyspaceAlarms,
             .keyspaceAccess, .keyspaceImport, .keyspaceMirror:
@@ -157,6 +166,7 @@ private struct SourceAssembler {
     /// The first that there is: a snapshot has but one.
     var source: SnapshotSource {
         get throws(DecodeError) {
+            guard fragments.count == 0 else { throw .truncated }
             if let image { return .control(image) }
             if let keyspace = keyspace.keyspace { return .keyspace(keyspace) }
             if let partition = try partition?.finished() {
