@@ -19,6 +19,10 @@ public struct RequestLimits: Sendable {
     /// The size of any gRPC message from a client, and of a watch fragment, as in etcd.
     var messageBytes: Int { requestBytes + Limits.messageOverheadBytes }
 
+    /// The size of a message from a restore, which holds the largest role, or the largest value that any
+    /// `--max-request-bytes` admits.
+    static let restoredMessageBytes = 40 << 20
+
     /// Bytes of incomplete messages that one connection may hold.
     var gatheredBytes: Int {
         max(Limits.gatheredBytesMin, Limits.messagesGatheredMin * messageBytes)

@@ -10,6 +10,9 @@ internal import MartletStreams
 ///
 /// No topic is opened to producers before all have their records and offsets.
 struct TopicRestorer: Sendable {
+    /// Offsets in one request, which fits a log entry even if each has the longest metadata.
+    private static let offsetsPerCommit = 1_000
+
     private let restorer: Restorer
     private let tenant: TenantID
 
@@ -122,24 +125,31 @@ struct TopicRestorer: Sendable {
         in topics: Set<String>,
         _ kafka: KafkaClient
     ) async throws {
-        let id = ByteSlice([UInt8](group.id))
-        let offsets = Dictionary(
-            grouping: group.offsets.filter { topics.contains($0.topic) },
-            by: \.topic
-        )
-        .map { name, offsets in
-            OffsetCommitRequest.Topic(
-                name: ByteSlice(name),
-                partitions: offsets.map {
-                    OffsetCommitRequest.Partition(
-                        index: $0.partition,
-                        committedOffset: $0.offset,
-                        committedMetadata: ByteSlice([UInt8]($0.metadata))
-                    )
-                }
-            )
+        let offsets = group.offsets.filter { topics.contains($0.topic) }
+        for start in stride(from: 0, to: offsets.count, by: Self.offsetsPerCommit) {
+            let part = offsets[start...].prefix(Self.offsetsPerCommit)
+            try await commit(part, of: ByteSlice([UInt8](group.id)), kafka)
         }
-        guard !offsets.isEmpty else { return }
+    }
+
+    private func commit(
+        _ part: ArraySlice<BackupCatalog.GroupOffset>,
+        of id: ByteSlice,
+        _ kafka: KafkaClient
+    ) async throws {
+        let offsets = Dictionary(grouping: part, by: \.topic)
+            .map { name, offsets in
+                OffsetCommitRequest.Topic(
+                    name: ByteSlice(name),
+                    partitions: offsets.map {
+                        OffsetCommitRequest.Partition(
+                            index: $0.partition,
+                            committedOffset: $0.offset,
+                            committedMetadata: ByteSlice([UInt8]($0.metadata))
+                        )
+                    }
+                )
+            }
         do {
             try await cluster.retrying { try await kafka.commit(topics: offsets, ofGroup: id) }
         } catch {

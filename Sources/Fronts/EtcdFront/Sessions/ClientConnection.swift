@@ -63,7 +63,12 @@ final class ClientConnection: FlushableSession {
         didSet { registry.addRequestBytes(bufferedBytes - oldValue) }
     }
 
-    init(_ front: EtcdFront) {
+    private let messageBytesMax: Int
+
+    init(_ front: EtcdFront, isBackup: Bool = false) {
+        messageBytesMax =
+            isBackup
+            ? RequestLimits.restoredMessageBytes : front.context.settings.limits.messageBytes
         self.front = front
         context = front.context
         dispatcher = front.dispatcher
@@ -173,7 +178,7 @@ extension ClientConnection {
             return
         }
         // The usual case: a unary request in one frame, which is handled where it lies.
-        switch GRPCMessageReader.whole(bytes, limit: context.settings.limits.messageBytes) {
+        switch GRPCMessageReader.whole(bytes, limit: messageBytesMax) {
         case .message(let message): receive(message: message, for: call)
         case .severalParts: fail(call, .notOneMessage)
         case .malformed(let error): fail(call, GRPCStatus(error.status, error.message))
@@ -354,8 +359,7 @@ extension ClientConnection {
 
     /// The reader leaves the table while it runs, because what it delivers can end the call.
     private func assemble(_ bytes: UnsafeRawBufferPointer, for call: SlotID) {
-        let limits = context.settings.limits
-        var reader = readers.remove(call) ?? GRPCMessageReader(limit: limits.messageBytes)
+        var reader = readers.remove(call) ?? GRPCMessageReader(limit: messageBytesMax)
         bufferedBytes -= reader.bufferedBytes
         do throws(GRPCFramingError) {
             try reader.receive(bytes) { receive(message: $0, for: call) }

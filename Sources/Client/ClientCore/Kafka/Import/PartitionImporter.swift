@@ -27,6 +27,9 @@ public actor PartitionImporter {
     private static let windowBytes = 8 << 20
     private static let windowWrites = 64
 
+    /// Offsets after which a write takes no further batch; its last batch then still fits the server's limit.
+    private static let writeOffsetsWanted = RecordLimits.importedOffsetsMax / 2
+
     private let client: KafkaClient
     private let partition: TopicPartition
     private let source: ByteSlice
@@ -75,15 +78,30 @@ public actor PartitionImporter {
             if let last = run.last,
                 byteCount + batch.bytes.count > Self.writeBytesWanted
                     || run.count == RecordLimits.importedBatchesMax
+                    || batch.header.baseOffset.number - nextOffset > Self.writeOffsetsWanted
             {
                 try await enqueue(run, upTo: last.endOffset.number)
                 (run, byteCount) = ([], 0)
             }
+            if run.isEmpty { try await shortenGap(before: batch.header.baseOffset.number) }
             run.append(batch)
             byteCount += batch.bytes.count
         }
         let last = max(end, run.last?.endOffset.number ?? end)
+        guard last > nextOffset else { return }
+        if last - nextOffset > Self.writeOffsetsWanted {
+            if let batch = run.last { try await enqueue(run, upTo: batch.endOffset.number) }
+            run = []
+            try await shortenGap(before: last)
+        }
         if last > nextOffset { try await enqueue(run, upTo: last) }
+    }
+
+    /// Sends empty writes until one more write can reach `offset`.
+    private func shortenGap(before offset: Int64) async throws(KafkaClientError) {
+        while offset - nextOffset > Self.writeOffsetsWanted {
+            try await enqueue([], upTo: nextOffset + Self.writeOffsetsWanted)
+        }
     }
 
     /// Waits until every write is acknowledged.
