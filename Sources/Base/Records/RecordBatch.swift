@@ -25,7 +25,12 @@ public struct RecordBatch: Sendable, Equatable {
             throw .corrupt
         }
         guard byteCount == bytes.count else { throw .notOneBatch }
-        guard byteCount <= RecordLimits.batchBytesMax else {
+        let excess = byteCount - RecordLimits.batchBytesMax
+        guard
+            excess <= 0
+                || excess <= RecordLimits.envelopeOverheadBytesMax
+                    && ImportEnvelope.isEnvelope(bytes)
+        else {
             throw .tooLarge(byteCount: byteCount, limit: RecordLimits.batchBytesMax)
         }
         guard header.lastOffsetDelta >= 0, header.recordCount >= 0 else {

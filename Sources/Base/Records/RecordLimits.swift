@@ -3,8 +3,18 @@ public enum RecordLimits {
     /// The largest batch that any topic accepts, in bytes; a log entry must fit a frame between nodes.
     public static let batchBytesMax = 32 << 20
 
-    /// The highest offset; counting on from it cannot overflow.
-    public static let offsetMax: Int64 = 1 << 60
+    /// Bytes by which an import envelope may exceed `batchBytesMax`, so that it can hold the largest batch
+    /// and the longest source.
+    static let envelopeOverheadBytesMax = 512 << 10
+
+    /// The highest end offset of a partition, which no command passes and every decoder accepts.
+    public static let offsetMax: Int64 = 1 << 61
+
+    /// The end offset from which a partition rejects producers.
+    ///
+    /// The last batch and transaction markers may pass it. Before feature level 11, it is also the limit of
+    /// import and share commands.
+    public static let producedOffsetMax: Int64 = 1 << 60
 
     /// Batches in one import write, which is applied in one step of its shard.
     public static let importedBatchesMax = 4_096
@@ -19,5 +29,5 @@ public enum RecordLimits {
     static let schemaIDsPerBatchMax = 1_000
 
     /// Headers of one record, which bounds the cost of a wrong count.
-    static let headersPerRecordMax = 1 << 20
+    public static let headersPerRecordMax = 1 << 20
 }

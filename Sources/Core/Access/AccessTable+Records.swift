@@ -55,7 +55,6 @@ extension AccessTable {
         var record = record
         switch record.record {
         case .settings(var settings):
-            guard settings.revision <= Limits.importedRevisionMax else { throw .malformed }
             settings.tokenKey = .empty
             record.record = .settings(settings)
         case .user(var user):

@@ -16,9 +16,6 @@ enum Limits {
     /// A snapshot that says more was written by nobody, and the next change would have no number.
     static let revisionMax = UInt64(Int64.max)
 
-    /// The highest revision that an import may bring, so that no later change exceeds `revisionMax`.
-    static let importedRevisionMax: UInt64 = 1 << 61
-
     /// The salt and keys of an imported credential; SCRAM-SHA-512 with the longest salt has 256 bytes.
     static let credentialBytesMax = 256
 }

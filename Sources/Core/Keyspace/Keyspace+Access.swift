@@ -75,7 +75,7 @@ extension Keyspace {
         switch command {
         case .expireLeases, .expireHistory, .advanceTime, .alarm, .leaseKeepAlive: return
         // A keyspace with users rejects every import, but answers the repeated end of its own.
-        case .importKeyspace: return
+        case .importKeyspace, .restoreKeyspace: return
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .changeAccess,
             .mirrorTxn:
             break
@@ -91,7 +91,7 @@ extension Keyspace {
             case .leaseRevoke(let request): try rights.check(LeaseID(request.id))
             case .compact, .changeAccess, .mirrorTxn: try permit.checkAll()
             case .leaseGrant, .expireLeases, .expireHistory, .advanceTime, .alarm,
-                .leaseKeepAlive, .importKeyspace:
+                .leaseKeepAlive, .importKeyspace, .restoreKeyspace:
                 return
             }
         }

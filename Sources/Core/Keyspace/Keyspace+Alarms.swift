@@ -45,7 +45,7 @@ extension Keyspace {
         case .leaseGrant:
             if alarms.isCorrupt { throw .corrupt }
             if alarms.isShortOfSpace { throw .noSpace }
-        case .importKeyspace(let request):
+        case .importKeyspace(let request), .restoreKeyspace(let request):
             if alarms.isCorrupt { throw .corrupt }
             if alarms.isShortOfSpace, Self.cost(of: request) > 0 { throw .noSpace }
         case .deleteRange, .compact, .expireHistory, .leaseRevoke:

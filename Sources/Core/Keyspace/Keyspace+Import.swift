@@ -57,8 +57,11 @@ extension Keyspace {
     /// Raises the revision and compacts all history, like etcdutl's `--bump-revision --mark-compacted`.
     ///
     /// A client that had seen later revisions than the snapshot's is then told to list its keys again.
-    public mutating func bumpRevision(by count: Int64) throws(ImportError) {
-        guard count > 0, count <= Limits.importedNumberMax - revision.number else {
+    public mutating func bumpRevision(
+        by count: Int64,
+        from origin: ImportOrigin = .client
+    ) throws(ImportError) {
+        guard count > 0, count <= origin.numberMax - revision.number else {
             throw .invalid("its revision cannot be raised by \(count)")
         }
         revision = Revision(revision.number + count)
@@ -70,10 +73,11 @@ extension Keyspace {
     public mutating func restore(_ state: KeyspaceImportState) { importState = state }
 
     mutating func applyImport(
-        _ request: ImportKeyspaceRequest
+        _ request: ImportKeyspaceRequest,
+        from origin: ImportOrigin
     ) throws(KeyspaceError) -> ImportKeyspaceResponse {
         do throws(ImportError) {
-            if !hasFinishedImport(request.id) { try step(request) }
+            if !hasFinishedImport(request.id) { try step(request, from: origin) }
         } catch {
             throw .importing(error)
         }
@@ -88,14 +92,17 @@ extension Keyspace {
     /// Rejects every change of the empty keyspace, which the end of the import would discard.
     func rejectDuringImport(_ command: KeyspaceCommand) throws(KeyspaceError) {
         switch command {
-        case .importKeyspace, .alarm, .advanceTime: return
+        case .importKeyspace, .restoreKeyspace, .alarm, .advanceTime: return
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
             .expireLeases, .expireHistory, .changeAccess, .mirrorTxn:
             throw .importing(.inProgress)
         }
     }
 
-    private mutating func step(_ request: ImportKeyspaceRequest) throws(ImportError) {
+    private mutating func step(
+        _ request: ImportKeyspaceRequest,
+        from origin: ImportOrigin
+    ) throws(ImportError) {
         guard isUntouched else { throw .notEmpty }
         switch request.step {
         case .abort: importState = nil
@@ -103,9 +110,9 @@ extension Keyspace {
         case nil: throw .invalid("the request has no step")
         case .begin(let begin):
             if case .running(let pending) = importState, pending.id == request.id { return }
-            importState = .running(try PendingImport(id: request.id, begin))
-        case .chunk(let chunk): try add(chunk, to: request.id)
-        case .finish(let finish): try finishImport(request.id, finish)
+            importState = .running(try PendingImport(id: request.id, begin, from: origin))
+        case .chunk(let chunk): try add(chunk, to: request.id, from: origin)
+        case .finish(let finish): try finishImport(request.id, finish, from: origin)
         }
     }
 
@@ -114,7 +121,11 @@ extension Keyspace {
         return pending
     }
 
-    private mutating func add(_ chunk: ImportChunk, to id: UInt64) throws(ImportError) {
+    private mutating func add(
+        _ chunk: ImportChunk,
+        to id: UInt64,
+        from origin: ImportOrigin
+    ) throws(ImportError) {
         var pending = try pendingImport(id)
         guard chunk.sequence >= pending.chunkCount else { return }
         guard chunk.sequence == pending.chunkCount else {
@@ -122,17 +133,23 @@ extension Keyspace {
         }
         // This state remains if the chunk is invalid: the content is freed, and clients stay out.
         importState = .running(PendingImport(id: 0, chunkCount: 0, content: Keyspace()))
-        try pending.add(chunk)
+        try pending.add(chunk, from: origin)
         importState = .running(pending)
     }
 
-    private mutating func finishImport(_ id: UInt64, _ finish: ImportFinish) throws(ImportError) {
+    private mutating func finishImport(
+        _ id: UInt64,
+        _ finish: ImportFinish,
+        from origin: ImportOrigin
+    ) throws(ImportError) {
         let pending = try pendingImport(id)
         guard finish.chunkCount == pending.chunkCount else {
             throw .outOfOrder(expected: pending.chunkCount)
         }
         var imported = try pending.finished(at: time)
-        if finish.revisionBump != 0 { try imported.bumpRevision(by: finish.revisionBump) }
+        if finish.revisionBump != 0 {
+            try imported.bumpRevision(by: finish.revisionBump, from: origin)
+        }
         imported.alarms = alarms
         imported.importState = .finished(id: id)
         self = imported

@@ -29,7 +29,7 @@ extension Keyspace {
         switch command {
         case .put, .deleteRange, .txn: throw .readOnly
         case .mirrorTxn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive, .expireLeases,
-            .expireHistory, .advanceTime, .alarm, .changeAccess, .importKeyspace:
+            .expireHistory, .advanceTime, .alarm, .changeAccess, .importKeyspace, .restoreKeyspace:
             return
         }
     }

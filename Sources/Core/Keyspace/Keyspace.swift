@@ -113,7 +113,8 @@ public struct Keyspace: Sendable {
         case .advanceTime: .none
         case .alarm(let request): .alarm(try alarm(request))
         case .changeAccess(let change): .accessChanged(try changeAccess(change))
-        case .importKeyspace(let request): .imported(try applyImport(request))
+        case .importKeyspace(let request): .imported(try applyImport(request, from: .client))
+        case .restoreKeyspace(let request): .imported(try applyImport(request, from: .restore))
         }
     }
 

@@ -31,4 +31,7 @@ public enum KeyspaceCommand: Sendable {
 
     /// One step of filling an untouched keyspace from a snapshot.
     case importKeyspace(ImportKeyspaceRequest)
+
+    /// A step of an import with the limits of `ImportOrigin.restore`.
+    case restoreKeyspace(ImportKeyspaceRequest)
 }

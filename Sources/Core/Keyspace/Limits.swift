@@ -41,11 +41,7 @@ enum Limits {
 
     /// The highest revision and version that a snapshot may carry; counting on from it cannot
     /// overflow within the age of the universe.
-    static let snapshotNumberMax: Int64 = 1 << 62
-
-    /// The highest revision and version that an import may bring, so that no later write exceeds
-    /// `snapshotNumberMax`.
-    static let importedNumberMax: Int64 = 1 << 61
+    static let snapshotNumberMax: Int64 = 3 << 61
 
     /// Changes of one revision: what a position has room for (`PackedPosition`), and far more than
     /// there can be keys in memory.

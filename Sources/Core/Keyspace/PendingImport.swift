@@ -24,26 +24,33 @@ public struct PendingImport: Sendable {
         self.content = content
     }
 
-    public init(id: UInt64, _ begin: ImportBegin) throws(ImportError) {
+    public init(
+        id: UInt64,
+        _ begin: ImportBegin,
+        from origin: ImportOrigin = .client
+    ) throws(ImportError) {
         let header = KeyspaceSnapshotHeader(
             revision: Revision(begin.revision),
             compactRevision: Revision(begin.compactRevision),
             time: .zero
         )
-        guard begin.revision <= Limits.importedNumberMax,
+        guard begin.revision <= origin.numberMax,
             let content = try? Keyspace(header: header, leases: [])
         else { throw .invalid("revision \(begin.revision), compacted at \(begin.compactRevision)") }
         self.init(id: id, chunkCount: 0, content: content)
     }
 
     /// Adds the next chunk; after an error, the import must be discarded.
-    public mutating func add(_ chunk: ImportChunk) throws(ImportError) {
+    public mutating func add(
+        _ chunk: ImportChunk,
+        from origin: ImportOrigin = .client
+    ) throws(ImportError) {
         for lease in chunk.leases { try add(lease) }
-        for record in chunk.access { try add(record) }
+        for record in chunk.access { try add(record, from: origin) }
         guard chunk.access.isEmpty || content.access.isWithinLimits else {
             throw .invalid("too many users, roles or permissions")
         }
-        for version in chunk.versions { try add(version) }
+        for version in chunk.versions { try add(version, from: origin) }
         chunkCount += 1
     }
 
@@ -73,14 +80,20 @@ public struct PendingImport: Sendable {
         }
     }
 
-    private mutating func add(_ record: AccessRecord) throws(ImportError) {
-        guard (try? content.access.import(record)) != nil else {
+    private mutating func add(_ record: AccessRecord, from origin: ImportOrigin) throws(ImportError)
+    {
+        guard (try? content.access.import(record)) != nil,
+            content.access.revision <= origin.numberMax
+        else {
             throw .invalid("a user or role is malformed or out of order")
         }
     }
 
-    private mutating func add(_ version: ImportedVersion) throws(ImportError) {
-        guard version.version <= Limits.importedNumberMax,
+    private mutating func add(
+        _ version: ImportedVersion,
+        from origin: ImportOrigin
+    ) throws(ImportError) {
+        guard version.version <= origin.numberMax,
             (try? content.restore(SnapshotRecord(version))) != nil
         else {
             throw .invalid("the key at revision \(version.revision) is malformed or out of order")

@@ -31,6 +31,7 @@ struct MachineFactory {
         catalog.add([.append, .changePartition, .coordinate], since: .streams)
         catalog.add([.changeRemoteLog], since: .dataMovement)
         catalog.add([.changeShare, .coordinateShareGroup], since: .services)
+        catalog.add([.importHighRecords, .changeHighShare, .restoreKeyspace], since: .fencing)
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog
     }

@@ -36,6 +36,9 @@ extension CommandKind {
     /// One step of filling an untouched keyspace from a snapshot.
     public static let importKeyspace = CommandKind(14)
 
+    /// A step of an import that restores a cluster backup.
+    public static let restoreKeyspace = CommandKind(23)
+
     /// A `txn` of any size that writes a mirror's checkpoint.
     public static let mirrorTxn = CommandKind(22)
 }
@@ -59,6 +62,7 @@ extension KeyspaceCommand {
         case .alarm: self = .alarm(try AlarmRequest(decoding: body))
         case .changeAccess: self = .changeAccess(try AccessChange(decoding: body))
         case .importKeyspace: self = .importKeyspace(try ImportKeyspaceRequest(decoding: body))
+        case .restoreKeyspace: self = .restoreKeyspace(try ImportKeyspaceRequest(decoding: body))
         default: throw .malformed("not a keyspace command")
         }
     }

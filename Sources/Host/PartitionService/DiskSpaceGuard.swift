@@ -125,7 +125,7 @@ public final class DiskSpaceGuard {
     private static func isRecordBatch(_ payload: ByteSlice) -> Bool {
         guard !payload.isEmpty else { return false }
         let kind = CommandHeader.kind(payload[0])
-        return kind == .append || kind == .importRecords
+        return kind == .append || kind.isRecordImport
     }
 
     private func charge(_ byteCount: Int) {

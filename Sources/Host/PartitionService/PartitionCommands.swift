@@ -1,6 +1,6 @@
 public import MartletBytes
 public import MartletReplication
-internal import MartletStreams
+public import MartletStreams
 
 extension CommandKind {
     /// A record batch, as its producer sent it.
@@ -17,6 +17,24 @@ extension CommandKind {
 
     /// A `ShareCommand`.
     public static let changeShare = CommandKind(67)
+
+    /// An `ImportCommand` for which `hasHighOffsets` is true.
+    public static let importHighRecords = CommandKind(70)
+
+    /// A `ShareCommand` for which `hasHighOffsets` is true.
+    public static let changeHighShare = CommandKind(68)
+
+    public var isRecordImport: Bool { self == .importRecords || self == .importHighRecords }
+
+    public var isShareChange: Bool { self == .changeShare || self == .changeHighShare }
+}
+
+extension ImportCommand {
+    public var commandKind: CommandKind { hasHighOffsets ? .importHighRecords : .importRecords }
+}
+
+extension ShareCommand {
+    public var commandKind: CommandKind { hasHighOffsets ? .changeHighShare : .changeShare }
 }
 
 extension CommandHeader {

@@ -61,12 +61,15 @@ extension Partition {
         guard kind != .append else {
             return append(body, epoch: epoch, at: time).map { .appended($0) }
         }
-        if kind == .importRecords {
-            guard let command = try? ImportCommand(decoding: body) else { return nil }
+        // High offsets in a command of an older kind stay malformed, as they are on older nodes.
+        if kind.isRecordImport {
+            guard let command = try? ImportCommand(decoding: body), command.commandKind == kind
+            else { return nil }
             return apply(importing: command, epoch: epoch, at: time).map { .appended($0) }
         }
-        if kind == .changeShare {
-            guard let command = try? ShareCommand(decoding: body) else { return nil }
+        if kind.isShareChange {
+            guard let command = try? ShareCommand(decoding: body), command.commandKind == kind
+            else { return nil }
             return .success(.shared(apply(sharing: command, epoch: epoch, at: time)))
         }
         guard kind != .changeRemoteLog else {

@@ -11,7 +11,7 @@ public enum Limits {
     static let rolledBytesMin = 1 << 20
     static let rolledMillisecondsMin: Int64 = 3_600_000
 
-    /// Files of one partition above which its topic's roll policy seals no more, well below `segmentsMax`.
+    /// Files of one partition above which only `segmentBytes` seals a file, well below `segmentsMax`.
     static let rolledSegmentsMax = 10_000
 
     /// Extents after which a retention scan stops at the next block; the result stays in memory.
@@ -55,7 +55,4 @@ public enum Limits {
     /// Bytes that a partition may have behind its segments before they are written there: until then
     /// they are in the snapshot, so that a partition with little in it needs no segment.
     static let restBytesMax = 4 << 10
-
-    /// The highest offset that a manifest may carry: that of a partition.
-    static let offsetMax: Int64 = 1 << 60
 }

@@ -96,7 +96,8 @@ public struct SegmentManifest: Sendable, Equatable {
                 (.zero...compaction.end).contains(compaction.tombstonesEnd)
             else { throw .malformed("invalid compaction end offset \(compaction.end)") }
         }
-        guard flags <= 3, count <= Limits.segmentsMax,
+        // Compaction may split files, so a manifest can have more than `segmentsMax`.
+        guard flags <= 3,
             Int(count) * Self.stateByteCount <= reader.remaining
         else { throw .malformed("\(count) segments do not fit in \(reader.remaining) bytes") }
         var end = Offset.zero
@@ -140,7 +141,8 @@ extension SegmentState {
         maxTimestamp = try reader.integer()
         firstTimestamp = try reader.integer()
         checksum = try reader.integer()
-        guard baseOffset >= .zero, baseOffset < endOffset, endOffset.number <= Limits.offsetMax,
+        guard baseOffset >= .zero, baseOffset < endOffset,
+            endOffset.number <= RecordLimits.offsetMax,
             count > UInt64(SegmentHeader.byteCount), count < 1 << 48
         else { throw .malformed("invalid segment: \(count) bytes, end offset \(endOffset)") }
         byteCount = Int(count)

@@ -152,15 +152,15 @@ public final class Segments<Storage: Disk> {
     /// By what every replica sees alike, so that whoever lags needs only the segments that it lacks.
     func isFull(_ state: SegmentState, for batch: StoredBatch) -> Bool {
         let byteCount = state.byteCount + batch.byteCount
-        var limit = RollPolicy(
-            bytes: settings.segmentBytes,
-            milliseconds: settings.segmentMilliseconds
-        )
-        if sealed.count + (rewrite?.new.count ?? 0) < Limits.rolledSegmentsMax {
-            let spanMin = byteCount > Limits.rolledBytesMin ? 0 : Limits.rolledMillisecondsMin
-            limit.bytes = min(limit.bytes, max(rollPolicy.bytes, Limits.rolledBytesMin))
-            limit.milliseconds = min(limit.milliseconds, max(rollPolicy.milliseconds, spanMin))
+        // Producers choose the timestamps, so time alone must not use up `segmentsMax`.
+        guard sealed.count + (rewrite?.new.count ?? 0) < Limits.rolledSegmentsMax else {
+            return byteCount > settings.segmentBytes
         }
+        let spanMin = byteCount > Limits.rolledBytesMin ? 0 : Limits.rolledMillisecondsMin
+        let limit = RollPolicy(
+            bytes: min(settings.segmentBytes, max(rollPolicy.bytes, Limits.rolledBytesMin)),
+            milliseconds: min(settings.segmentMilliseconds, max(rollPolicy.milliseconds, spanMin))
+        )
         return byteCount > limit.bytes
             || limit.isExceeded(from: state.firstTimestamp, to: batch.maxTimestamp)
     }

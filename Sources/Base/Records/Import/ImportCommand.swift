@@ -13,6 +13,15 @@ public enum ImportCommand: Sendable, Equatable {
 
     /// Ends the import for good: later writes are refused, and producers continue at the end offset.
     case finish
+
+    /// Whether the command has an offset that nodes below feature level 11 reject.
+    public var hasHighOffsets: Bool {
+        switch self {
+        case .begin(let logStart): logStart.number >= RecordLimits.producedOffsetMax
+        case .write(let offsets, _): offsets.upperBound.number >= RecordLimits.producedOffsetMax
+        case .finish: false
+        }
+    }
 }
 
 extension ImportCommand {
@@ -68,7 +77,7 @@ extension ImportCommand {
 
     private static func offset(from reader: inout ByteReader) throws(DecodeError) -> Offset {
         let number = try reader.integer(Int64.self)
-        guard (0..<RecordLimits.offsetMax).contains(number) else {
+        guard (0...RecordLimits.offsetMax).contains(number) else {
             throw .malformed("invalid offset \(number)")
         }
         return Offset(number)

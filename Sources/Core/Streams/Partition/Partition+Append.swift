@@ -79,7 +79,7 @@ extension Partition {
         _ batch: RecordBatch,
         epoch: LeaderEpoch
     ) throws(PartitionRefusal) -> Appended {
-        guard highWatermark.number < RecordLimits.offsetMax else { throw .offsetsExhausted }
+        guard highWatermark.number < RecordLimits.producedOffsetMax else { throw .offsetsExhausted }
         let stored = StoredBatch(batch, at: highWatermark, epoch: epoch)
         append(stored)
         return Appended(

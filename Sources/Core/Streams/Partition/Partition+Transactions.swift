@@ -15,6 +15,10 @@ extension Partition {
         guard !imports.isActive else {
             return .success(MarkerWritten(offset: highWatermark, isRepeated: true))
         }
+        // Only an import reaches the last offset, so there is no transaction to end.
+        guard highWatermark.number < RecordLimits.offsetMax else {
+            return .success(MarkerWritten(offset: highWatermark, isRepeated: true))
+        }
         let state = producers[marker.producerID]
         if let refusal = state?.refusal(of: marker) { return .failure(refusal) }
         if let last = original(of: marker, state) {

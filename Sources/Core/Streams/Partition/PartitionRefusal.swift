@@ -47,7 +47,7 @@ public enum PartitionRefusal: Error, Equatable, Sendable {
     /// A `RemoteLogCommand` no longer fits the partition; the leader plans again.
     case remoteLogChanged
 
-    /// No offset is left.
+    /// The partition has reached `RecordLimits.producedOffsetMax`.
     case offsetsExhausted
 }
 

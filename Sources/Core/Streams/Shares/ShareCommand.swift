@@ -39,6 +39,19 @@ public struct ShareCommand: Sendable, Equatable {
         self.epoch = epoch
         self.action = action
     }
+
+    /// Whether the command has an offset that nodes below feature level 11 reject.
+    public var hasHighOffsets: Bool {
+        let highest: Offset? =
+            switch action {
+            case .initialize(let offset, _), .reset(let offset, _): offset
+            case .acquire(_, let spans, _): spans.last?.offsets.upperBound
+            case .acknowledge(_, let acknowledgements, _): acknowledgements.last?.offsets.upperBound
+            case .archive(let ranges): ranges.last?.upperBound
+            case .releaseAll, .expire, .delete: nil
+            }
+        return (highest ?? .zero).number > RecordLimits.producedOffsetMax
+    }
 }
 
 /// The group settings that an acquisition depends on; they travel in the command, so replicas agree on them.

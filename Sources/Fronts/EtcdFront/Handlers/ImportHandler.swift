@@ -35,8 +35,12 @@ final class ImportHandler: CallHandler {
         } catch {
             return calls.fail(call, error)
         }
+        let isRestore =
+            call.request.identity.isBackup
+            && context.shard.controlPlane.cluster.commonLevel >= .fencing
+        let kind: CommandKind = isRestore ? .restoreKeyspace : .importKeyspace
         // A chunk may exceed `--max-request-bytes` by its framing, as it may hold the largest value.
-        context.shard.propose(.importKeyspace, body: message, to: call.group, for: call.waiter)
+        context.shard.propose(kind, body: message, to: call.group, for: call.waiter)
         calls.tracer.didPropose(call, to: call.group)
         context.requestTurn()
     }

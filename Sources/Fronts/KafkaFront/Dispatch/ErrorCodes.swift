@@ -128,11 +128,11 @@ extension PartitionRefusal {
         case .transactionEnded: .notEnoughReplicas
         case .coordinatorFenced: .transactionCoordinatorFenced
         case .tooManyProducers, .tooManyTransactions: .throttlingQuotaExceeded
-        case .readOnly: .policyViolation
+        case .readOnly, .offsetsExhausted: .policyViolation
         case .importFinished: .producerFenced
         case .importOutOfOrder: .outOfOrderSequenceNumber
         case .offsetOutOfRange: .offsetOutOfRange
-        case .offsetsExhausted, .remoteLogChanged: .kafkaStorageError
+        case .remoteLogChanged: .kafkaStorageError
         }
     }
 }

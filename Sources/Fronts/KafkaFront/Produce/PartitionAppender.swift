@@ -167,8 +167,10 @@ final class PartitionAppender: RequestHandler {
         context.counters.storedRecordBytes += batch.bytes.count
         // No other control batch passes validation.
         if batch.header.attributes.isControl {
-            guard let envelope = try? ImportEnvelope(batch) else { throw .code(.invalidRecord) }
-            return append.propose(.importRecords, envelope.command)
+            guard let envelope = try? ImportEnvelope(batch),
+                let command = try? ImportCommand(decoding: envelope.command)
+            else { throw .code(.invalidRecord) }
+            return append.propose(command.commandKind, envelope.command)
         }
         if batch.header.attributes.isTransactional {
             return try verifier.submit(batch, for: append)

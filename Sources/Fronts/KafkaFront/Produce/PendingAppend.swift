@@ -110,6 +110,10 @@ struct PendingAppend {
 
     private func complete(_ result: CompletionResult, _ kind: CommandKind, byteCount: Int) {
         if case .streams(.partition(.failure(.readOnly))) = result { return fail(.readOnly) }
+        if case .streams(.partition(.failure(.offsetsExhausted))) = result {
+            let message = "the partition has reached offset 2^60: produce to a new topic"
+            return fail(.explained(.policyViolation, message))
+        }
         var response = ProduceResponse.Partition(index: index, baseOffset: -1)
         response.logStartOffset = context.shard.partition(group)?.logStartOffset.number ?? -1
         switch result.partitionResponse {
@@ -117,7 +121,7 @@ struct PendingAppend {
             count(appended, byteCount: byteCount)
             response.baseOffset = appended.baseOffset.number
             if topic.settings.stampsAppendTime { response.logAppendTimeMs = appended.maxTimestamp }
-            if kind == .importRecords { response.baseOffset = appended.lastOffset.next.number }
+            if kind.isRecordImport { response.baseOffset = appended.lastOffset.next.number }
             if let requiredReplicas { return awaitReplication(on: requiredReplicas, response) }
         case .success: response.errorCode = .unknownServerError
         case .failure(let error): response.errorCode = error.code

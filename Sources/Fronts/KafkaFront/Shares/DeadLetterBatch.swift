@@ -72,7 +72,7 @@ struct DeadLetterBatch: Sendable {
             key: record?.key,
             value: record?.value,
             timestamp: timestamp,
-            headers: kept + added
+            headers: Array(kept.prefix(RecordLimits.headersPerRecordMax - added.count)) + added
         )
     }
 }

@@ -79,7 +79,7 @@ final class ShareProposer: RequestHandler {
             completion(result)
         }
         let command = ShareCommand(group: group, epoch: epoch, action)
-        shard.propose(.changeShare, body: command.encoded, to: partitionID, for: waiter)
+        shard.propose(command.commandKind, body: command.encoded, to: partitionID, for: waiter)
     }
 }
 

@@ -201,8 +201,8 @@ private enum ReplayStep {
         case .command:
             guard let header = try? CommandHeader(decoding: entry.payload),
                 header.kind == .append || header.kind == .changePartition
-                    || header.kind == .importRecords
-                    || header.kind == .changeRemoteLog || header.kind == .changeShare
+                    || header.kind.isRecordImport
+                    || header.kind == .changeRemoteLog || header.kind.isShareChange
             else { return nil }
             self = .command(header)
         case .configuration:

@@ -49,6 +49,9 @@ public struct KeyspaceFileReader {
             }
         }
         guard let keyspace = assembler.keyspace else { throw .malformed("missing header") }
+        guard ImportOrigin.restore.admits(keyspace) else {
+            throw .malformed("a revision or version is above 2^62")
+        }
         return keyspace
     }
 

@@ -66,7 +66,9 @@ public struct CommittedBatches: Sendable {
         } catch {
             throw .invalidResponse("invalid record batch: \(error)")
         }
-        guard batch.hasSoundChecksum, (0..<1 << 60).contains(batch.header.baseOffset.number) else {
+        guard batch.hasSoundChecksum,
+            (0..<RecordLimits.offsetMax).contains(batch.header.baseOffset.number)
+        else {
             throw .invalidResponse("the batch at offset \(batch.header.baseOffset) is damaged")
         }
         return batch
