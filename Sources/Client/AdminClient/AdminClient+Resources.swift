@@ -226,7 +226,7 @@ extension AdminClient {
     ///
     /// The API takes a prefix that it cannot resolve as part of a user's name, so the tenant is checked.
     private func qualified(_ name: String, in tenant: String?) async throws(AdminError) -> String? {
-        guard !name.contains("/") else {
+        guard !name.utf8.contains(UInt8(ascii: "/")) else {
             throw .rejected(.invalidRequest, message: "the name '\(name)' must not contain a slash")
         }
         guard let tenant, try await session().tenant != tenant else { return name }

@@ -105,7 +105,10 @@ public struct FlagDefinition: Sendable {
         timestamp: Int64,
         steps: inout Int
     ) -> FlagEvaluation {
-        guard let flag = flags[key] else { return .notFound(key) }
+        // A dictionary also finds canonically equivalent keys.
+        guard let index = flags.index(forKey: key), flags[index].key.utf8.elementsEqual(key.utf8)
+        else { return .notFound(key) }
+        let flag = flags[index].value
         func result(
             _ reason: FlagEvaluation.Reason,
             _ variant: String? = nil,

@@ -50,7 +50,7 @@ public struct ACLRule: Codable, Sendable, Hashable, CustomStringConvertible {
 
     /// Has every field, so that two values for the same ACL are equal; the enums list all the server's names.
     public init(_ acl: TenantACL) {
-        user = String(acl.user.trimmingPrefix("User:"))
+        user = ACLPrincipal.shortened(acl.user)
         operation = Operation(rawValue: acl.operation) ?? .all
         resourceType = ResourceType(rawValue: acl.resourceType) ?? .cluster
         resourceName = resourceType == .cluster ? nil : acl.resourceName
@@ -59,6 +59,34 @@ public struct ACLRule: Codable, Sendable, Hashable, CustomStringConvertible {
 
     /// The same ACL with every default filled in, as the cluster lists it.
     public var normalized: ACLRule { ACLRule(message) }
+
+    /// The normalized ACL without the tenant's own prefix, which the cluster does not store.
+    func normalized(in tenant: String) -> ACLRule {
+        var rule = normalized
+        guard tenant != TenantName.ofDefault else { return rule }
+        func local(_ name: String) -> String {
+            ExactName(name).removing(prefix: tenant + "/") ?? name
+        }
+        rule.user = local(rule.user)
+        if resourceType == .topic || resourceType == .keyspace {
+            rule.resourceName = rule.resourceName.map(local)
+        }
+        return rule
+    }
+
+    /// Names are compared by their bytes, as the cluster does.
+    public static func == (left: ACLRule, right: ACLRule) -> Bool {
+        left.names == right.names && left.prefix == right.prefix && left.deny == right.deny
+    }
+
+    public func hash(into hasher: inout Hasher) { hasher.combine(names) }
+
+    private var names: [ExactName?] {
+        let texts: [String?] = [
+            user, operation.rawValue, resourceType.rawValue, resourceName, host,
+        ]
+        return texts.map { $0.map(ExactName.init) }
+    }
 
     public var message: TenantACL {
         TenantACL(
@@ -81,6 +109,10 @@ public struct ACLRule: Codable, Sendable, Hashable, CustomStringConvertible {
 
     public func validate() throws(ManifestError) {
         try UserResource.validate(name: user)
+        try validateResource()
+    }
+
+    public func validateResource() throws(ManifestError) {
         guard resourceType == .cluster || resourceName?.isEmpty == false else {
             throw ManifestError("the ACL '\(self)' needs a resource name, or * for all")
         }

@@ -86,8 +86,12 @@ public struct TenantPlanner {
 
     private mutating func planUserQuotas() {
         guard let wanted = desired.userQuotas else { return }
-        for user in Set(wanted.keys).union((current.userQuotas ?? [:]).keys).sorted() {
-            planQuotas(from: current.userQuotas?[user], to: wanted[user] ?? [:], user: user)
+        func byName(_ quotas: [String: QuotaLimits]) -> [ExactName: QuotaLimits] {
+            Dictionary(uniqueKeysWithValues: quotas.map { (ExactName($0.key), $0.value) })
+        }
+        let (old, new) = (byName(current.userQuotas ?? [:]), byName(wanted))
+        for user in Set(new.keys).union(old.keys).sorted() {
+            planQuotas(from: old[user], to: new[user] ?? [:], user: user.text)
         }
     }
 
@@ -103,9 +107,9 @@ public struct TenantPlanner {
 
     private mutating func planUsers() throws(ManifestError) {
         guard let users = desired.users else { return }
-        let existing = Set(current.users?.map(\.name) ?? [])
+        let existing = Set(current.users?.map { ExactName($0.name) } ?? [])
         for user in users {
-            if !existing.contains(user.name) {
+            if !existing.contains(ExactName(user.name)) {
                 guard user.password != nil else {
                     throw ManifestError(
                         "user \(user.name) does not exist yet, so it needs a password",
@@ -119,8 +123,9 @@ public struct TenantPlanner {
             }
         }
         let kept = users.map(\.name) + (desired.admins ?? current.admins ?? [])
-        for name in existing.subtracting(kept).sorted() where name != state.caller {
-            add(.delete, .user, name, [], .deleteUser)
+        for name in existing.subtracting(kept.map(ExactName.init)).sorted()
+        where name != state.caller.map(ExactName.init) {
+            add(.delete, .user, name.text, [], .deleteUser)
         }
     }
 
@@ -191,7 +196,7 @@ public struct TenantPlanner {
     }
 
     private mutating func planACLs() {
-        guard let acls = desired.acls?.map(\.normalized) else { return }
+        guard let acls = desired.acls?.map({ $0.normalized(in: tenant) }) else { return }
         var known = Set(current.acls ?? [])
         for acl in acls where known.insert(acl).inserted {
             add(.create, .acl, "\(acl)", [], .addACL(acl))
@@ -216,7 +221,9 @@ extension Change.Field {
 
     /// The order of a list does not matter.
     fileprivate static func list(_ name: String, _ old: [String]?, _ new: [String]?) -> Self? {
-        guard let new, Set(new) != Set(old ?? []) else { return nil }
+        guard let new, Set(new.map(ExactName.init)) != Set((old ?? []).map(ExactName.init)) else {
+            return nil
+        }
         let text = { (list: [String]) in list.isEmpty ? nil : list.sorted().joined(separator: ", ")
         }
         return Self(name: name, from: old.flatMap(text), to: text(new))

@@ -20,7 +20,7 @@ public struct UserResource: Codable, Sendable, Equatable, CustomStringConvertibl
     public func validate() throws(ManifestError) {
         try Self.validate(name: name)
         // With a slash, a cluster admin would change a user of the tenant that the prefix names.
-        guard !name.contains("/") else {
+        guard !name.utf8.contains(UInt8(ascii: "/")) else {
             throw ManifestError(
                 "invalid user name '\(name)': declare a user under its tenant, without a prefix"
             )

@@ -65,7 +65,7 @@ extension AccessTable {
         _ credential: UserCredential?
     ) throws(AccessRefusal) {
         guard !request.name.isEmpty else { throw .userNameEmpty }
-        guard user(named: request.name) == nil else { throw .userExists }
+        guard !users.contains(where: { $0.name == request.name }) else { throw .userExists }
         let hasPassword = request.options?.noPassword != true
         guard credential != nil || !hasPassword else { throw .malformed }
         revision += 1

@@ -40,7 +40,10 @@ public struct AccessTable: Sendable, Equatable {
 
     public var hasUsers: Bool { !users.isEmpty }
 
-    public func user(named name: String) -> AccessUser? { users.first { $0.name == name } }
+    /// The user whose name has exactly these bytes.
+    public func user(named name: String) -> AccessUser? {
+        users.first { $0.name.utf8.elementsEqual(name.utf8) }
+    }
 
     /// Nil once the password was changed or the user deleted.
     public func user(of login: Login) -> AccessUser? {
@@ -63,7 +66,9 @@ public struct AccessTable: Sendable, Equatable {
 
     /// A role's permissions in the order of their keys; nil if there is no such role.
     public func permissions(of role: String) -> [Permission]? {
-        self.role(named: role)?.permissions
+        self.role(named: role).flatMap {
+            $0.name.utf8.elementsEqual(role.utf8) ? $0.permissions : nil
+        }
     }
 
     /// About how much memory all of it takes.
@@ -71,6 +76,7 @@ public struct AccessTable: Sendable, Equatable {
         users.reduce(0) { $0 + $1.byteCount } + roles.reduce(0) { $0 + $1.byteCount }
     }
 
+    /// The role with this or a canonically equivalent name, as changes and grants refer to it (ADR 59).
     func role(named name: String) -> Role? {
         let place = roles.place(of: name, by: \.name)
         return place < roles.count && roles[place].name == name ? roles[place] : nil

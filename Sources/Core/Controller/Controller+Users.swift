@@ -4,11 +4,11 @@ internal import MartletModel
 // Users of Kafka's port, who come, go, and change their passwords.
 extension Controller {
     mutating func changeUser(_ change: UserChange) -> MetadataDelta {
-        let present = image.users[change.name]
+        let present = image.users[slotOf: change.name]
         guard UserRecord.isSound(change.name) else {
             return .refused(.userNameMalformed(change.name))
         }
-        guard image.identity(ofLogin: change.name) != nil else {
+        guard image.identity(ofLogin: present?.name ?? change.name) != nil else {
             guard let tenant = TenantName.split(change.name)?.tenant,
                 image.tenancy[name: tenant] == nil
             else { return .refused(.userNameMalformed(change.name)) }
@@ -39,7 +39,7 @@ extension Controller {
     }
 
     mutating func dropUser(_ name: String) -> MetadataDelta {
-        guard image.users[name] != nil else { return .refused(.userNotFound(name)) }
+        guard image.users[slotOf: name] != nil else { return .refused(.userNotFound(name)) }
         guard !image.tenancy.requiresAuthentication || image.tenancy.defaultTenant.admins != [name]
         else { return .refused(.tenancy(.noAdmin)) }
         image.users.drop(name)

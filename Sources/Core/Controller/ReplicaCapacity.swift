@@ -67,6 +67,7 @@ extension MetadataImage {
 
     /// Returns what a record would change if it were proposed and applied next.
     public func preview(_ record: ClusterRecord) -> MetadataDelta {
+        if let refusal = lookalikeRefusal(of: record) { return .refused(refusal) }
         var controller = Controller(image: self)
         let isEnforced = level.map { $0 >= .lifecycle } ?? false
         return controller.apply(isEnforced ? addingCapacities(to: record) : record)

@@ -17,7 +17,13 @@ public struct UserTable: Sendable, Equatable {
         self.seed = seed
     }
 
+    /// The user whose name has exactly these bytes.
     public subscript(name: String) -> UserRecord? {
+        self[slotOf: name].flatMap { ExactName($0.name) == ExactName(name) ? $0 : nil }
+    }
+
+    /// The user with this name or a lookalike, which is the one that the controller changes (ADR 59).
+    subscript(slotOf name: String) -> UserRecord? {
         let place = users.place(of: name, by: \.name)
         return place < users.count && users[place].name == name ? users[place] : nil
     }

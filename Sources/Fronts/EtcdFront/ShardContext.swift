@@ -51,7 +51,7 @@ final class ShardContext {
     private let host: any FrontHost
     private let clock: any Clock
     private let workers: any Workers
-    private let tokens: (any TokenVerifier)?
+    let tokens: (any TokenVerifier)?
 
     /// The default keyspace's leadership, cached on the home shard once per batch of responses.
     private var defaultLeadership = (hasLeader: false, term: Term.zero)

@@ -144,6 +144,9 @@ public final class ControlPlane {
 
     /// Proposes a change of the metadata on the home shard; other shards refuse with `unknownGroup`.
     public func propose(_ record: ClusterRecord, for waiter: Waiter) {
+        if let refusal = cluster.image.lookalikeRefusal(of: record) {
+            return output.complete(waiter, with: MetadataDelta.refused(refusal))
+        }
         guard cluster.commonLevel >= .lifecycle else {
             return requests.propose(record, for: waiter)
         }

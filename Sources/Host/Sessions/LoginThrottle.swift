@@ -12,7 +12,7 @@ public final class LoginThrottle: Sendable {
     private static let sourcesMax = 100_000
 
     private struct Source: Hashable {
-        let user: String
+        let user: ByteSlice
         let host: ByteSlice
     }
 
@@ -27,14 +27,14 @@ public final class LoginThrottle: Sendable {
     public init() {}
 
     public func isThrottled(_ user: String, from host: ByteSlice) -> Bool {
-        let count = window.withLock { $0.failureCounts[Source(user: user, host: host)] }
+        let count = window.withLock { $0.failureCounts[Source(user: ByteSlice(user), host: host)] }
         return count ?? 0 >= Self.failuresPerSecond
     }
 
     public func recordFailure(_ user: String, from host: ByteSlice) {
         window.withLock {
             guard $0.failureCounts.count < Self.sourcesMax else { return }
-            $0.failureCounts[Source(user: user, host: host), default: 0] += 1
+            $0.failureCounts[Source(user: ByteSlice(user), host: host), default: 0] += 1
         }
     }
 

@@ -33,7 +33,7 @@ public struct SCRAMOpening: Sendable {
         user = try SCRAMAttribute.name(SCRAMAttribute.value("n", in: parts[2]))
         if !parts[1].isEmpty {
             let other = try SCRAMAttribute.name(SCRAMAttribute.value("a", in: parts[1]))
-            guard other == user else { throw .otherIdentity }
+            guard other.utf8.elementsEqual(user.utf8) else { throw .otherIdentity }
         }
         nonce = try SCRAMAttribute.value("r", in: parts[3])
         guard !nonce.isEmpty else { throw .malformed("'r=' is empty") }

@@ -79,6 +79,14 @@ import Testing
         )
     }
 
+    @Test mutating func namesAreComparedAsTheClusterStoresThem() throws {
+        state.resources.admins = ["Kim"]
+        state.resources.acls = ["Kim", "bob"].map { rule($0).normalized }
+        desired.admins = ["\u{212a}im"]
+        desired.acls = ["\u{212a}im", "acme/bob"].map(rule)
+        #expect(try plan(prune: true).map(\.change.action) == [.update, .create, .delete])
+    }
+
     @Test mutating func userQuotasThatAreNoLongerListedAreRemoved() throws {
         state.resources.userQuotas = ["ann": ["watches": 1], "*": ["watches": 2]]
         desired.userQuotas = ["*": ["watches": 2]]

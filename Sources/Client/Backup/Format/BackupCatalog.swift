@@ -23,6 +23,12 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         public var acls: [ACL] = []
         public var users: [String: [Credential]] = [:]
         public var groupSettings: [String: [String: String]] = [:]
+
+        /// The settings of groups whose IDs are canonically equivalent to a key of `groupSettings`, which
+        /// a dictionary would merge; each element has one group.
+        ///
+        /// Nil if there are none.
+        public var lookalikeGroupSettings: [[String: [String: String]]]?
         public var groups: [Group] = []
 
         /// The start offsets of share groups; nil if there are none, as in older backups.

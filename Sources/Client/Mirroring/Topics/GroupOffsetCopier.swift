@@ -9,11 +9,13 @@ internal import MartletKafkaWire
 struct GroupOffsetCopier: Sendable {
     /// A group of the source.
     struct Group: Sendable, Hashable {
-        let name: String
+        let id: ByteSlice
         let isShareGroup: Bool
 
         /// Whether a group of this name has members on the target.
         let isActive: Bool
+
+        var name: String { id.text }
     }
 
     typealias Offsets = [TopicPartition: GroupOffset]
@@ -28,14 +30,17 @@ struct GroupOffsetCopier: Sendable {
         let own = [PartitionStatus.group, PartitionCheckpoint.group]
         let active = Set(
             try await target.allGroups().filter { !["", "Empty", "Dead"].contains($0.groupState) }
-                .map(\.groupID.text)
+                .map(\.groupID)
         )
         let groups = try await source.allGroups().map {
-            let name = $0.groupID.text
-            return Group(name: name, isShareGroup: $0.isShareGroup, isActive: active.contains(name))
+            Group(
+                id: $0.groupID,
+                isShareGroup: $0.isShareGroup,
+                isActive: active.contains($0.groupID)
+            )
         }
         return Set(groups).filter { filter.matches($0.name) && !own.contains($0.name) }
-            .sorted { $0.name < $1.name }
+            .sorted { $0.id < $1.id }
     }
 
     /// The copied partitions that a group consumes, and the offsets in them that the target lacks.
@@ -80,6 +85,9 @@ struct GroupOffsetCopier: Sendable {
         _ positions: Positions,
         isMirrored: (TopicPartition) -> Bool
     ) async throws {
+        guard ByteSlice(group.name) == group.id else {
+            throw MirrorError.blocked("its ID is not valid UTF-8")
+        }
         let comparison = try await compare(group, positions)
         let missing = comparison.missing.filter { isMirrored($0.key) }
         guard !group.isActive || missing.isEmpty else {

@@ -83,7 +83,7 @@ public struct ACLResource: Sendable, Hashable {
 }
 
 /// One access rule of a tenant, with Kafka's semantics (KIP-11, KIP-290).
-public struct ACLBinding: Sendable, Hashable, Comparable {
+public struct ACLBinding: Sendable, Hashable {
     /// The raw values are Kafka's `PatternType` codes.
     public enum Pattern: UInt8, Sendable {
         /// The exact name, or every name if it is `*`.
@@ -96,10 +96,14 @@ public struct ACLBinding: Sendable, Hashable, Comparable {
     public var name: ByteSlice
 
     /// `User:alice`, or `User:*` for everyone.
-    public var principal: String
+    public var principal: String { parsedPrincipal.written.text }
+    let parsedPrincipal: ACLPrincipal
 
     /// The client's IP address, or `*` for every address.
-    public var host: String
+    public let host: String
+
+    /// Nil for `*`, and for a stored host that is not an address.
+    let address: HostAddress?
     public var operation: ACLOperation
 
     /// False for a deny rule, which overrides all allow rules.
@@ -121,8 +125,9 @@ public struct ACLBinding: Sendable, Hashable, Comparable {
         self.type = type
         self.pattern = pattern
         self.name = name
-        self.principal = principal
+        parsedPrincipal = ACLPrincipal(principal)
         self.host = host
+        address = HostAddress(host)
         self.operation = operation
         self.isAllowed = isAllowed
     }
@@ -136,8 +141,19 @@ public struct ACLBinding: Sendable, Hashable, Comparable {
         return resource.name.count >= name.count && resource.name[0..<name.count] == name
     }
 
-    /// Why the rule cannot be stored, or nil if it can.
-    public var problem: String? {
+    /// Whether the rule is for a user with these ``TenantRecord/names(ofUser:)``; none means anonymous.
+    func applies(to names: [ExactName]) -> Bool {
+        if parsedPrincipal.written == ExactName(Self.everyUser) { return true }
+        guard names.isEmpty else { return parsedPrincipal.matches(names, isGrant: isAllowed) }
+        return parsedPrincipal.written == ExactName(Self.principal(of: nil))
+    }
+
+    func applies(from client: HostAddress?) -> Bool {
+        host == Self.everyHost || address != nil && address == client
+    }
+
+    /// Why the controller rejects the rule, or nil; changing this needs a feature level.
+    var storageProblem: String? {
         let limit = Limits.aclFieldBytesMax
         guard (1...limit).contains(name.count) else {
             return "the resource name must have 1 to \(limit) bytes"
@@ -156,12 +172,21 @@ public struct ACLBinding: Sendable, Hashable, Comparable {
         return nil
     }
 
-    public static func < (left: ACLBinding, right: ACLBinding) -> Bool {
-        guard left.resourceKey == right.resourceKey else {
-            return left.resourceKey < right.resourceKey
+    /// A rule's position among its tenant's, which it shares with the same rule for a lookalike principal.
+    struct Slot: Comparable {
+        let acl: ACLBinding
+
+        static func == (left: Slot, right: Slot) -> Bool { !(left < right) && !(right < left) }
+
+        static func < (left: Slot, right: Slot) -> Bool {
+            guard left.acl.resourceKey == right.acl.resourceKey else {
+                return left.acl.resourceKey < right.acl.resourceKey
+            }
+            return left.acl.entryKey < right.acl.entryKey
         }
-        return left.entryKey < right.entryKey
     }
+
+    var slot: Slot { Slot(acl: self) }
 
     private var resourceKey: (UInt8, ByteSlice, UInt8) { (type.rawValue, name, pattern.rawValue) }
 
@@ -213,7 +238,13 @@ public struct ACLFilter: Sendable, Equatable {
         self.includesKeyspaces = includesKeyspaces
     }
 
+    /// Principals and hosts are compared as they were written.
     public func matches(_ acl: ACLBinding) -> Bool {
+        matchesSlot(acl) && ExactName(principal ?? acl.principal) == acl.parsedPrincipal.written
+    }
+
+    /// What the controller deletes, which includes the rules of lookalike principals (ADR 59).
+    func matchesSlot(_ acl: ACLBinding) -> Bool {
         guard type.map({ $0 == acl.type }) ?? (includesKeyspaces || acl.type.isKafka),
             (principal ?? acl.principal) == acl.principal, (host ?? acl.host) == acl.host,
             (operation ?? acl.operation) == acl.operation,
@@ -222,5 +253,46 @@ public struct ACLFilter: Sendable, Equatable {
         if pattern == .match { return name.map { acl.covers(ACLResource(acl.type, $0)) } ?? true }
         return (pattern == .any || pattern.rawValue == acl.pattern.rawValue)
             && (name ?? acl.name) == acl.name
+    }
+}
+
+extension ACLResourceType {
+    /// The value of `TenantACL.resourceType`.
+    public var name: String {
+        switch self {
+        case .topic: "topic"
+        case .group: "group"
+        case .cluster: "cluster"
+        case .transactionalID: "transactional-id"
+        case .delegationToken: "delegation-token"
+        case .user: "user"
+        case .keyspace: "keyspace"
+        case .subject: "subject"
+        case .flagSet: "flag-set"
+        case .service: "service"
+        case .cacheKey: "cache-key"
+        }
+    }
+}
+
+extension ACLOperation {
+    /// The value of `TenantACL.operation`.
+    public var name: String {
+        switch self {
+        case .all: "all"
+        case .read: "read"
+        case .write: "write"
+        case .create: "create"
+        case .delete: "delete"
+        case .alter: "alter"
+        case .describe: "describe"
+        case .clusterAction: "cluster-action"
+        case .describeConfigs: "describe-configs"
+        case .alterConfigs: "alter-configs"
+        case .idempotentWrite: "idempotent-write"
+        case .createTokens: "create-tokens"
+        case .describeTokens: "describe-tokens"
+        case .twoPhaseCommit: "two-phase-commit"
+        }
     }
 }

@@ -50,7 +50,7 @@ extension Controller {
         case .aclsCreated(let id, let acls): try add(acls, to: tenant(id))
         case .aclsDeleted(let id, let filters):
             var tenant = try tenant(id)
-            let matches = filters.map { tenant.acls.filter($0.matches) }
+            let matches = filters.map { tenant.acls.filter($0.matchesSlot) }
             let matched = Set(matches.joined())
             tenant.acls.removeAll(where: matched.contains)
             image.tenancy.put(tenant)
@@ -166,13 +166,13 @@ extension Controller {
     }
 
     private mutating func add(_ acls: [ACLBinding], to tenant: TenantRecord) throws(Rejection) {
-        if let problem = acls.lazy.compactMap(\.problem).first {
+        if let problem = acls.lazy.compactMap(\.storageProblem).first {
             throw Rejection(.invalidACL(problem))
         }
         var tenant = tenant
         for var acl in acls {
             acl.name = acl.name.compacted
-            tenant.acls.put(acl, by: \.self)
+            _ = tenant.put(acl)
         }
         guard tenant.acls.count <= Limits.aclsOfTenantMax else {
             throw Rejection(.limitExceeded("ACLs of a tenant", limit: Limits.aclsOfTenantMax))
@@ -190,7 +190,7 @@ extension Controller {
         in tenant: TenantRecord
     ) throws(Rejection) {
         var tenant = tenant
-        var quotas = user.map(tenant.storedQuotas) ?? tenant.quotas
+        var quotas = user.map { tenant.quotas(inSlotOf: $0)?.quotas ?? Quotas() } ?? tenant.quotas
         for kind in removed { quotas[kind] = nil }
         for kind in changed.kinds { quotas[kind] = changed[kind] }
         guard let user else {

@@ -14,7 +14,13 @@ public struct Identity: Sendable, Hashable {
     public var tenant: TenantID
 
     /// The user's name within its tenant; nil for a caller that has not authenticated.
-    public var user: String?
+    public var user: String? {
+        get { name?.text }
+        set { name = newValue.map(ExactName.init) }
+    }
+
+    /// Makes identities, and with them the keys of every cache and quota account, compare by bytes.
+    private var name: ExactName?
 
     /// Whether the caller is a cluster admin that manages this tenant's topics from outside.
     ///
@@ -61,7 +67,7 @@ public struct Identity: Sendable, Hashable {
         return identity
     }
 
-    public var isAnonymous: Bool { user == nil }
+    public var isAnonymous: Bool { name == nil }
 
     /// The identity under which this caller manages the topics of another tenant.
     ///

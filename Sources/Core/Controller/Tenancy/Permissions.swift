@@ -37,11 +37,10 @@ public struct Permissions: Sendable {
     public init(of identity: Identity, from host: String, in tenancy: Tenancy) {
         self.identity = identity
         let tenant = tenancy[identity.tenant]
-        let principal = ACLBinding.principal(of: identity.user)
-        let rules = (tenant?.acls ?? []).filter {
-            ($0.principal == principal || $0.principal == ACLBinding.everyUser)
-                && ($0.host == ACLBinding.everyHost || $0.host == host)
-        }
+        let names = identity.user.flatMap { tenant?.names(ofUser: $0) } ?? []
+        let named = (tenant?.acls ?? []).filter { $0.applies(to: names) }
+        let address = named.contains { $0.address != nil } ? HostAddress(host) : nil
+        let rules = named.filter { $0.applies(from: address) }
         allowRules = rules.filter(\.isAllowed)
         denyRules = rules.filter { !$0.isAllowed }
         if identity.isBackup, tenant != nil {
@@ -55,7 +54,7 @@ public struct Permissions: Sendable {
         } else if identity.isDelegate {
             let own = Permissions(of: identity.delegator, from: host, in: tenancy)
             standing = own.isClusterAdmin ? .delegate : .barred
-        } else if let user = identity.user, tenant?.admins.contains(user) == true {
+        } else if let user = identity.user, tenant?.isAdmin(user) == true {
             standing = .admin
         } else {
             standing =

@@ -60,10 +60,12 @@ public struct UserQuotas: Sendable, Equatable {
     public static let everyUser = ""
 
     public let user: String
+    let principal: ACLPrincipal
     public var quotas: Quotas
 
     public init(user: String, quotas: Quotas) {
         self.user = user
+        principal = ACLPrincipal(ACLBinding.principal(of: user))
         self.quotas = quotas
     }
 }

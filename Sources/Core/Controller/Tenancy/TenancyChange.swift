@@ -43,6 +43,9 @@ public enum TenancyError: Sendable, Equatable, CustomStringConvertible {
     /// A tenant's keyspace `default` can only be deleted with the tenant.
     case defaultKeyspaceStays
     case invalidACL(String)
+
+    /// Two names are canonically equivalent, and one table cannot hold both.
+    case lookalike(String, of: String)
     case quotaNotForUsers(QuotaKind)
     case quotaExceeded(QuotaKind, limit: UInt64)
     case regionNotAllowed(String, allowed: [String])
@@ -66,6 +69,9 @@ public enum TenancyError: Sendable, Equatable, CustomStringConvertible {
                 + "choose another name"
         case .defaultKeyspaceStays: "a tenant's default keyspace is deleted only with the tenant"
         case .invalidACL(let problem): "invalid ACL: \(problem)"
+        case .lookalike(let name, let other):
+            "'\(ExactName(name).escaped)' differs from '\(ExactName(other).escaped)' only in its "
+                + "Unicode form: use that spelling, or remove its entry first"
         case .quotaNotForUsers(let kind): "the \(kind.name) quota applies to tenants, not to users"
         case .quotaExceeded(let kind, let limit):
             "the tenant's quota of \(limit) \(kind.name) would be exceeded: delete some, or ask "

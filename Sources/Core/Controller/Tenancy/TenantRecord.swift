@@ -64,18 +64,49 @@ public struct TenantRecord: Sendable, Equatable, KeyedRecord {
         return !isDefault && owner == name ? local : nil
     }
 
+    public func isAdmin(_ user: String) -> Bool {
+        admins.lazy.map(ExactName.init).contains(ExactName(user))
+    }
+
+    /// Those of `users` that are not admins, and that no ACL allows anything.
+    public func usersWithoutAccess(among users: [String]) -> [String] {
+        let allowed = acls.filter(\.isAllowed).map(\.parsedPrincipal)
+        guard !allowed.contains(ACLPrincipal(ACLBinding.everyUser)) else { return [] }
+        let named = Set(allowed.flatMap { [$0.user, $0.commonName(isGrant: true)] })
+        return users.filter { user in
+            !isAdmin(user) && !names(ofUser: user).contains { named.contains($0) }
+        }
+    }
+
+    /// The names that rules may use for a user: without the tenant's prefix, and with it.
+    func names(ofUser user: String) -> [ExactName] { [ExactName(user), ExactName(qualify(user))] }
+
     /// A user's limits: its own, and for the other kinds the default for the tenant's users.
+    ///
+    /// Without an entry under its plain name, one applies that names it as a deny rule would.
     public func quotas(ofUser user: String) -> Quotas {
-        var quotas = storedQuotas(ofUser: UserQuotas.everyUser)
-        let own = storedQuotas(ofUser: user)
-        for kind in own.kinds { quotas[kind] = own[kind] }
+        var quotas = self.quotas(inSlotOf: UserQuotas.everyUser)?.quotas ?? Quotas()
+        let names = names(ofUser: user)
+        let entries = userQuotas.filter { $0.principal.matches(names, isGrant: false) }
+        guard let own = entries.first(where: { ExactName($0.user) == names[0] }) ?? entries.first
+        else { return quotas }
+        for kind in own.quotas.kinds { quotas[kind] = own.quotas[kind] }
         return quotas
     }
 
-    public func storedQuotas(ofUser user: String) -> Quotas {
+    /// The entry of the user or of a lookalike, which the controller replaces (ADR 59).
+    func quotas(inSlotOf user: String) -> UserQuotas? {
         let index = userQuotas.place(of: user, by: \.user)
-        guard index < userQuotas.count, userQuotas[index].user == user else { return Quotas() }
-        return userQuotas[index].quotas
+        return index < userQuotas.count && user == userQuotas[index].user ? userQuotas[index] : nil
+    }
+
+    /// Stores a rule, and returns the one that had its slot.
+    mutating func put(_ acl: ACLBinding) -> ACLBinding? {
+        let index = acls.place(of: acl.slot, by: \.slot)
+        let replaced =
+            index < acls.count && acls[index].slot == acl.slot ? acls.remove(at: index) : nil
+        acls.insert(acl, at: index)
+        return replaced
     }
 }
 

@@ -36,7 +36,9 @@ public enum Credential: Sendable, Equatable {
         } else if scheme == "basic", let bytes = Base64.decode(Array(parts[1].utf8)),
             let colon = bytes.firstIndex(of: UInt8(ascii: ":"))
         {
-            let user = String(decoding: bytes[..<colon], as: UTF8.self)
+            guard let user = String(validating: bytes[..<colon], as: UTF8.self) else {
+                throw APIError(.unauthenticated, "the user name is not valid UTF-8")
+            }
             self = .password(user: user, ByteSlice(Array(bytes[(colon + 1)...])))
         } else {
             throw APIError(.unauthenticated, "the Authorization header must be Basic or Bearer")

@@ -9,11 +9,11 @@ internal import Synchronization
 /// It keeps an HMAC under a key that never leaves the process. A wrong password always costs a full check.
 final class PasswordCache: Sendable {
     private let key = ByteSlice((0..<32).map { _ in UInt8.random(in: 0...UInt8.max) })
-    private let verified = Mutex<[String: (record: UserRecord, digest: ByteSlice)]>([:])
+    private let verified = Mutex<[ExactName: (record: UserRecord, digest: ByteSlice)]>([:])
 
     func accepts(_ password: ByteSlice, of user: String, in users: UserTable) -> Bool {
         let (record, digest) = (users[user], HashAlgorithm.sha256.hmac(of: password, key: key))
-        if let known = verified.withLock({ $0[user] }), known.record == record,
+        if let known = verified.withLock({ $0[ExactName(user)] }), known.record == record,
             known.digest == digest
         {
             return true
@@ -24,7 +24,7 @@ final class PasswordCache: Sendable {
         }
         verified.withLock { verified in
             if verified.count >= APILimits.verifiedPasswordsMax { verified = [:] }
-            verified[user] = (record, digest)
+            verified[ExactName(user)] = (record, digest)
         }
         return true
     }

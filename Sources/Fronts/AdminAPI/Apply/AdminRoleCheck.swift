@@ -65,12 +65,27 @@ struct AdminRoleCheck {
     private static func binding(of rule: ACLRule) -> ACLBinding? {
         guard rule.resourceType == .cluster, rule.operation == .alter || rule.operation == .all
         else { return nil }
-        return ACLBinding(
-            .cluster,
-            ACLResource.cluster.name,
-            principal: ACLBinding.principal(of: rule.user),
-            host: rule.host ?? ACLBinding.everyHost,
-            operation: rule.operation == .all ? .all : .alter,
+        return ACLBinding(rule)
+    }
+}
+
+extension ACLBinding {
+    init?(_ rule: ACLRule) {
+        guard
+            let type = ACLResourceType.allCases.first(where: {
+                $0.name == rule.resourceType.rawValue
+            }),
+            let operation = ACLOperation.allCases.first(where: {
+                $0.name == rule.operation.rawValue
+            })
+        else { return nil }
+        self.init(
+            type,
+            type == .cluster ? ACLResource.cluster.name : ByteSlice(rule.resourceName ?? ""),
+            pattern: rule.prefix == true ? .prefixed : .literal,
+            principal: Self.principal(of: ACLPrincipal.userName(in: rule.user)),
+            host: rule.host ?? Self.everyHost,
+            operation: operation,
             isAllowed: rule.deny != true
         )
     }

@@ -53,10 +53,18 @@ struct ManagedTenant {
         return state
     }
 
-    /// Checks the caller's admin role, and has the Kafka front validate the changes of topics.
+    /// Checks new ACLs and the caller's admin role, and has the Kafka front validate the changes of topics.
     func check(_ changes: [PlannedChange]) async throws {
         var role = AdminRoleCheck(for: caller, in: await caller.node.metadata() ?? caller.metadata)
-        for planned in changes { try role.check(planned) }
+        for planned in changes {
+            if case .addACL(let rule) = planned.operation, let problem = ACLBinding(rule)?.problem {
+                throw APIError(
+                    APIError(.invalidRequest, "invalid ACL: \(problem)"),
+                    in: planned.change
+                )
+            }
+            try role.check(planned)
+        }
         let topics = changes.filter { $0.change.kind == .topic && $0.change.action != .delete }
         guard !topics.isEmpty else { return }
         // A tenant that does not exist yet has its topics checked in the caller's.
@@ -140,9 +148,8 @@ struct ManagedTenant {
 
     /// The name within this tenant, or nil for one of another tenant, which a cluster admin sees too.
     private func localName(_ listed: String) -> String? {
-        guard listed.hasPrefix(prefix) else { return nil }
-        let local = String(listed.dropFirst(prefix.count))
-        return local.contains("/") ? nil : local
+        guard let local = ExactName(listed).removing(prefix: prefix) else { return nil }
+        return local.utf8.contains(UInt8(ascii: "/")) ? nil : local
     }
 
     private func keyspaces(_ client: EtcdClient) async throws -> [KeyspaceResource] {

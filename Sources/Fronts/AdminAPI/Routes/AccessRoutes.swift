@@ -45,7 +45,8 @@ enum AccessRoutes {
         table.add(.patch, "acls", query: ["tenant"]) { request, caller in
             let (update, tenant) = try await (request.body(ACLUpdate.self), request.tenant)
             let (added, removed) = (update.add ?? [], update.remove ?? [])
-            for acl in added + removed { try acl.validate() }
+            // The cluster validates new ACLs, and a stored one can be removed whatever its user is.
+            for acl in added + removed { try acl.validateResource() }
             return try await caller.client.withEtcd { client in
                 var counts = ["added": 0, "removed": 0]
                 if !added.isEmpty {

@@ -91,14 +91,14 @@ enum GroupRoutes {
     private static func describe(
         _ names: [String],
         _ client: KafkaClient
-    ) async -> [String: (DescribedGroup, [GroupProgress])] {
-        var found: [String: (DescribedGroup, [GroupProgress])] = [:]
+    ) async -> [ByteSlice: (DescribedGroup, [GroupProgress])] {
+        var found: [ByteSlice: (DescribedGroup, [GroupProgress])] = [:]
         for first in stride(from: 0, to: names.count, by: APILimits.pageSizeMax) {
             await withTaskGroup(of: (String, (DescribedGroup, [GroupProgress])?).self) { tasks in
                 for name in names[first...].prefix(APILimits.pageSizeMax) {
                     tasks.addTask { (name, try? await describe(name, client)) }
                 }
-                for await (name, group) in tasks { found[name] = group }
+                for await (name, group) in tasks { found[ByteSlice(name)] = group }
             }
         }
         return found
@@ -113,13 +113,13 @@ enum GroupRoutes {
         if let topic {
             let described = await describe(all.map(\.groupID.text), client)
             all = all.filter {
-                described[$0.groupID.text]?.1.contains { $0.topic == topic } == true
+                described[$0.groupID]?.1.contains { $0.topic == topic } == true
             }
         }
         let (groups, page) = paging.select(all) { $0.groupID.text }
         let described = await describe(groups.map(\.groupID.text), client)
         let progress = try await client.addEnds(
-            to: groups.map { described[$0.groupID.text]?.1 ?? [] }
+            to: groups.map { described[$0.groupID]?.1 ?? [] }
         )
         let rows = zip(groups, progress).map { group, progress in
             var row = GroupRow(
@@ -127,12 +127,12 @@ enum GroupRoutes {
                 state: group.groupState,
                 protocol: group.groupType
             )
-            guard let members = described[row.name]?.0.members else { return row }
+            guard let members = described[group.groupID]?.0.members else { return row }
             let committed = progress.filter { $0.committed != nil }
             let lags = committed.compactMap(\.lag)
             row.members = members.count
             row.topics = Set(progress.map(\.topic)).sorted()
-            row.lag = lags.count == committed.count ? lags.reduce(0, +) : nil
+            row.lag = lags.count == committed.count ? lags.saturatingSum : nil
             return row
         }
         return page.with(rows)

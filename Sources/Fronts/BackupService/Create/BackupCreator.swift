@@ -125,7 +125,12 @@ extension BackupCatalog.Tenant {
         }
         for config in image.groupConfigs {
             guard let id = record.id.localID(of: config.group) else { continue }
-            groupSettings[id.text] = config.settings.byName
+            if groupSettings[id.text] == nil {
+                groupSettings[id.text] = config.settings.byName
+            } else {
+                let entry = [id.text: config.settings.byName]
+                lookalikeGroupSettings = (lookalikeGroupSettings ?? []) + [entry]
+            }
         }
     }
 }

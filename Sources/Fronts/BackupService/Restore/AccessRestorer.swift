@@ -40,7 +40,7 @@ struct AccessRestorer {
                 try await restoreUsers(of: tenant, image, client)
                 for start in stride(from: 0, to: tenant.acls.count, by: Self.aclsPerRequest) {
                     let acls = tenant.acls[start...].prefix(Self.aclsPerRequest)
-                    _ = try await client.addACLs(acls.map(\.message), tenant: tenant.name)
+                    try await add(acls.map(\.message), to: tenant.name, client)
                 }
             }
         }
@@ -51,7 +51,8 @@ struct AccessRestorer {
         try await cluster.retrying {
             let image = try await cluster.metadata()
             guard let record = image.tenancy[name: tenant.name] else { return }
-            for (group, settings) in tenant.groupSettings {
+            let groups = [tenant.groupSettings] + (tenant.lookalikeGroupSettings ?? [])
+            for (group, settings) in groups.joined() {
                 let current = image.settings(ofGroup: record.id.qualify(id: ByteSlice(group)))
                     .byName
                 let missing = lacking(
@@ -69,7 +70,7 @@ struct AccessRestorer {
                 for (user, quotas) in tenant.quotas {
                     let limits = lacking(
                         quotas,
-                        in: current[user] ?? [:],
+                        in: current.first { ExactName($0.key) == ExactName(user) }?.value ?? [:],
                         "tenant \(tenant.name): quota"
                     )
                     .map { QuotaLimit(name: $0.key, value: $0.value) }
@@ -86,6 +87,23 @@ struct AccessRestorer {
     /// Few enough that the largest ACLs fit in a request.
     private static let aclsPerRequest = 250
 
+    /// The gRPC status code `INVALID_ARGUMENT`.
+    private static let invalidArgument = 3
+
+    /// Skips and notes the ACLs that cannot match a request, which earlier releases accepted.
+    private func add(_ acls: [TenantACL], to tenant: String, _ client: EtcdClient) async throws {
+        do throws(ClientError) {
+            _ = try await client.addACLs(acls, tenant: tenant)
+        } catch {
+            guard case .refused(Self.invalidArgument, let reason) = error else { throw error }
+            if acls.count == 1, let acl = acls.first {
+                let rule = "\(acl.user) on \(acl.resourceType) \(acl.resourceName)"
+                return job.note("tenant \(tenant): skipped an ACL for \(rule): \(reason)")
+            }
+            for acl in acls { try await add([acl], to: tenant, client) }
+        }
+    }
+
     private func restoreRecord(
         of tenant: BackupCatalog.Tenant,
         _ existing: TenantRecord?,
@@ -99,7 +117,7 @@ struct AccessRestorer {
             )
             return
         }
-        let admins = Set(existing.admins + tenant.admins).sorted()
+        let admins = existing.admins + tenant.admins.filter { !existing.isAdmin($0) }
         let regions = existing.regions.isEmpty ? tenant.regions : existing.regions
         guard admins != existing.admins || regions != existing.regions else { return }
         _ = try await client.updateTenant(

@@ -327,10 +327,13 @@ final class Interpreter {
         guard isPrivate else {
             throw CommandError("ERR credentials need TLS, unless the client is on the same host")
         }
+        guard let name = String(validating: user.array, as: UTF8.self) else {
+            throw CommandError("WRONGPASS the user name is not valid UTF-8")
+        }
         LoginAttempt(
             session: client.id,
             host: access.host,
-            user: user.text,
+            user: name,
             secret: secret.compacted
         )
         .start(on: front)

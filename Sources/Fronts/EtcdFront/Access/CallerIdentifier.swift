@@ -23,7 +23,7 @@ final class CallerIdentifier {
     private var pendingBearerCount = 0
 
     /// The identities of certificate names as of `generation`; anonymous if the tenant is unknown.
-    private var certificates: [String: Identity] = [:]
+    private var certificates: [ExactName: Identity] = [:]
     private var generation: UInt64 = 0
 
     init(_ context: ShardContext) { self.context = context }
@@ -92,10 +92,10 @@ final class CallerIdentifier {
         {
             (certificates, generation) = ([:], context.access.generation)
         }
-        if let identity = certificates[certificateName] { return identity }
+        if let identity = certificates[ExactName(certificateName)] { return identity }
         let image = UserRecord.isSound(certificateName) ? context.shard.metadata : nil
         let identity = image?.identity(ofLogin: certificateName) ?? .anonymous
-        certificates[certificateName] = identity
+        certificates[ExactName(certificateName)] = identity
         return identity
     }
 

@@ -21,12 +21,16 @@ final class AuthHandler: CallHandler {
         case role(String)
         case authenticate(AuthenticateRequest)
 
+        /// A change whose names must be compared with the current users and roles.
+        case change(AccessChange)
+
         /// Whether the caller needs no root role: users may read themselves and their own roles.
         func isOpen(to caller: AccessUser?) -> Bool {
             switch self {
-            case .status, .users, .roles: false
-            case .user(let name): caller?.name == name
-            case .role(let name): caller?.roles.contains(name) == true
+            case .status, .users, .roles, .change: false
+            case .user(let name): caller.map { ExactName($0.name) } == ExactName(name)
+            case .role(let name):
+                caller?.roles.map(ExactName.init).contains(ExactName(name)) == true
             case .authenticate: true
             }
         }
@@ -110,6 +114,14 @@ final class AuthHandler: CallHandler {
         if let subject = change.change?.subject {
             calls.audit(call, changing: "\(subject) in \(calls.auditor.keyspace(call.group))")
         }
+        let names = [change.change?.existingNames.user, change.change?.existingNames.role]
+        if names.contains(where: { ExactName($0 ?? "").mayHaveLookalikes }) {
+            return read(call, .change(change))
+        }
+        submit(call, change, by: login)
+    }
+
+    private func submit(_ call: Call, _ change: AccessChange, by login: Login) {
         let body = change.encoded
         context.shard.propose(
             .changeAccess,
@@ -192,6 +204,11 @@ final class AuthHandler: CallHandler {
                 return calls.fail(call, KeyspaceError.access(.roleNotFound))
             }
             responses.reply(call, AuthRoleGetResponse(header: header, perm: permissions))
+        case .change(let change):
+            if let refusal = change.change.flatMap(access.lookalikeRefusal) {
+                return calls.fail(call, KeyspaceError.access(refusal))
+            }
+            submit(call, change, by: call.login)
         case .authenticate(let request):
             if call.caller.isChecked, !access.isEnabled || user(request, call, access) == nil {
                 return ClusterLogin(calls).authenticate(call, request)

@@ -82,31 +82,28 @@ extension Quotas {
 }
 
 extension TenantACL {
-    private static let userPrefix = ACLBinding.principal(of: "")
-
     init(_ acl: ACLBinding) {
         self.init(
             resourceType: acl.type.name,
             resourceName: acl.name.text,
             isPrefix: acl.pattern == .prefixed,
-            user: acl.principal,
+            user: ACLPrincipal.shortened(acl.principal),
             host: acl.host,
             operation: acl.operation.name,
             isDeny: !acl.isAllowed
         )
-        user = userName
     }
 
     /// The user without Kafka's prefix.
-    var userName: String { String(user.trimmingPrefix(Self.userPrefix)) }
+    var userName: String { ACLPrincipal.userName(in: user) }
 
     /// Equal for two messages that stand for the same ACL.
-    var key: [String] {
+    var key: [ExactName] {
         let isCluster = resourceType == ACLResourceType.cluster.name
         return [
             resourceType, isCluster ? "" : resourceName, "\(isPrefix)", userName, host, operation,
             "\(isDeny)",
-        ]
+        ].map(ExactName.init)
     }
 
     /// For the audit log, such as `allow bob read on topic orders from *`.
@@ -117,7 +114,7 @@ extension TenantACL {
 }
 
 extension ACLBinding {
-    init(validating acl: TenantACL) throws(GRPCStatus) {
+    init(parsing acl: TenantACL) throws(GRPCStatus) {
         let (types, operations) = (ACLResourceType.allCases, ACLOperation.allCases)
         guard let type = types.first(where: { $0.name == acl.resourceType }) else {
             throw ErrorMapping.unknown("resource type", acl.resourceType, among: types.map(\.name))
@@ -134,7 +131,6 @@ extension ACLBinding {
             operation: operation,
             isAllowed: !acl.isDeny
         )
-        if let problem { throw ErrorMapping.status(of: TenancyError.invalidACL(problem)) }
     }
 }
 
@@ -149,46 +145,5 @@ extension ACLFilter {
             operation: acl.operation,
             isAllowed: acl.isAllowed
         )
-    }
-}
-
-extension ACLResourceType {
-    /// The value of `TenantACL.resourceType`.
-    var name: String {
-        switch self {
-        case .topic: "topic"
-        case .group: "group"
-        case .cluster: "cluster"
-        case .transactionalID: "transactional-id"
-        case .delegationToken: "delegation-token"
-        case .user: "user"
-        case .keyspace: "keyspace"
-        case .subject: "subject"
-        case .flagSet: "flag-set"
-        case .service: "service"
-        case .cacheKey: "cache-key"
-        }
-    }
-}
-
-extension ACLOperation {
-    /// The value of `TenantACL.operation`.
-    var name: String {
-        switch self {
-        case .all: "all"
-        case .read: "read"
-        case .write: "write"
-        case .create: "create"
-        case .delete: "delete"
-        case .alter: "alter"
-        case .describe: "describe"
-        case .clusterAction: "cluster-action"
-        case .describeConfigs: "describe-configs"
-        case .alterConfigs: "alter-configs"
-        case .idempotentWrite: "idempotent-write"
-        case .createTokens: "create-tokens"
-        case .describeTokens: "describe-tokens"
-        case .twoPhaseCommit: "two-phase-commit"
-        }
     }
 }

@@ -69,7 +69,12 @@ final class TenantsHandler: CallHandler {
         )
         let step: TenantsPlanner.Step
         do throws(GRPCStatus) {
-            step = try TenantsPlanner(image: image, caller: caller).plan(call.method, request)
+            let planner = TenantsPlanner(
+                image: image,
+                caller: caller,
+                acceptsTokens: context.tokens != nil
+            )
+            step = try planner.plan(call.method, request)
         } catch {
             return calls.fail(call, error)
         }

@@ -49,6 +49,9 @@ struct TenantsPlanner {
     let image: MetadataImage
     let caller: TenantsCaller
 
+    /// Whether the node accepts OIDC tokens.
+    let acceptsTokens: Bool
+
     private var authority: CallAuthority { caller.authority }
 
     func plan(_ method: EtcdMethod, _ message: ByteSlice) throws(GRPCStatus) -> Step {
@@ -92,7 +95,7 @@ struct TenantsPlanner {
         let isRequired = request.requiresAuthentication
         var changed = image.tenancy.defaultTenant
         let admins = try admins(request.admins, of: changed)
-        changed.admins = Set(changed.admins + admins).sorted()
+        changed.admins = Set((changed.admins + admins).map(ExactName.init)).sorted().map(\.text)
         guard isRequired || image.tenancy.tenants.count == 1 else {
             throw ErrorMapping.status(of: TenancyError.tenantsExist)
         }
@@ -117,14 +120,10 @@ struct TenantsPlanner {
 
     private func security(of tenancy: Tenancy) -> DescribeSecurityResponse {
         let tenant = tenancy.defaultTenant
-        let allowed = Set(tenant.acls.lazy.filter(\.isAllowed).map(\.principal))
-        let users = allowed.contains(ACLBinding.everyUser) ? [] : image.users(of: tenant)
         return DescribeSecurityResponse(
             requiresAuthentication: tenancy.requiresAuthentication,
             admins: tenant.admins,
-            usersWithoutAcls: users.map(\.name).filter {
-                !tenant.admins.contains($0) && !allowed.contains(ACLBinding.principal(of: $0))
-            },
+            usersWithoutAcls: tenant.usersWithoutAccess(among: image.users(of: tenant).map(\.name)),
             hasRootRole: caller.isRootRoleEnabled
         )
     }
@@ -179,11 +178,15 @@ struct TenantsPlanner {
         var known = Set(tenant.acls)
         var new: [ACLBinding] = []
         for acl in request.acls {
-            let binding = try ACLBinding(validating: localized(acl, in: tenant))
+            let binding = try ACLBinding(parsing: localized(acl, in: tenant))
             guard binding.type.level <= max(image.level ?? .first, .tenancy) else {
                 throw ErrorMapping.needs(binding.type.level)
             }
-            if known.insert(binding).inserted { new.append(binding) }
+            guard known.insert(binding).inserted else { continue }
+            if let problem = binding.problem(in: tenant, of: image, acceptsTokens: acceptsTokens) {
+                throw ErrorMapping.status(of: TenancyError.invalidACL(problem))
+            }
+            new.append(binding)
         }
         let response = ACLsResponse(tenant: tenant.name, acls: new.map { TenantACL($0) })
         guard !new.isEmpty else { return .reply(response) }
@@ -296,7 +299,7 @@ extension TenantsPlanner {
         in tenant: TenantRecord
     ) throws(GRPCStatus) -> TenantACL {
         var acl = acl
-        acl.user = try user(acl.userName, of: tenant)
+        acl.user = try local(acl.userName, in: tenant)
         // Group and transactional IDs may contain a slash of their own.
         if [ACLResourceType.topic.name, ACLResourceType.keyspace.name].contains(acl.resourceType) {
             acl.resourceName = try local(acl.resourceName, in: tenant)

@@ -3,6 +3,7 @@ internal import MartletController
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletSessions
 
 /// Serves DescribeAcls, CreateAcls and DeleteAcls (KIP-140) for the caller's tenant, on the home shard.
 struct ACLHandler: RequestHandler {
@@ -32,8 +33,16 @@ struct ACLHandler: RequestHandler {
 
     /// The valid ACLs of a request are added together, or not at all.
     func createACLs(_ request: CreateACLsRequest, _ call: Call) {
+        let image = shard.metadata ?? MetadataImage()
+        let (tenant, acceptsTokens) = (call.scope.tenant, context.environment.tokens != nil)
         let parsed = request.creations.map { creation in
-            Result { () throws(AdminError) in try ACLBinding(creation) }
+            Result { () throws(AdminError) -> ACLBinding in
+                let acl = try ACLBinding(creation)
+                if let problem = acl.problem(in: tenant, of: image, acceptsTokens: acceptsTokens) {
+                    throw AdminError(.tenancy(.invalidACL(problem)))
+                }
+                return acl
+            }
         }
         let acls = parsed.compactMap { try? $0.get() }
         propose(.aclsCreated(call.scope.tenant.id, acls), itemCount: acls.count, call) { outcome in
@@ -135,7 +144,6 @@ extension ACLBinding {
             operation: try ACLCode.parse(creation.operation, "operation"),
             isAllowed: try ACLCode.isAllowed(creation.permissionType)
         )
-        if let problem { throw AdminError(.tenancy(.invalidACL(problem))) }
     }
 }
 

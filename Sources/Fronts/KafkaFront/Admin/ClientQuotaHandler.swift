@@ -42,6 +42,7 @@ struct ClientQuotaHandler: RequestHandler {
     }
 
     func alterQuotas(_ request: AlterClientQuotasRequest, _ call: Call) {
+        let names = request.entries.compactMap { $0.entity.first?.entityName }
         let changes = request.entries.map { entry in
             MetadataProposer.Change { () throws(AdminError) in
                 guard request.entries.count <= Limits.usersAlteredAtOnceMax else {
@@ -51,6 +52,11 @@ struct ClientQuotaHandler: RequestHandler {
                     )
                 }
                 let record = try Self.record(for: entry, in: call.scope.tenant.id)
+                if let name = entry.entity.first?.entityName,
+                    let error = TenancyError(lookalikeOf: name, among: names)
+                {
+                    throw AdminError(.tenancy(error))
+                }
                 guard request.validateOnly else { return record }
                 if let error = shard.metadata?.preview(record).adminError { throw error }
                 return nil
@@ -67,7 +73,9 @@ struct ClientQuotaHandler: RequestHandler {
     ) -> Bool {
         guard component.entityType == userEntity else { return false }
         switch component.matchType {
-        case 0: return user != UserQuotas.everyUser && component.match == user
+        case 0:
+            return user != UserQuotas.everyUser
+                && component.match.map(ExactName.init) == ExactName(user)
         case 1: return user == UserQuotas.everyUser
         default: return true
         }

@@ -23,14 +23,14 @@ struct UserHandler: RequestHandler {
         }
         let table = UserTable(users: users)
         // No list and an empty one mean all.
-        let wanted = (request.users ?? []).map(\.name)
+        let wanted = (request.users ?? []).map { ExactName($0.name) }
         let repeated = wanted.repeated
         var response = DescribeUserSCRAMCredentialsResponse(errorMessage: nil)
         response.users =
             wanted.isEmpty
             ? table.users.map { describe($0) }
-            : wanted.once.map { name in
-                guard !repeated.contains(name) else {
+            : wanted.once.map(\.text).map { name in
+                guard !repeated.contains(ExactName(name)) else {
                     return failed(name, .duplicateResource, "'\(name)' is named more than once")
                 }
                 guard let user = table[name] else {
@@ -70,7 +70,7 @@ struct UserHandler: RequestHandler {
 
     func alterUsers(_ request: AlterUserSCRAMCredentialsRequest, _ call: Call) {
         let named = request.deletions.map(\.name) + request.upsertions.map(\.name)
-        let names = named.once
+        let names = named.once { ExactName($0) }
         guard named.count <= Limits.usersAlteredAtOnceMax else {
             return reply(AlterUserSCRAMCredentialsResponse(users: names.map(tooMany)), to: call)
         }
@@ -104,6 +104,10 @@ struct UserHandler: RequestHandler {
     ) -> MetadataProposer.Change {
         let deletions = request.deletions.filter { $0.name == name }
         let upsertions = request.upsertions.filter { $0.name == name }
+        let spellings = deletions.map(\.name) + upsertions.map(\.name)
+        if let error = TenancyError(lookalikeOf: name, among: spellings) {
+            return .failure(AdminError(.tenancy(error)))
+        }
         let numbers = deletions.map(\.mechanism) + upsertions.map(\.mechanism)
         guard numbers.allSatisfy({ SCRAMMechanism($0) != nil }) else {
             return .failure(

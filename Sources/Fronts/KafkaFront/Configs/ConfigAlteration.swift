@@ -1,10 +1,13 @@
+internal import MartletController
 internal import MartletKafkaWire
 
 /// One resource of an AlterConfigs or IncrementalAlterConfigs (KIP-339) request.
 struct ConfigAlteration {
     struct Resource: Hashable {
         let type: Int8
-        let name: String
+        let id: ExactName
+
+        var name: String { id.text }
     }
 
     enum Operation {
@@ -25,7 +28,7 @@ struct ConfigAlteration {
                 let given = kind.canonical(value).split(separator: ",")
                 return (present + given).once.joined(separator: ",")
             case .subtract(let value) where kind == .list:
-                let given = kind.canonical(value).split(separator: ",")
+                let given = Set(kind.canonical(value).split(separator: ","))
                 return present.filter { !given.contains($0) }.joined(separator: ",")
             default: return try scalarValue(of: name)
             }
@@ -49,7 +52,7 @@ struct ConfigAlteration {
     private let configs: [IncrementalAlterConfigsRequest.Config]
 
     init(_ request: AlterConfigsRequest.Resource) {
-        resource = Resource(type: request.resourceType, name: request.resourceName)
+        resource = Resource(type: request.resourceType, id: ExactName(request.resourceName))
         replacesAll = true
         configs = request.configs.map {
             IncrementalAlterConfigsRequest.Config(
@@ -61,7 +64,7 @@ struct ConfigAlteration {
     }
 
     init(_ request: IncrementalAlterConfigsRequest.Resource) {
-        resource = Resource(type: request.resourceType, name: request.resourceName)
+        resource = Resource(type: request.resourceType, id: ExactName(request.resourceName))
         replacesAll = false
         configs = request.configs
     }

@@ -35,8 +35,10 @@ struct ConfigHandler: RequestHandler {
     unowned let context: HandlerContext
 
     func describeConfigs(_ request: DescribeConfigsRequest, _ call: Call) {
-        let resources = request.resources.once { "\($0.resourceType) \($0.resourceName)" }
-            .map { describe($0, request, call) }
+        let resources = request.resources.once {
+            ExactName("\($0.resourceType) \($0.resourceName)")
+        }
+        .map { describe($0, request, call) }
         reply(DescribeConfigsResponse(resources: resources), to: call)
     }
 

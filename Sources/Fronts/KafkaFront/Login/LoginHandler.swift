@@ -303,7 +303,8 @@ extension LoginHandler {
                 accept(token, as: authorizationID, call, isMetadataCurrent: true)
             }
         }
-        if let name = authorizationID, name != token.user, image.identity(ofLogin: name) != identity
+        if let name = authorizationID, ExactName(name) != ExactName(token.user),
+            image.identity(ofLogin: name) != identity
         {
             return rejectToken(of: identity, call, reason: SASLError.otherIdentity.sentence)
         }

@@ -42,7 +42,11 @@ struct ShareGroupSection {
         var other = Counts()
         for (position, labels) in countsByLabels.keys.sorted().enumerated() {
             let counts = countsByLabels[labels] ?? Counts()
-            if position < builder.namesMax { write(counts, as: labels) } else { other.add(counts) }
+            if position < builder.namesMax {
+                write(counts, as: labels.text)
+            } else {
+                other.add(counts)
+            }
         }
         let omitted = max(0, countsByLabels.count - builder.namesMax)
         if omitted > 0 {
@@ -51,9 +55,9 @@ struct ShareGroupSection {
         builder.reportOmitted(omitted, of: "sharegroup")
     }
 
-    private func sums() -> [String: Counts] {
+    private func sums() -> [ExactName: Counts] {
         let image = sample.cluster.image
-        var sums: [String: Counts] = [:]
+        var sums: [ExactName: Counts] = [:]
         for group in sample.replicas.filter({ !$0.value.shareGroups.isEmpty }).keys.sorted() {
             guard let topic = image.partition(of: group)?.topic.name,
                 let tenant = image.tenancy.owner(of: topic)
@@ -63,7 +67,7 @@ struct ShareGroupSection {
                 let labels = Exposition.labels([
                     ("tenant", tenant.name), ("sharegroup", tenant.qualify(name)), ("topic", topic),
                 ])
-                sums[labels, default: Counts()].add(counts)
+                sums[ExactName(labels), default: Counts()].add(counts)
             }
         }
         return sums

@@ -62,7 +62,10 @@ extension UserSpec: ManagedSpec {
         _ session: TenantSession
     ) async throws {
         let listed = try await session.admin.acls(in: session.tenant, search: name + ": ")
-        let (old, new) = (Set(listed.filter { $0.user == name }), Set(acls.map(\.normalized)))
+        let (old, new) = (
+            Set(listed.filter { $0.user.utf8.elementsEqual(name.utf8) }),
+            Set(acls.map(\.normalized))
+        )
         guard old != new else { return }
         try await session.admin.updateACLs(
             adding: Array(new.subtracting(old)),

@@ -29,7 +29,7 @@ class Authority:
         identity = Identity(str(self.folder / f"{name}.pem"), str(self.folder / f"{name}.key"))
         run(
             "openssl", "req", "-x509", "-nodes", "-days", "2", "-newkey", *key_type, "-subj", subject,
-            "-out", identity.cert, "-keyout", identity.key, *options,
+            "-utf8", "-out", identity.cert, "-keyout", identity.key, *options,
         )  # fmt: skip
         return identity
 

@@ -1,3 +1,4 @@
+import MartletController
 import ArgumentParser
 import MartletKeyspaceModel
 import MartletNodeSettings
@@ -107,7 +108,7 @@ struct ACLOptions: ParsableArguments {
         return { acl, tenant in
             let kind = ACLResourceKind(rawValue: acl.resourceType)
             func equals(_ given: String, _ stored: String) -> Bool {
-                given == stored || given == "\(tenant)/\(stored)"
+                [stored, "\(tenant)/\(stored)"].map(ExactName.init).contains(ExactName(given))
             }
             let isSubject = subjects.contains {
                 $0.isDeny == acl.isDeny && equals($0.user, acl.user)
@@ -117,10 +118,14 @@ struct ACLOptions: ParsableArguments {
                     && (kind == .cluster
                         || prefix == acl.isPrefix && equals($0.name, acl.resourceName))
             }
+            let address = HostAddress(acl.host)
+            let isHost = hosts.contains {
+                $0 == acl.host || address != nil && HostAddress($0) == address
+            }
             let operations = named + (kind.map(roleOperations) ?? [])
             return (subjects.isEmpty || isSubject)
                 && (resources.isEmpty ? !prefix || acl.isPrefix : isResource)
-                && (hosts.isEmpty || hosts.contains(acl.host))
+                && (hosts.isEmpty || isHost)
                 && (!selectsOperations || operations.contains(acl.operation))
         }
     }
@@ -175,7 +180,7 @@ struct ACLOptions: ParsableArguments {
         Output.warn("the '*' in '\(name)' is not a wildcard; --prefix matches the start of a name")
     }
 
-    /// Returns the addresses as the server writes them, because it compares them as text.
+    /// Returns the addresses in canonical form, because older nodes compare them as text.
     private func hosts() throws -> [String] {
         try NameList.parse(host, option: "--host").map { text in
             if text == "*" { return text }

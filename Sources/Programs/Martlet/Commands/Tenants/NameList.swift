@@ -1,3 +1,4 @@
+import MartletController
 import ArgumentParser
 
 /// The values of a repeatable option, each of which may be a comma-separated list.
@@ -10,21 +11,21 @@ enum NameList {
         guard !names.contains("") else {
             throw ValidationError("Invalid \(option): expected names separated by commas.")
         }
-        var seen: Set<String> = []
-        return names.filter { seen.insert($0).inserted }
+        var seen: Set<ExactName> = []
+        return names.filter { seen.insert(ExactName($0)).inserted }
     }
 
     /// Returns user names, without Kafka's prefix `User:`.
     ///
     /// They are not split, because a user's name may contain commas.
     static func users(_ values: [String], option: String) throws(ValidationError) -> [String] {
-        let names = values.map { $0.hasPrefix("User:") ? String($0.dropFirst(5)) : $0 }
+        let names = values.map(ACLPrincipal.shortened)
         guard !names.contains("") else { throw ValidationError("\(option) must not be empty.") }
         if let list = names.first(where: { $0.contains(",") && !$0.contains("=") }) {
             Output.warn("'\(list)' is one user; repeat \(option) to name several")
         }
-        var seen: Set<String> = []
-        return names.filter { seen.insert($0).inserted }
+        var seen: Set<ExactName> = []
+        return names.filter { seen.insert(ExactName($0)).inserted }
     }
 
     /// Joins names for a table cell.

@@ -1,0 +1,46 @@
+/// The principal of an ACL, such as `User:bob`; two are equal if they are written with the same bytes.
+public struct ACLPrincipal: Sendable, Hashable {
+    static let userPrefix = "User:"
+
+    let written: ExactName
+
+    /// The text after `User:`; nil for any other principal type.
+    let user: ExactName?
+
+    /// Nil unless `user` is a distinguished name.
+    let subject: CertificateSubject?
+
+    init(_ text: String) {
+        written = ExactName(text)
+        user = written.removing(prefix: Self.userPrefix).map(ExactName.init)
+        subject = user.flatMap { CertificateSubject($0.text) }
+    }
+
+    public static func == (left: Self, right: Self) -> Bool { left.written == right.written }
+
+    public func hash(into hasher: inout Hasher) { hasher.combine(written) }
+
+    /// The user that Martlet's own APIs mean by a name, in which the prefix `User:` is optional.
+    public static func userName(in text: String) -> String {
+        ExactName(text).removing(prefix: userPrefix) ?? text
+    }
+
+    /// Removes the prefix `User:`, unless the rest would then be read as another user.
+    public static func shortened(_ text: String) -> String {
+        let name = userName(in: text)
+        return name.utf8.starts(with: userPrefix.utf8) ? text : name
+    }
+
+    /// The common name that a distinguished name stands for.
+    ///
+    /// Nodes do not check a certificate's other attributes. Ignoring them is safe in a rule that restricts,
+    /// but would make a rule that grants access apply to more clients than it names.
+    func commonName(isGrant: Bool) -> ExactName? {
+        isGrant && subject?.attributeCount != 1 ? nil : subject?.commonName
+    }
+
+    /// Whether the principal names a user that has these ``TenantRecord/names(ofUser:)``.
+    func matches(_ names: [ExactName], isGrant: Bool) -> Bool {
+        names.contains { $0 == user || $0 == commonName(isGrant: isGrant) }
+    }
+}

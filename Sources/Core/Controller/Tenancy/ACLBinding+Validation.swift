@@ -1,0 +1,92 @@
+internal import MartletBytes
+
+// A new rule must be able to match a request. The controller checks only `storageProblem`, because logs and
+// snapshots hold rules from releases that accepted more.
+extension ACLBinding {
+    /// Why no cluster accepts the rule as a new one, or nil.
+    public var problem: String? {
+        if let storageProblem { return storageProblem }
+        guard let user = parsedPrincipal.user else {
+            return "the principal must start with User:, as there are no other principal types"
+        }
+        guard UserRecord.isSound((parsedPrincipal.commonName(isGrant: isAllowed) ?? user).text)
+        else {
+            return
+                "the user name must have 1 to \(Limits.userNameBytesMax) bytes, and no control characters"
+        }
+        guard host == Self.everyHost || address?.bytes.contains(where: { $0 != 0 }) == true else {
+            return "the host must be the IP address of one client, or * for all"
+        }
+        guard let text = String(validating: name.array, as: UTF8.self) else {
+            return "the resource name must be valid UTF-8"
+        }
+        let isWildcard = pattern == .literal && name == Self.wildcard
+        guard isWildcard || type.allowsName(text, isPrefix: pattern == .prefixed) else {
+            return "no \(type.name) can \(pattern == .literal ? "be named" : "start with") "
+                + "'\(ExactName(text).escaped)'; * is a wildcard only as a whole, literal name"
+        }
+        let checked = type.checkedOperations
+        guard
+            checked.contains(where: { isAllowed ? operation.implies($0) : operation == $0 })
+                || operation == .all
+        else {
+            return "\(operation.name) does not apply to a \(type.name): use "
+                + checked.map(\.name).joined(separator: ", ")
+        }
+        return nil
+    }
+
+    /// Why the rule cannot be added to a tenant, or nil.
+    ///
+    /// If the node `acceptsTokens`, a user may have any name without being stored.
+    public func problem(
+        in tenant: TenantRecord,
+        of image: MetadataImage,
+        acceptsTokens: Bool
+    ) -> String? {
+        if let problem { return problem }
+        let user = ACLPrincipal.userName(in: principal)
+        let commonName = parsedPrincipal.commonName(isGrant: isAllowed)
+        // Other tenants must not learn which tenants exist.
+        if tenant.isDefault, let owner = image.tenancy.owner(of: commonName?.text ?? user),
+            !owner.isDefault
+        {
+            return "the user belongs to tenant '\(owner.name)': add the ACL in that tenant"
+        }
+        guard parsedPrincipal.subject != nil, commonName == nil, !acceptsTokens,
+            image.users[tenant.qualify(user)] == nil
+        else { return nil }
+        return
+            "a certificate is identified by its common name alone, and no user is named '\(user)': "
+            + "use User:NAME or User:CN=NAME"
+    }
+}
+
+extension ACLResourceType {
+    /// Whether a resource can have this name, or one that starts with it.
+    fileprivate func allowsName(_ name: String, isPrefix: Bool) -> Bool {
+        let names = isPrefix ? [name, name + "a"] : [name]
+        switch self {
+        // Flag sets use the same characters as topics.
+        case .topic, .flagSet: return names.contains(where: TopicName.isSound)
+        case .service: return names.contains(where: KeyspaceName.isSound)
+        case .keyspace:
+            return names.contains(where: KeyspaceName.isUsable)
+                || isPrefix && SystemKeyspaceName.allCases.contains { $0.rawValue.hasPrefix(name) }
+        case .group, .cluster, .transactionalID, .delegationToken, .user, .subject, .cacheKey:
+            return true
+        }
+    }
+
+    /// The operations that requests check; Kafka's types accept all, so that its ACLs can be copied.
+    fileprivate var checkedOperations: [ACLOperation] {
+        switch self {
+        case .keyspace: [.read, .write, .create, .delete, .alter, .describe]
+        case .subject: [.read, .write, .delete, .describe, .describeConfigs, .alterConfigs]
+        case .flagSet: [.read, .write, .delete, .describe]
+        case .service, .cacheKey: [.read, .write, .alter, .describe]
+        case .topic, .group, .cluster, .transactionalID, .delegationToken, .user:
+            ACLOperation.allCases
+        }
+    }
+}
