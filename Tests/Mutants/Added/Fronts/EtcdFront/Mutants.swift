@@ -20,4 +20,7 @@ public enum EtcdMutant: CaseIterable, Sendable {
 
     /// The messages of one hop between shards arrive in reverse order.
     case routedBatchIsReversed
+
+    /// An abandoned Lock or Campaign call deletes its key although a retry has claimed it.
+    case lockCleanupIsNotFenced
 }

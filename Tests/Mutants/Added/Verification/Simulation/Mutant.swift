@@ -166,6 +166,9 @@ extension Mutant {
             options.concentrate(on: [.diskStalls, .slowDisk, .clogging])
             options.clientPatience = nil
             options.shard.requestTimeoutTicks = 20
+        case .etcd(.lockCleanupIsNotFenced):
+            options = SimulationOptions(locksSeed: options.seed)
+            options.level = .newest
         case .kafka(.loginIsNotRequired):
             options.streams.requiresLogin = true
             options.level = .newest
