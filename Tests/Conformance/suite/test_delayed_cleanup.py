@@ -16,7 +16,7 @@ from harness.gateway import b64, fetch
 
 @pytest.fixture(scope="module")
 def cluster(make_module_cluster):
-    return make_module_cluster(3)
+    return make_module_cluster(3, flags=["--admin-api", "anonymous"])
 
 
 @contextmanager
