@@ -15,6 +15,7 @@ RUN groupadd --gid 10001 martlet \
     && useradd --uid 10001 --gid 10001 --no-log-init --home-dir /var/lib/martlet martlet \
     && install -d -o 10001 -g 10001 -m 700 /var/lib/martlet
 COPY --from=build /src/bin/martlet /usr/local/bin/martlet
+COPY --from=build /src/bin/martlet.debug /usr/lib/debug/martlet.debug
 COPY --from=build /src/THIRD-PARTY-NOTICES /usr/share/doc/martlet/THIRD-PARTY-NOTICES
 COPY LICENSE /usr/share/doc/martlet/LICENSE
 COPY Packaging/container.yaml /etc/martlet/martlet.yaml

@@ -43,7 +43,7 @@ def deb(dist):
 @pytest.fixture(scope="module")
 def unpacked(dist, tmp_path_factory):
     folder = tmp_path_factory.mktemp("tarball")
-    run("tar", "-xf", *dist.glob("*.tar.gz"), "-C", folder)
+    run("tar", "-xf", *dist.glob("martlet-*.tar.gz"), "-C", folder)
     (tree,) = folder.iterdir()
     return tree
 
@@ -179,8 +179,9 @@ def test_make_install_under_sudo_asks_for_a_build(tmp_path):
     assert not (tmp_path / "root").exists()
 
 
-def test_checksums_cover_both_packages(dist):
-    assert run("sha256sum", "--check", "--strict", "SHA256SUMS", cwd=dist).stdout.count(": OK") == 2
+def test_checksums_cover_both_packages_and_the_symbols(dist):
+    assert run("sha256sum", "--check", "--strict", "SHA256SUMS", cwd=dist).stdout.count(": OK") == 3
+    assert run("tar", "-tf", *dist.glob("symbols-martlet-*.tar.gz")).stdout == "martlet.debug\n"
 
 
 @pytest.mark.long
@@ -260,7 +261,9 @@ def test_notices_cover_the_statically_linked_libraries(unpacked):
     notices = (unpacked / "share/doc/martlet/THIRD-PARTY-NOTICES").read_text()
     titles = " ".join(re.findall(r"^======== (.*)$", notices, re.MULTILINE))
     manifest = (ROOT / "Package.swift").read_text()
-    archives = " ".join(re.findall(r': "(.*?)"', re.search(r"let libraries = \[([^]]*)", manifest)[1])).split()
+    archives = " ".join(
+        re.findall(r': "(.*?)"', re.search(r"let libraries = \[([^]]*)", manifest)[1])
+    ).split()
     assert "zstd" in archives
     packages = ["swift-argument-parser", "swift-collections", "LLHTTP", "async-http-client", "jwt-kit"]
     packages += [

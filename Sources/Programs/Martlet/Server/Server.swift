@@ -1,3 +1,4 @@
+import MartletCCrash
 import MartletNode
 import ArgumentParser
 import MartletTelemetry
@@ -37,6 +38,7 @@ enum Server {
         defer { withExtendedLifetime((trap, hangup)) {} }
         if let first = configurations.first {
             first.log.open(node: first.name).bootstrapLoggingSystem()
+            martlet_report_crashes(first.name, Version.number, first.log.format == .json)
         }
         Heap.keepFreedMemory()
         Descriptors.raiseLimit()

@@ -12,6 +12,14 @@ from .system import ROOT, run
 MAKE = ("make", "--no-print-directory", "--assume-old=build", "--assume-old=development-binary")
 
 
+def copy_symbols(path):
+    """Write the symbols of the binary under test. Only a stripped one has them in a file beside it."""
+    if (beside := Path(f"{MARTLET}.debug")).exists():
+        shutil.copy(beside, path)
+    else:
+        run("objcopy", "--only-keep-debug", MARTLET, path)
+
+
 def make_checkout(folder):
     """A copy of the project without its Swift sources, as if `make build` had built the binary under test."""
     for name in ("Deploy", "Packaging", "Tools", "docs"):
@@ -20,6 +28,7 @@ def make_checkout(folder):
         shutil.copy(file, folder)
     (folder / "bin").mkdir()
     run("strip", "-o", folder / "bin" / "martlet", MARTLET)
+    copy_symbols(folder / "bin" / "martlet.debug")
     built = (ROOT / ".build-release", ROOT / ".build", *MARTLET.resolve().parents)
     checkouts = next(path / "checkouts" for path in built if (path / "checkouts").is_dir())
     (folder / ".build-release").mkdir()
