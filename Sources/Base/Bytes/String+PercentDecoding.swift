@@ -1,5 +1,7 @@
 extension String {
-    /// Decodes `%XX` escapes (RFC 3986, section 2.1); nil for an invalid escape or invalid UTF-8.
+    /// Decodes `%XX` escapes (RFC 3986, section 2.1).
+    ///
+    /// Returns nil for an invalid escape, invalid UTF-8 or a long run of combining marks.
     public init?(percentDecoding text: some StringProtocol) {
         var bytes: [UInt8] = []
         var rest = Array(text.utf8)[...]
@@ -14,5 +16,6 @@ extension String {
             rest = rest.dropFirst(2)
         }
         self.init(validating: bytes, as: UTF8.self)
+        if hasLongCombiningRun { return nil }
     }
 }

@@ -1,3 +1,4 @@
+internal import MartletBytes
 internal import MartletEtcdFront
 internal import MartletTransport
 internal import NIOCore
@@ -61,7 +62,9 @@ final class HTTP1Handler: ChannelDuplexHandler {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         switch unwrapInboundIn(data) {
         case .head(let head):
-            guard head.version.major == 1 else { return session.receive(.failure(.malformed)) }
+            guard head.version.major == 1, !head.uri.hasLongCombiningRun,
+                !head.headers.contains(where: { $0.value.hasLongCombiningRun })
+            else { return session.receive(.failure(.malformed)) }
             let request = ProbeRequest(
                 method: head.method.rawValue,
                 target: head.uri,

@@ -14,9 +14,10 @@ enum FlagRecord {
         private static let digits = 16
 
         init?(_ bytes: ByteSlice) {
-            let parts = bytes.text.split(separator: "/", omittingEmptySubsequences: false).map(
-                String.init
-            )
+            let parts = bytes.screenedText.split(separator: "/", omittingEmptySubsequences: false)
+                .map(
+                    String.init
+                )
             guard parts.count > 1, FlagSet.problem(withName: parts[1]) == nil else { return nil }
             if parts.count == 2 {
                 self = .current(parts[1])

@@ -1,3 +1,4 @@
+internal import MartletBytes
 internal import NIOCore
 internal import NIOHTTP1
 
@@ -148,7 +149,9 @@ final class RequestValidationHandler: ChannelDuplexHandler {
     /// Rejects what a proxy might interpret differently (RFC 9112, sections 3.2 and 6.1).
     private static func rejection(of head: HTTPRequestHead) -> HTTPResponseStatus? {
         let hosts = head.headers["host"]
-        guard head.uri.hasPrefix("/"),
+        guard !head.uri.hasLongCombiningRun,
+            !head.headers.contains(where: { $0.value.hasLongCombiningRun }),
+            head.uri.hasPrefix("/"),
             hosts.count == 1 || hosts.isEmpty && head.version == .http1_0,
             hosts.allSatisfy({ $0.utf8.allSatisfy { $0 > 0x20 } })
         else { return .badRequest }

@@ -1,4 +1,5 @@
 internal import MartletAPIKit
+internal import MartletBytes
 internal import MartletDiscovery
 internal import MartletGRPCServer
 internal import MartletHTTP2Wire
@@ -34,7 +35,7 @@ struct StreamLogin: Sendable {
 
     init(_ request: GRPCRequest, on connection: HTTPConnection) async {
         self.connection = connection
-        authorization = request.metadata("authorization")
+        authorization = request.metadata("authorization").map { ByteSlice($0).screenedText }
         certificateName = await connection.certificateName()
     }
 

@@ -10,6 +10,11 @@ public struct KafkaReader: Sendable {
     private var elements = 0
     private let elementsMax: Int
 
+    /// What an element of the next list counts for: 1, and 1 more per 256 bytes of the last string.
+    ///
+    /// Handlers hash or copy a name once per element of the list behind it, such as a topic's partitions.
+    private var elementWeight = 1
+
     /// Whether lengths are compact and structures end in tags; messages set it as they begin.
     public var isFlexible = false
 
@@ -108,7 +113,10 @@ extension KafkaReader {
     private mutating func optionalTextSlice() throws(DecodeError) -> ByteSlice? {
         guard let length = try length(isShort: true) else { return nil }
         guard length <= Limits.textBytesMax else { throw .tooLarge("string of \(length) bytes") }
-        return try slice(length)
+        elementWeight = 1 + length / 256
+        let text = try slice(length)
+        guard !text.hasLongCombiningRun else { throw .tooLarge("run of combining marks") }
+        return text
     }
 
     private func refuseNull(unless mayBeNull: Bool) throws(DecodeError) {
@@ -181,7 +189,7 @@ extension KafkaReader {
     private mutating func count(least: Int) throws(DecodeError) -> Int? {
         guard let count = try length(isShort: false) else { return nil }
         guard count <= remaining / max(least, 1) else { throw .truncated }
-        elements += count
+        elements += count * elementWeight
         guard elements <= elementsMax else {
             throw .tooLarge("more than \(elementsMax) array elements in one message")
         }

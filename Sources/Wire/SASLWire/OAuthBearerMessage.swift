@@ -32,7 +32,8 @@ public struct OAuthBearerMessage: Sendable, Equatable {
             throw .malformed("the OAUTHBEARER message must have exactly one 'auth='")
         }
         let words = value.split(separator: UInt8(ascii: " "))
-        guard words.count == 2, String(decoding: words[0], as: UTF8.self).lowercased() == "bearer"
+        guard words.count == 2, words[0].count == 6,
+            String(decoding: words[0], as: UTF8.self).lowercased() == "bearer"
         else { throw .malformed("'auth=' must be 'Bearer' followed by a token") }
         self.init(
             token: ByteSlice(Array(words[1])),

@@ -40,5 +40,7 @@ extension ByteSlice {
     }
 
     /// Nil if the bytes are not UTF-8: a repaired name would be another's.
-    var soundText: String? { String(validating: array, as: UTF8.self) }
+    ///
+    /// It is also nil if the name is too costly to compare.
+    var soundText: String? { hasLongCombiningRun ? nil : String(validating: array, as: UTF8.self) }
 }

@@ -91,6 +91,9 @@ public struct Authenticator: Sendable {
                 "credentials need TLS: add a --listener with protocol=http,tls=on"
             )
         }
+        if case .password(let user, _) = credential, user.hasLongCombiningRun {
+            throw reject(.password(user: "", .empty), anonymous)
+        }
         var image = anonymous.metadata
         try checkThrottle(credential, host: connection.host)
         var identity = try await verify(credential, in: image)

@@ -38,6 +38,7 @@ struct LoginAttempt: Sendable {
         guard front.sessions[session] != nil, let users = front.context.shard.metadata?.users else {
             return finish(.failure(Self.unchecked), on: front)
         }
+        guard !user.hasLongCombiningRun else { return reject(nil, "login by password", on: front) }
         if user == Self.defaultUser, users[user] == nil, let verifier = front.context.tokens {
             let post = front.router.poster
             return verifier.verify(secret.text) { result in post { accept(result, on: $0) } }

@@ -11,7 +11,7 @@ enum CatalogKey: Equatable {
     case policy(service: String)
 
     init?(_ key: ByteSlice) {
-        let text = key.text
+        let text = key.screenedText
         let isInstance = text.hasPrefix(InstanceRegistration.keyPrefix)
         let names = text.split(separator: "/", omittingEmptySubsequences: false).dropFirst()
             .map(String.init)

@@ -22,7 +22,7 @@ struct LoginToken: Equatable {
 
     /// Nil if it is none, or was not signed with the key.
     init?(_ text: ByteSlice, signedBy key: ByteSlice) {
-        let parts = text.text.split(separator: ".", omittingEmptySubsequences: false)
+        let parts = text.screenedText.split(separator: ".", omittingEmptySubsequences: false)
         guard !key.isEmpty, parts.count == 3, let login = UInt64(parts[0], radix: 16),
             let time = Int64(parts[1], radix: 16)
         else { return nil }

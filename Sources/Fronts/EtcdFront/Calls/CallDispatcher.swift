@@ -10,6 +10,9 @@ internal import MartletSessions
 
 /// Admits the calls that execute on one shard, and passes their events to the right handler.
 final class CallDispatcher {
+    /// The families whose requests carry keys and values, which may hold any bytes, instead of names.
+    private static let binaryFamilies: [APIFamily] = [.kv, .watch, .lease, .concurrency, .imports]
+
     let calls: ActiveCalls
     let recipes: RecipeRunner
     let watch: WatchHandler
@@ -156,6 +159,9 @@ final class CallDispatcher {
     func receive(_ call: Call, _ message: ByteSlice) {
         guard call.role == .forwarding || admitRequest(of: call, byteCount: message.count) else {
             return
+        }
+        if !Self.binaryFamilies.contains(call.method.family), message.hasLongCombiningRun {
+            return calls.end(call, .undecodable(.tooLarge("run of combining marks")))
         }
         calls.tracer.didAdmit(call)
         guard call.method.right == .rootOfCluster else {

@@ -104,7 +104,8 @@ final class CallResolver {
             // Otherwise a lagging node would tell the client that it needs no token.
             context.sync.refresh { [unowned self] in
                 guard context.access.isRequired else { return resolveUnchecked(query, completion) }
-                let name = (try? AuthenticateRequest(decoding: request))?.name ?? ""
+                let screened = request.hasLongCombiningRun ? ByteSlice.empty : request
+                let name = (try? AuthenticateRequest(decoding: screened))?.name ?? ""
                 let tenant = context.shard.metadata?.identity(ofLogin: name)?.tenant ?? .default
                 keyspaces.resolve(query.keyspace, of: tenant) { result in
                     let group = try? result.get()

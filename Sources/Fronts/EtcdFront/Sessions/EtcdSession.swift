@@ -50,7 +50,7 @@ public final class EtcdSession: ProtocolSession {
         assertedIdentity = identity
         context = front.context
         registry = front.connections
-        connection = ClientConnection(front)
+        connection = ClientConnection(front, isBackup: identity?.isBackup == true)
         http = HTTP2Connection(
             role: .server,
             settings: context.settings.http2,
@@ -245,7 +245,7 @@ extension EtcdSession: HTTP2EventSink {
         if let method = head.path.flatMap({ UInt8(exactly: $0) }).flatMap(EtcdMethod.init) {
             return method
         }
-        let path = http.currentHeader(":path")?.text ?? ""
+        let path = http.currentHeader(":path")?.screenedText ?? ""
         end(stream, .unknownMethod(path, services: EtcdMethod.services))
         return nil
     }
@@ -265,7 +265,7 @@ extension EtcdSession: HTTP2EventSink {
 
         /// The header `martlet-keyspace` takes precedence over a host of the form `NAME.keyspace.…`.
         var keyspace: String? {
-            header("martlet-keyspace")?.text
+            header("martlet-keyspace")?.screenedText
                 ?? keyspaceAuthority.flatMap(KeyspaceHost.init)?.keyspace
         }
 
@@ -278,7 +278,7 @@ extension EtcdSession: HTTP2EventSink {
         var requiresLeader: Bool { header("hasleader") == "true" }
 
         var keyspaceAuthority: String? {
-            hasKeyspaceHeader ? nil : (header(":authority") ?? header("host"))?.text
+            hasKeyspaceHeader ? nil : (header(":authority") ?? header("host"))?.screenedText
         }
 
         private func header(_ name: String) -> ByteSlice? { session.http.currentHeader(name) }

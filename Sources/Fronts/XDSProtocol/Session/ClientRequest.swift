@@ -19,6 +19,9 @@ public struct ClientRequest: Sendable {
     private let node: ClientNode?
 
     public init(decoding bytes: ByteSlice) throws(InvalidRequest) {
+        guard !bytes.hasLongCombiningRun else {
+            throw InvalidRequest(reason: "the message has too many combining marks in a row")
+        }
         let request: DiscoveryRequest
         do {
             request = try DiscoveryRequest(decoding: bytes)
