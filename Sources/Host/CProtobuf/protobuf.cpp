@@ -67,11 +67,13 @@ struct FirstError : pb::io::ErrorCollector, pb::DescriptorPool::ErrorCollector {
     }
 };
 
-void checkTokens(const uint8_t *text, size_t size) {
+// `comments` must be the style of the parser that follows, or closing tokens could hide in its comments.
+void checkTokens(const uint8_t *text, size_t size, pb::io::Tokenizer::CommentStyle comments) {
     pb::io::ArrayInputStream input(text, int(size));
     FirstError ignored;
     pb::io::Tokenizer tokenizer(&input, &ignored);
-    int braces = 0, angles = 0;
+    tokenizer.set_comment_style(comments);
+    int braces = 0, angles = 0, brackets = 0;
     for (int count = 1; tokenizer.Next(); count++) {
         if (count > kMaxTokens) {
             throw std::runtime_error("the file has more than " + std::to_string(kMaxTokens) + " tokens");
@@ -79,7 +81,8 @@ void checkTokens(const uint8_t *text, size_t size) {
         const std::string &token = tokenizer.current().text;
         braces = std::max(0, braces + (token == "{") - (token == "}"));
         angles = std::max(0, angles + (token == "<") - (token == ">"));
-        if (braces + angles > kMaxNesting) {
+        brackets = std::max(0, brackets + (token == "[") - (token == "]"));
+        if (std::max(braces + angles, brackets) > kMaxNesting) {
             throw std::runtime_error("declarations are nested more than " +
                                      std::to_string(kMaxNesting) + " levels deep");
         }
@@ -138,7 +141,8 @@ void dropNewerOptions(pb::Message &options) {
         require(option.name_size() > 0 && option.name_size() <= kMaxNesting,
                 "an option's name must have 1 to " + std::to_string(kMaxNesting) + " parts");
         const auto &aggregate = option.aggregate_value();
-        checkTokens(reinterpret_cast<const uint8_t *>(aggregate.data()), aggregate.size());
+        checkTokens(reinterpret_cast<const uint8_t *>(aggregate.data()), aggregate.size(),
+                    pb::io::Tokenizer::SH_COMMENT_STYLE);
         const auto &name = option.name(0);
         if (name.is_extension() || options.GetDescriptor()->FindFieldByName(name.name_part())) {
             kept.push_back(option);
@@ -234,7 +238,7 @@ void uninterpretOptions(pb::FileDescriptorProto &file, const pb::DescriptorPool 
 }
 
 std::string parse(const uint8_t *text, size_t size) {
-    checkTokens(text, size);
+    checkTokens(text, size, pb::io::Tokenizer::CPP_COMMENT_STYLE);
     pb::io::ArrayInputStream input(text, int(size));
     FirstError error;
     pb::io::Tokenizer tokenizer(&input, &error);

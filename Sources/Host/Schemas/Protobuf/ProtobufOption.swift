@@ -16,7 +16,7 @@ struct ProtobufOption: Equatable, Sendable {
             let parts = try option.messages(2).map { part in
                 part.integer(2) == 1 ? "(\(part.string(1) ?? ""))" : part.string(1) ?? ""
             }
-            return ProtobufOption(parts.joined(separator: "."), value(of: option))
+            return try ProtobufOption(parts.joined(separator: "."), value(of: option))
         }
     }
 
@@ -38,13 +38,13 @@ struct ProtobufOption: Equatable, Sendable {
         return "\"\(String(decoding: output, as: UTF8.self))\""
     }
 
-    private static func value(of option: ProtobufFields) -> String {
+    private static func value(of option: ProtobufFields) throws -> String {
         if let identifier = option.string(3) { return identifier }
         if let positive = option.integer(4) { return String(UInt(bitPattern: positive)) }
         if let negative = option.integer(5) { return String(negative) }
         if let string = option.slices(7).last { return literal(string) }
         for case (6, .fixed64(let bits)) in option.entries { return "\(Double(bitPattern: bits))" }
-        return MessageLiteral.format(option.slices(8).last?.array ?? [])
+        return try MessageLiteral.format(option.slices(8).last?.array ?? [])
     }
 }
 
@@ -55,9 +55,9 @@ struct ProtobufOption: Equatable, Sendable {
 private struct MessageLiteral {
     private var tokens: ArraySlice<String> = []
 
-    static func format(_ text: [UInt8]) -> String {
+    static func format(_ text: [UInt8]) throws -> String {
         var literal = MessageLiteral(text)
-        return literal.message()
+        return try literal.message(depth: 0)
     }
 
     private init(_ text: [UInt8]) {
@@ -80,7 +80,11 @@ private struct MessageLiteral {
         }
     }
 
-    private mutating func message() -> String {
+    private mutating func message(depth: Int) throws -> String {
+        // libprotobuf never parses the value of an unknown option, whose brackets need not match.
+        guard depth <= SchemaLimits.nesting else {
+            throw SchemaError("an option is nested more than \(SchemaLimits.nesting) levels deep")
+        }
         var keys: [String] = []
         var values: [String: [String]] = [:]
         while var key = tokens.popFirst(), key != "}", key != ">" {
@@ -94,11 +98,11 @@ private struct MessageLiteral {
             var list: [String] = []
             if take("[") {
                 while !tokens.isEmpty, !take("]") {
-                    list.append(value())
+                    list.append(try value(depth: depth))
                     _ = take(",")
                 }
             } else {
-                list = [value()]
+                list = [try value(depth: depth)]
             }
             values[key, default: []] += list
             _ = take(",") || take(";")
@@ -110,8 +114,8 @@ private struct MessageLiteral {
         return "{\n\(entries.commaSeparatedLines)}"
     }
 
-    private mutating func value() -> String {
-        if take("{") || take("<") { return message() }
+    private mutating func value(depth: Int) throws -> String {
+        if take("{") || take("<") { return try message(depth: depth + 1) }
         var text = (take("-") ? "-" : "") + (tokens.popFirst() ?? "")
         // Adjacent string literals are one value.
         while let next = tokens.first, next.utf8.first == 0x22 || next.utf8.first == 0x27 {

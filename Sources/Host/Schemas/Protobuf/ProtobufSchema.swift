@@ -34,8 +34,9 @@ final class ProtobufSchema: Sendable {
         if let bytes = Base64.decode(input.utf8.filter { $0 != 0x0a && $0 != 0x0d }),
             !bytes.isEmpty, (try? ProtobufFields(ByteSlice(bytes))) != nil
         {
-            let file = try ProtobufSchema(ByteSlice(bytes), supplied: supplied).file
-            text = ProtobufPrinter.text(of: file, normalized: false)
+            let described = try ProtobufSchema(ByteSlice(bytes), supplied: supplied)
+            try described.checkGroups()
+            text = ProtobufPrinter.text(of: described.file, normalized: false)
             try SchemaLimits.checkSize(of: text, "the descriptor's .proto text")
         }
         let parsed = try LibProtobuf.parse(text)
@@ -52,6 +53,9 @@ final class ProtobufSchema: Sendable {
 
     /// Links a `FileDescriptorProto`, taking its imports from `supplied` or else the built-in files.
     init(_ unlinked: ByteSlice, supplied: [String: ProtobufSchema]) throws {
+        guard !unlinked.hasLongCombiningRun else {
+            throw SchemaError("the file has too many combining marks in a row")
+        }
         var imports: [Import] = []
         var seen: Set<String> = []
         for path in try ProtobufFields(unlinked).slices(3).map(\.text) where !seen.contains(path) {
@@ -83,6 +87,20 @@ final class ProtobufSchema: Sendable {
             }
         }
         return names
+    }
+
+    /// Rejects two group fields of one type, which a descriptor can express but a .proto text cannot.
+    ///
+    /// The printer writes a group's body at each such field, so nested ones would grow exponentially.
+    private func checkGroups() throws(SchemaError) {
+        let own = types.messages.prefix(types.ownMessageCount)
+        for fields in own.map({ $0.fields + $0.extensions }) + [file.extensions] {
+            var seen: Set<String> = []
+            for field in fields where field.type == .group && !seen.insert(field.typeName).inserted
+            {
+                throw SchemaError("group \(field.typeName.quoted) is the type of several fields")
+            }
+        }
     }
 }
 
