@@ -21,6 +21,9 @@ enum Limits {
     /// Commands of one connection that run before the shard's other work does.
     static let commandsPerBurst = 4_096
 
+    /// The time after which a burst of costly commands ends early.
+    static let burstNanoseconds: UInt64 = 10_000_000
+
     /// Pipelined commands that are sent to their owners together.
     static let roundOperations = 256
     static let roundBytes = 1 << 20

@@ -61,7 +61,7 @@ struct KeyBrowser: Sendable {
     /// Keys that have `delimiter` after the prefix are rolled up into their common prefix, like a folder.
     func list(
         prefix: ByteSlice,
-        delimiter: ByteSlice,
+        delimiter: TextSearch,
         from cursor: ByteSlice?,
         limit: Int
     ) async throws -> List {
@@ -116,11 +116,11 @@ struct KeyBrowser: Sendable {
     private static func folder(
         of key: ByteSlice,
         after prefix: ByteSlice,
-        _ delimiter: ByteSlice
+        _ delimiter: TextSearch
     ) -> ByteSlice? {
         guard !delimiter.isEmpty else { return nil }
-        return key.array[prefix.count...].firstRange(of: delimiter.array).map {
-            key[0..<$0.upperBound]
+        return delimiter.endOfMatch(in: key[prefix.count..<key.count]).map {
+            key[0..<prefix.count + $0]
         }
     }
 

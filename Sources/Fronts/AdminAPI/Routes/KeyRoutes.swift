@@ -20,7 +20,7 @@ enum KeyRoutes {
             try .json(
                 await keys.list(
                     prefix: request.bytes("prefix"),
-                    delimiter: ByteSlice(request["delimiter"] ?? ""),
+                    delimiter: TextSearch(request["delimiter"] ?? "", ignoresCase: false),
                     from: request.cursor,
                     limit: request.limit
                 )

@@ -169,7 +169,13 @@ public final class CacheSession: ProtocolSession {
         guard interpreter.beginBurst(certificateName: channel.certificateName) else {
             return .quits
         }
-        for _ in 0..<Limits.commandsPerBurst {
+        var deadline: Instant?
+        for count in 1...Limits.commandsPerBurst {
+            // Short bursts, which are the most common, never read the clock.
+            if count.isMultiple(of: 8), case let now = front.node.now().instant {
+                if let deadline, now >= deadline { break }
+                deadline = deadline ?? now + Limits.burstNanoseconds
+            }
             if interpreter.output.count >= Limits.outputBytes { writeOutput(of: interpreter) }
             guard unsentBytes == 0, self.channel != nil else { return .blocked }
             let progress =

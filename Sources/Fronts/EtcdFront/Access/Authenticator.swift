@@ -117,7 +117,7 @@ final class Authenticator {
             let verified = LoginToken(token[offset..<token.count], signedBy: key),
             verified.login != .server,
             isInUse || renew(token, in: group)
-                || context.shard.groupTime(group) <= verified.issuedAt + lifetimeMilliseconds
+                || context.shard.groupTime(group) + -lifetimeMilliseconds <= verified.issuedAt
         else { return .ended }
         tokens.insert(verified.login, by: token, in: group, signedBy: key, at: now)
         return verified.login

@@ -27,8 +27,10 @@ struct TopicHandler: RequestHandler {
         for (slot, topic) in request.topics.enumerated() where repeated.contains(topic.name) {
             changes[slot] = .failure(.duplicate(topic.name.text))
         }
+        var allowance = PartitionAllowance()
         let records = changes.map { part in
             part.flatMap { creation -> MetadataProposer.Change in
+                if let error = allowance.take(creation.partitionCount) { return .failure(error) }
                 guard request.validateOnly else {
                     return isMetadataCurrent
                         ? .success(.topicCreated(creation))
@@ -318,6 +320,7 @@ struct TopicHandler: RequestHandler {
 
     func createPartitions(_ request: CreatePartitionsRequest, _ call: Call) {
         let repeated = request.topics.map(\.name).repeated
+        var allowance = PartitionAllowance()
         let changes = request.topics.map { topic -> MetadataProposer.Change in
             if repeated.contains(topic.name) { return .failure(.duplicate(topic.name.text)) }
             let lookup = authorizer(call).topic(topic.name, for: .alter)
@@ -326,6 +329,7 @@ struct TopicHandler: RequestHandler {
             guard let entry = lookup.entry else {
                 return .failure(AdminError(.topicNotFound(topic.name.text)))
             }
+            if let error = allowance.take(Int(topic.count)) { return .failure(error) }
             let record: ClusterRecord
             switch placement((topic.assignments ?? []).map(\.brokerIDs)) {
             case .success(let placement):

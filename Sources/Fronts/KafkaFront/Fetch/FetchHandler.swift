@@ -352,7 +352,8 @@ final class FetchHandler: RequestHandler {
     private func readDisk(_ assembled: FetchAssembler, for operation: FetchOperation) {
         stopWaiting(operation, as: .readingDisk)
         let (client, reserved) = (operation.call.client, assembled.diskReadBytes)
-        let reads = assembled.diskReads
+        // A request can name a partition many times, and each read holds at least one batch.
+        let reads = assembled.diskReads.once { $0.group }
         context.sessions[client]?.reserve(reserved)
         let results = ResultCollector<CompletionResult>(count: reads.count) { [self] results in
             guard let session = context.sessions[client] else { return }

@@ -11,6 +11,14 @@ public struct Batch: Sendable, Equatable {
     /// The replies of one command or transaction.
     public static let replyBytesMax = 64 << 20
 
+    /// The `Store.workBytes` after which a batch starts no further unit.
+    static let softWorkBytes = 32 << 20
+
+    /// The `Store.workBytes` after which the remaining operations of a unit fail.
+    ///
+    /// A unit holds the store's lock and its shard, and a short command can cost megabytes.
+    static let workBytesMax = 512 << 20
+
     public var tenant: TenantID
     public var version: RESPVersion
 
@@ -161,14 +169,16 @@ extension CommandError {
 }
 
 extension Store {
-    /// Executes the first units of a batch, until their replies exceed `Batch.softReplyBytes`.
+    /// Executes the first units of a batch, until their replies or their work exceed a soft limit.
     ///
     /// A unit ends at a `checkversion` that fails, and its other operations get null.
     public func execute(_ operations: [Operation], of batch: Batch, now: Int64) -> BatchResult {
         var reply = RESPWriter(batch.version)
         var lengths: [Int] = []
         lengths.reserveCapacity(operations.count)
-        for count in batch.units where reply.count < Batch.softReplyBytes {
+        let formerWork = workBytes
+        for count in batch.units
+        where reply.count < Batch.softReplyBytes && workBytes &- formerWork < Batch.softWorkBytes {
             var isAborted = false
             for operation in operations[lengths.count..<lengths.count + count] {
                 let start = reply.count
@@ -176,8 +186,11 @@ extension Store {
                     reply.null()
                 } else if start > Batch.replyBytesMax, !operation.isWrite {
                     reply.error(.replyTooLarge)
+                } else if workBytes &- formerWork > Batch.workBytesMax {
+                    reply.error("ERR not executed: the transaction does too much work")
                 } else {
                     execute(operation, of: batch.tenant, now: now, reply: &reply)
+                    workBytes &+= reply.count - start
                 }
                 if operation.command == .checkversion, reply.bytes[start + 1] != UInt8(ascii: "1") {
                     isAborted = true

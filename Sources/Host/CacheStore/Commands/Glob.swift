@@ -63,6 +63,11 @@ public struct Glob: Sendable {
         return state[lastWord] & lastBit != 0
     }
 
+    /// Estimates the work of compiling the pattern and matching the entries' keys, in bytes.
+    func cost(ofMatching entries: ArraySlice<Entry>) -> Int {
+        entries.reduce(256 * (tokenCount + 1)) { $0 + 64 + $1.key.count * stars.count }
+    }
+
     /// A set that is not closed ends with the pattern.
     private static func set(in rest: inout ArraySlice<UInt8>) -> Token {
         let isNegated = rest.first == UInt8(ascii: "^")

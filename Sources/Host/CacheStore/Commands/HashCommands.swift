@@ -88,6 +88,7 @@ extension KeySlot {
                 fields.count <= Self.smallHashFields
                 ? 0..<fields.count : fields.scanRange(from: cursor, count: options.count)
             let glob = Glob(options.pattern)
+            store.workBytes &+= glob.cost(ofMatching: fields.entries[range])
             for entry in fields.entries[range] where glob.matches(entry.key) {
                 found += options.omitsValues ? [entry.key] : [entry.key, entry.value]
             }

@@ -44,6 +44,7 @@ extension Store {
         let table = table(partition, of: tenant) ?? EntryTable()
         func keys(in range: Range<Int>, matching pattern: ByteSlice, type: Keyword) -> [ByteSlice] {
             let (glob, isAnyType, isHash) = (Glob(pattern), type == "any", type == "hash")
+            workBytes &+= glob.cost(ofMatching: table.entries[range])
             return table.entries[range].lazy.filter {
                 !$0.isExpired(at: now) && (isAnyType || ($0.fields != nil) == isHash)
                     && glob.matches($0.key)

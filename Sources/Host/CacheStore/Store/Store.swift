@@ -49,6 +49,9 @@ public final class Store {
 
     /// All that the store has ever grown by, whatever it has freed since.
     public private(set) var allocatedBytes = 0
+
+    /// The bytes that commands have padded, searched or returned in batches. It wraps around.
+    var workBytes = 0
     public internal(set) var counters = Counters()
 
     var policy: EvictionPolicy
