@@ -7,6 +7,9 @@
 extension LineRule {
     private static let pure: Set<String> = ["Base", "Core", "Wire"]
 
+    /// Modules that convert text to dates and fractions for higher layers.
+    private static let converters: Set<String> = ["JSON"]
+
     /// What the simulator runs of the layer that carries effects out.
     static let simulated: Set<String> = [
         "CoordinatorService", "EtcdFront", "KafkaFront",
@@ -37,6 +40,7 @@ extension LineRule {
             name: "no clock",
             layers: pure,
             modules: simulated,
+            exempt: converters,
             words: ["Date", "Clock", "clock_", "gettimeofday", "Timer", "time("],
             caught: [
                 "let now = Date()", "let now = ContinuousClock.now",
@@ -97,6 +101,7 @@ extension LineRule {
         LineRule(
             name: "no fractions",
             layers: pure,
+            exempt: converters,
             words: ["Double", "Float", "CGFloat"],
             caught: [
                 "var load: Double", "let share = Float(count) / 2", "let x: Float64 = 1",

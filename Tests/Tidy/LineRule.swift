@@ -10,6 +10,9 @@ struct LineRule: Sendable, CustomTestStringConvertible {
     /// Modules of other layers that it binds, too.
     var modules: Set<String> = []
 
+    /// Modules of its layers that it does not bind.
+    var exempt: Set<String> = []
+
     /// A line that breaks the rule holds one of them.
     let words: [String]
 
@@ -21,10 +24,11 @@ struct LineRule: Sendable, CustomTestStringConvertible {
 
     /// The places in `files` that break it.
     func faults(in files: [SourceFile]) -> [String] {
-        files.filter { layers.contains($0.layer) || modules.contains($0.module) }.flatMap { file in
-            file.code(holding: words).filter { breaks($0.text) }
-                .map { "\(name): \(file.place($0.index)):\($0.text)" }
-        }
+        files.filter { layers.contains($0.layer) || modules.contains($0.module) }
+            .filter { !exempt.contains($0.module) }.flatMap { file in
+                file.code(holding: words).filter { breaks($0.text) }
+                    .map { "\(name): \(file.place($0.index)):\($0.text)" }
+            }
     }
 }
 

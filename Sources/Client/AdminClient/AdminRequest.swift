@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import MartletClientCore
+internal import MartletJSON
 internal import MartletObjectStorage
 internal import NIOHTTP1
 
@@ -60,8 +61,7 @@ struct AdminResponse: Sendable {
     }
 
     func decode<Value: Decodable>() throws(AdminError) -> Value {
-        let decoder = JSONDecoder()
-        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        let decoder = BoundedDecoder(keys: .snakeCase)
         guard let value = try? decoder.decode(Value.self, from: body) else {
             throw .notAdminAPI(node, status: status)
         }

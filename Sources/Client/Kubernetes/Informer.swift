@@ -1,3 +1,4 @@
+internal import MartletJSON
 internal import MartletResilience
 public import Logging
 internal import Synchronization
@@ -100,7 +101,7 @@ public final class Informer<Object: KubernetesObject>: Sendable {
                 if Task.isCancelled { return }
                 let isExpired = (error as? KubernetesError)?.isExpired == true
                 // The same event would fail to decode again.
-                mustList = mustList || isExpired || error is DecodingError
+                mustList = mustList || isExpired || error is DecodingError || error is JSONError
                 failures = isExpired && failures > 1 ? 1 : failures + 1
                 logger.log(
                     level: isExpired ? .info : .warning,

@@ -151,12 +151,12 @@ public struct KubernetesClient: Sendable {
         spec: JSONValue? = nil
     ) async throws -> ObjectMeta {
         var fields = metadata.fields
-        fields["resourceVersion"] = object.metadata.resourceVersion.map(JSONValue.text)
+        fields["resourceVersion"] = object.metadata.resourceVersion.map(JSONValue.string)
         let response = try await send(
             .PATCH,
             Object.type.path(of: object.key),
             ["fieldManager": component],
-            Self.encode(["metadata": .object(fields), "spec": spec] as JSONValue),
+            Self.encode(["metadata": .fields(fields), "spec": spec] as JSONValue),
             as: "application/merge-patch+json"
         )
         return try Self.metadata(response)
@@ -172,7 +172,7 @@ public struct KubernetesClient: Sendable {
         let old = object.metadata.finalizers ?? []
         guard old.contains(name) != isPresent else { return object.metadata }
         let new = isPresent ? old + [name] : old.filter { $0 != name }
-        return try await patch(object, metadata: ["finalizers": .list(new.map(JSONValue.text))])
+        return try await patch(object, metadata: ["finalizers": .array(new.map(JSONValue.string))])
     }
 
     /// Deletes exactly this object, and never a successor of the same name.
@@ -190,14 +190,14 @@ public struct KubernetesClient: Sendable {
         isWarning: Bool,
         about object: Object
     ) async throws {
-        let now = JSONValue.text(Date().ISO8601Format())
+        let now = JSONValue.string(Date().ISO8601Format())
         var subject = object.ownerReference.fields
-        (subject["controller"], subject["namespace"]) = (nil, .text(object.key.namespace))
+        (subject["controller"], subject["namespace"]) = (nil, .string(object.key.namespace))
         let body: JSONValue = [
-            "involvedObject": .object(subject), "reason": .text(reason),
-            "message": .text(String(message.prefix(Condition.messageLengthMax))),
-            "type": .text(isWarning ? "Warning" : "Normal"),
-            "source": ["component": .text(component)],
+            "involvedObject": .fields(subject), "reason": .string(reason),
+            "message": .string(String(message.prefix(Condition.messageLengthMax))),
+            "type": .string(isWarning ? "Warning" : "Normal"),
+            "source": ["component": .string(component)],
             "firstTimestamp": now, "lastTimestamp": now, "count": 1,
         ]
         let name = "\(object.metadata.uid ?? "event").\(UInt64.random(in: 0...UInt64.max))"
@@ -207,35 +207,11 @@ public struct KubernetesClient: Sendable {
 
 extension KubernetesClient {
     static func decode<Value: Decodable>(_ data: Data) throws -> Value {
-        let decoder = JSONDecoder()
-        decoder.dateDecodingStrategy = .iso8601
-        return try decoder.decode(Value.self, from: limitingDepth(of: data))
-    }
-
-    /// Empties the lists and objects that are nested deeper than `depthMax`.
-    ///
-    /// The API server stores 10,000 levels, but `JSONDecoder` rejects a whole document with more than
-    /// 512. One such object would make every list of its kind fail.
-    private static func limitingDepth(of data: Data) -> Data {
-        var kept: [UInt8] = []
-        kept.reserveCapacity(data.count)
-        var (depth, isInString, isEscaped) = (0, false, false)
-        for byte in data {
-            let before = depth
-            if isEscaped {
-                isEscaped = false
-            } else if byte == UInt8(ascii: "\"") {
-                isInString.toggle()
-            } else if isInString {
-                isEscaped = byte == UInt8(ascii: "\\")
-            } else if byte == UInt8(ascii: "[") || byte == UInt8(ascii: "{") {
-                depth += 1
-            } else if byte == UInt8(ascii: "]") || byte == UInt8(ascii: "}") {
-                depth -= 1
-            }
-            if min(before, depth) <= depthMax { kept.append(byte) }
-        }
-        return Data(kept)
+        // The API server stores 10,000 levels, and one such object must not make every list fail.
+        var decoder = BoundedDecoder()
+        decoder.options.depthMax = .max
+        decoder.options.keptDepthMax = depthMax
+        return try decoder.decode(Value.self, from: data)
     }
 
     private static func metadata(_ data: Data) throws -> ObjectMeta {

@@ -55,7 +55,7 @@ public struct KubernetesConfiguration: Sendable {
             throw Failure(description: "\(path):\(error.line): \(error.reason)")
         }
         func entry(_ kind: String, _ name: String?) throws(Failure) -> JSONValue {
-            let found = file[kind + "s"]?.items.first { $0["name"]?.scalarText == name }
+            let found = file[kind + "s"]?.elements?.first { $0["name"]?.scalarText == name }
             guard let entry = found?[kind] else {
                 throw Failure(description: "\(path) has no \(kind) '\(name ?? "")'")
             }
@@ -109,10 +109,10 @@ extension KubernetesConfiguration {
         folder: String
     ) throws(Failure) {
         func path(_ value: JSONValue?) -> String? {
-            value?.text.map { $0.hasPrefix("/") ? $0 : folder + $0 }
+            value?.string.map { $0.hasPrefix("/") ? $0 : folder + $0 }
         }
         func bytes(_ entry: JSONValue, _ name: String) throws(Failure) -> [UInt8]? {
-            if let encoded = entry[name + "-data"]?.text {
+            if let encoded = entry[name + "-data"]?.string {
                 guard let data = Data(base64Encoded: encoded) else {
                     throw Failure(description: "\(name)-data is not base64")
                 }
@@ -129,7 +129,7 @@ extension KubernetesConfiguration {
                     + "connect directly, with a token or a client certificate"
             )
         }
-        guard let url = cluster["server"]?.text, url.contains(/^https?:\/\/./) else {
+        guard let url = cluster["server"]?.string, url.contains(/^https?:\/\/./) else {
             throw Failure(description: "the kubeconfig's server must be an http or https URL")
         }
         self.init(
@@ -141,7 +141,7 @@ extension KubernetesConfiguration {
         if let pem = try bytes(cluster, "certificate-authority") {
             tls.trustRoots = .certificates(try Self.certificates(pem, "certificate-authority"))
         }
-        if cluster["insecure-skip-tls-verify"] == .flag(true) {
+        if cluster["insecure-skip-tls-verify"] == .bool(true) {
             tls.certificateVerification = .none
         }
         guard let pem = try bytes(user, "client-certificate") else { return }

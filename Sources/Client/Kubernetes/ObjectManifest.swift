@@ -35,12 +35,12 @@ public struct ObjectManifest: Encodable, Sendable {
 
     public func encode(to encoder: any Encoder) throws {
         var fields = body.fields
-        fields["apiVersion"] = .text(type.apiVersion)
-        fields["kind"] = .text(type.kind)
+        fields["apiVersion"] = .string(type.apiVersion)
+        fields["kind"] = .string(type.kind)
         fields["metadata"] = [
-            "namespace": .text(key.namespace),
-            "name": .text(key.name),
-            "resourceVersion": resourceVersion.map(JSONValue.text),
+            "namespace": .string(key.namespace),
+            "name": .string(key.name),
+            "resourceVersion": resourceVersion.map(JSONValue.string),
             "labels": labels.isEmpty ? nil : .texts(labels),
             "annotations": annotations.isEmpty ? nil : .texts(annotations),
             "ownerReferences": owner.map { [$0] },
@@ -53,8 +53,8 @@ extension KubernetesObject {
     /// An entry of another object's `ownerReferences`.
     public var ownerReference: JSONValue {
         [
-            "apiVersion": .text(Self.type.apiVersion), "kind": .text(Self.type.kind),
-            "name": .text(metadata.name), "uid": .text(metadata.uid ?? ""), "controller": true,
+            "apiVersion": .string(Self.type.apiVersion), "kind": .string(Self.type.kind),
+            "name": .string(metadata.name), "uid": .string(metadata.uid ?? ""), "controller": true,
         ]
     }
 }

@@ -1,10 +1,11 @@
 public import MartletClient
+public import MartletJSON
 public import MartletSchemas
 internal import Synchronization
 
 /// The outcome of decoding a key or a value.
 public enum DecodedField: Sendable {
-    case decoded(id: Int32, OrderedJSON)
+    case decoded(id: Int32, JSONValue)
 
     /// The bytes do not start with a zero byte and a schema ID.
     case notFramed

@@ -2,6 +2,9 @@
 public enum APILimits {
     public static let bodyBytesMax = 8 << 20
 
+    /// The JSON values in a body, each of which takes far more memory than its text.
+    static let bodyValuesMax = 500_000
+
     /// Requests in progress on a node, including long polls, and those of one caller.
     static let requestsMax = 256
     static let callerRequestsMax = 32

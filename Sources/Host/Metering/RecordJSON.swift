@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import MartletBytes
+internal import MartletJSON
 
 /// The JSON of the system topics: one line of printable ASCII, with sorted keys.
 enum RecordJSON {
@@ -11,18 +12,13 @@ enum RecordJSON {
         }
         guard data.contains(where: { $0 >= 0x7f }) else { return ByteSlice([UInt8](data)) }
         // Hashes must survive terminals and editors, which change other characters.
-        var bytes: [UInt8] = []
-        for unit in String(decoding: data, as: UTF8.self).utf16 {
-            if unit < 0x7f {
-                bytes.append(UInt8(unit))
-            } else {
-                bytes += "\\u\(String(0x10000 + Int(unit), radix: 16).dropFirst())".utf8
-            }
+        guard let tree = try? JSONValue(parsing: data) else {
+            preconditionFailure("the encoder writes valid JSON")
         }
-        return ByteSlice(bytes)
+        return ByteSlice(JSONWriter { _ in true }.bytes(tree))
     }
 
     static func decode<Value: Decodable>(_ bytes: ByteSlice) -> Value? {
-        try? JSONDecoder().decode(Value.self, from: Data(bytes.array))
+        try? BoundedDecoder().decode(Value.self, from: bytes.array)
     }
 }

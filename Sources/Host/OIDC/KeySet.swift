@@ -1,15 +1,14 @@
-internal import FoundationEssentials
 internal import JWTKit
+internal import MartletJSON
 
 /// The signature keys of a JSON Web Key Set (RFC 7517), each bound to the algorithms that it may verify.
 ///
-/// Every pair of key and algorithm has a `JWTKeyCollection` of its own. A shared one would fall back to its
-/// first key for an unknown ID, and would fix a key without `alg` to the algorithm of the first token.
+/// JWTKit only checks signatures. It never sees a token's JSON, because its decoder traps on large numbers.
 struct KeySet: Sendable {
     struct Key: Sendable {
         let id: String?
         let algorithm: String
-        let verifier: JWTKeyCollection
+        let verifier: any JWTAlgorithm
     }
 
     /// Only asymmetric algorithms: with HMAC, a public key would be enough to sign.
@@ -22,7 +21,7 @@ struct KeySet: Sendable {
 
     /// Skips keys for encryption and keys that are unsupported or invalid, as section 5 requires.
     init(json: String) async throws(KeySetError) {
-        guard let document = try? JSONDecoder().decode(Document.self, from: Data(json.utf8)) else {
+        guard let document = try? BoundedDecoder().decode(Document.self, from: json.utf8) else {
             throw KeySetError("it is not a JSON object with a \"keys\" array")
         }
         guard document.keys.count <= Limits.keysMax else {
@@ -31,7 +30,7 @@ struct KeySet: Sendable {
         for entry in document.keys.compactMap(\.entry) where entry.use ?? "sig" == "sig" {
             for algorithm in entry.algorithms {
                 guard let jwk = entry.publicKey(for: algorithm),
-                    let verifier = try? await JWTKeyCollection().add(jwk: jwk)
+                    let verifier = try? await JWTKeyCollection().add(jwk: jwk).getKey()
                 else { continue }
                 keys.append(Key(id: entry.kid, algorithm: algorithm, verifier: verifier))
             }
@@ -40,7 +39,11 @@ struct KeySet: Sendable {
 
     /// The keys that may have signed a token; an ID is optional in both the token and the key.
     func candidates(id: String?, algorithm: String) -> [Key] {
-        keys.filter { $0.algorithm == algorithm && (id == nil || $0.id == nil || $0.id == id) }
+        keys.filter { key in
+            guard key.algorithm == algorithm else { return false }
+            guard let id, let own = key.id else { return true }
+            return own.utf8.elementsEqual(id.utf8)
+        }
     }
 
     private struct Document: Decodable {

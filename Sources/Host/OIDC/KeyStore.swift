@@ -69,7 +69,7 @@ actor KeyStore {
     private func replaceKeys(logsFailure: Bool) async -> KeySetError? {
         do throws(KeySetError) {
             let fresh = try await read()
-            guard fresh != text || failure != nil else { return nil }
+            guard text?.utf8.elementsEqual(fresh.utf8) != true || failure != nil else { return nil }
             keys = try await KeySet(json: fresh)
             (text, failure) = (fresh, nil)
         } catch {

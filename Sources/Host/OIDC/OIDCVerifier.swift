@@ -1,5 +1,4 @@
 internal import FoundationEssentials
-internal import JWTKit
 public import MartletNodeSettings
 public import MartletSessions
 public import NIOSSL
@@ -77,7 +76,8 @@ public final class OIDCVerifier: TokenVerifier {
     }
 
     private func signedClaims(of token: String) async throws(TokenError) -> TokenClaims {
-        let header = try TokenHeader(of: token)
+        let token = try SignedToken(token)
+        let header = token.header
         var keys = await store.keys.candidates(id: header.kid, algorithm: header.alg)
         if keys.isEmpty {
             guard let reloaded = await store.reloaded() else { throw .unavailable }
@@ -86,11 +86,6 @@ public final class OIDCVerifier: TokenVerifier {
         guard !keys.isEmpty else {
             throw .invalid(reason: "the issuer has no key for the token's key ID and algorithm")
         }
-        for key in keys.prefix(Limits.keysPerTokenMax) {
-            if let claims = try? await key.verifier.verify(token, as: TokenClaims.self) {
-                return claims
-            }
-        }
-        throw .invalid(reason: "the token's signature is invalid")
+        return try token.claims(signedByOneOf: keys.prefix(Limits.keysPerTokenMax))
     }
 }

@@ -1,59 +1,18 @@
-internal import FoundationEssentials
-internal import JWTKit
+internal import MartletJSON
 internal import MartletNodeSettings
 internal import MartletSessions
 
-/// The header of a token, which is read before its signature has been checked.
-///
-/// It only selects among the issuer's keys. Keys and key URLs in it (`jwk`, `jku`, `x5c`, `x5u`) are ignored.
-struct TokenHeader: Decodable {
-    let alg: String
-    let kid: String?
-    private let crit: [String]?
-
-    init(of token: String) throws(TokenError) {
-        guard token.utf8.count <= Limits.tokenBytesMax else {
-            throw .invalid(reason: "the token is larger than \(Limits.tokenBytesMax) bytes")
-        }
-        let parts = token.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
-        guard parts.count == 3, let json = Self.decode(base64URL: Array(parts[0])),
-            let header = try? JSONDecoder().decode(Self.self, from: json)
-        else { throw .invalid(reason: "the token is not a signed JWT") }
-        guard KeySet.algorithms.contains(header.alg) else {
-            throw .invalid(reason: "the token is not signed with RSA, ECDSA or EdDSA")
-        }
-        // RFC 7515, section 4.1.11.
-        guard header.crit == nil else {
-            throw .invalid(reason: "the token has unsupported critical headers")
-        }
-        self = header
-    }
-
-    private static func decode(base64URL bytes: [UInt8]) -> Data? {
-        let standard = bytes.replacing("-".utf8, with: "+".utf8).replacing("_".utf8, with: "/".utf8)
-        let padding = repeatElement(UInt8(ascii: "="), count: (4 - bytes.count % 4) % 4)
-        return Data(base64Encoded: Data(standard + padding))
-    }
-}
-
 /// The claims of a token whose signature is valid (RFC 7519).
-struct TokenClaims: JWTPayload {
-    private let values: [String: JWTHeaderField]
-
-    init(from decoder: any Decoder) throws { values = try .init(from: decoder) }
-
-    func encode(to encoder: any Encoder) throws { try values.encode(to: encoder) }
-
-    /// The checks need the node's settings, so they are in `accept(under:at:)`.
-    func verify(using algorithm: some JWTAlgorithm) {}
+struct TokenClaims {
+    /// Names and strings are compared as bytes, as section 7.3 requires.
+    let values: JSONValue
 
     /// Checks the issuer, audience and lifetime; `now` is in seconds since the Unix epoch.
     func accept(under settings: OIDCSettings, at now: Double) throws(TokenError) -> VerifiedToken {
         guard values["iss"] == .string(settings.issuer) else {
             throw .invalid(reason: "the token has another issuer (iss)")
         }
-        let audiences =
-            if case .array(let list) = values["aud"] { list } else { [values["aud"] ?? .null] }
+        let audiences = values["aud"].map { $0.elements ?? [$0] } ?? []
         guard settings.audiences.contains(where: { audiences.contains(.string($0)) }) else {
             throw .invalid(reason: "the token has another audience (aud)")
         }
@@ -72,12 +31,11 @@ struct TokenClaims: JWTPayload {
     }
 
     private func time(_ claim: String) throws(TokenError) -> Double? {
-        switch values[claim] {
-        case nil: return nil
-        case .int(let seconds): return Double(seconds)
-        case .decimal(let seconds): return seconds
-        default: throw .invalid(reason: "the token's \(claim) is not a number")
+        guard let value = values[claim] else { return nil }
+        guard let seconds = value.double, seconds.isFinite else {
+            throw .invalid(reason: "the token's \(claim) is not a number")
         }
+        return seconds
     }
 
     private func name(in claim: String) throws(TokenError) -> String {

@@ -1,4 +1,5 @@
 internal import MartletBytes
+public import MartletJSON
 
 /// The schema languages, with the names that Confluent's API uses for `schemaType`.
 public enum SchemaFormat: String, Codable, Sendable, CaseIterable {
@@ -160,14 +161,14 @@ public final class Schema: Sendable {
     }
 
     /// Decodes the payload of a `WireRecord`, which for Protobuf starts with the message indexes.
-    public func decode(_ payload: some Collection<UInt8>) throws(SchemaError) -> OrderedJSON {
+    public func decode(_ payload: some Collection<UInt8>) throws(SchemaError) -> JSONValue {
         do {
             switch model {
             case .avro(let schema):
                 return try AvroDecoder.decode(ByteSlice(Array(payload)), schema: schema)
             case .protobuf(let schema):
                 return try ProtobufDecoder.decode(ByteSlice(Array(payload)), schema: schema)
-            case .json: return try OrderedJSON(parsing: payload)
+            case .json: return try JSONValue(schemaText: payload)
             }
         } catch {
             throw error as? SchemaError

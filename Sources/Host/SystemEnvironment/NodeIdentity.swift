@@ -1,4 +1,5 @@
 internal import FoundationEssentials
+internal import MartletJSON
 internal import MartletModel
 
 /// What `node.json` says: a flat object of strings and whole numbers, and nothing else.
@@ -97,8 +98,10 @@ struct NodeIdentity: Equatable {
 
     /// Parses the contents of the file; returns nil if they are invalid or lack a required field.
     init?(_ text: String) {
-        let json = Self.escapingControlCharacters(in: text)
-        guard let file = try? JSONDecoder().decode(IdentityFile.self, from: json),
+        var decoder = BoundedDecoder()
+        // The first release wrote control characters in strings as they were, which JSON does not allow.
+        decoder.options.allowsControlCharacters = true
+        guard let file = try? decoder.decode(IdentityFile.self, from: text.utf8),
             let cluster = UInt64(file.cluster, radix: 16), let node = UInt64(file.node, radix: 16),
             file.boots < Limits.bootsMax
         else { return nil }
@@ -132,22 +135,6 @@ struct NodeIdentity: Equatable {
             guard let number = UInt64(text, radix: 16) else { return nil }
             incarnation = Incarnation(number)
         }
-    }
-
-    /// The first release wrote control characters in strings as they were, which JSON does not allow.
-    private static func escapingControlCharacters(in text: String) -> Data {
-        var json: [UInt8] = []
-        var (isInString, isEscaped) = (false, false)
-        for byte in text.utf8 {
-            if isInString, byte < 0x20 {
-                json += "\\u00\(byte >> 4)\(String(byte & 15, radix: 16))".utf8
-            } else {
-                json.append(byte)
-            }
-            if byte == UInt8(ascii: "\""), !isEscaped { isInString.toggle() }
-            isEscaped = byte == UInt8(ascii: "\\") && !isEscaped
-        }
-        return Data(json)
     }
 }
 

@@ -1,5 +1,5 @@
-internal import FoundationEssentials
 internal import MartletBytes
+internal import MartletJSON
 
 /// One line of a history, as the rig writes it.
 ///
@@ -31,7 +31,7 @@ struct Record: Equatable {
             throw .tooLarge("a line of more than \(Limits.lineBytesMax) bytes")
         }
         do {
-            self = try JSONDecoder().decode(Record.self, from: Data(line))
+            self = try BoundedDecoder().decode(Record.self, from: line)
         } catch let error as DecodeError {
             throw error
         } catch DecodingError.typeMismatch(_, let context), DecodingError.valueNotFound(

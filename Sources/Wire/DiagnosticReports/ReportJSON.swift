@@ -1,5 +1,6 @@
 public import MartletBytes
 internal import FoundationEssentials
+internal import MartletJSON
 
 /// The JSON form of reports, and of what is derived from them: field names are in snake case.
 public enum ReportJSON {
@@ -31,8 +32,7 @@ public enum ReportJSON {
 
     /// Returns nil if the bytes are not a report.
     public static func report(from bytes: ByteSlice) -> NodeReport? {
-        let decoder = JSONDecoder()
-        decoder.keyDecodingStrategy = .convertFromSnakeCase
-        return try? decoder.decode(NodeReport.self, from: Data(bytes.array))
+        let decoder = BoundedDecoder(keys: .snakeCase)
+        return try? decoder.decode(NodeReport.self, from: bytes.array)
     }
 }

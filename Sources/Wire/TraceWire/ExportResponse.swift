@@ -1,5 +1,5 @@
 public import MartletBytes
-internal import FoundationEssentials
+internal import MartletJSON
 
 /// The part of OTLP's `ExportTraceServiceResponse` that an exporter acts on.
 public struct ExportResponse: Sendable, Equatable {
@@ -14,7 +14,7 @@ public struct ExportResponse: Sendable, Equatable {
     }
 
     public init(json bytes: ByteSlice) throws(DecodeError) {
-        guard let body = try? JSONDecoder().decode(JSONBody.self, from: Data(bytes.array)) else {
+        guard let body = try? BoundedDecoder().decode(JSONBody.self, from: bytes.array) else {
             throw .malformed("not an ExportTraceServiceResponse")
         }
         rejectedSpanCount = max(0, body.partialSuccess?.rejectedSpans?.value ?? 0)

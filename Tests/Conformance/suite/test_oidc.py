@@ -129,6 +129,11 @@ def test_invalid_claims_are_rejected_with_their_reason(tenants, keys, claims, re
     assert not any(token.split(".")[2] in node.log for node in tenants.cluster.nodes)
 
 
+@pytest.mark.parametrize("number", [2**63 - 1, -(2**63) - 1, 10**20, 1e308])
+def test_a_large_number_in_an_unused_claim_is_ignored(tenants, keys, number):
+    assert is_served(connect(tenants.cluster, keys.ed.token("alice", "acme", quota=number)))
+
+
 def test_only_the_issuers_signature_counts(tenants, keys):
     header, payload, signature = keys.rsa.token("alice", "acme").split(".")
     symmetric = f"{base64url({'alg': 'HS256', 'kid': 'rsa'})}.{payload}"

@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletJSON
 import MartletSchemas
 
 /// The schemas that users register, and the records that are decoded with them.
@@ -105,7 +106,7 @@ extension FuzzTarget {
             }
             // Empty lists and default values can add a level, so the nesting limit may be exceeded.
             do {
-                _ = try OrderedJSON(parsing: value.utf8)
+                _ = try JSONValue(schemaText: value.utf8)
             } catch {
                 run.expect("\(error)".contains("levels deep"), "the output is not JSON: \(error)")
             }

@@ -5,7 +5,7 @@ import MartletTraceWire
 extension FuzzTarget {
     static let tracingTargets: [FuzzTarget] = [
         FuzzTarget("trace-context", samples: traceContextSamples, traceContext),
-        // JSONDecoder keeps a few integers for each value of a response, which has at most 64 KiB.
+        // A response, which has at most 64 KiB, is parsed into a tree.
         FuzzTarget("otlp-response", bytesPerByte: 64, samples: responseSamples, exportResponse),
     ]
 

@@ -16,8 +16,21 @@ import Testing
             (#"{"dryrun": true}"#, "the field dryrun is unknown or null"),
             (#"{"dry_run": null}"#, "the field dry_run is unknown or null"),
             (#"{"dry_run": "secret"}"#, "the field dry_run must be true or false"),
+            (#"{"items": [{"a": 1e19}]}"#, "the field items.0.a has an invalid type or value"),
+            (
+                #"{"items": [{"K": 1, "\u212a": 2}]}"#,
+                "the field items.0.\u{212a} is unknown or null"
+            ),
+            (
+                #"{"x": 0.\#(String(repeating: "0", count: 130))1e148}"#,
+                "the field x is unknown or null"
+            ),
+            (
+                String(repeating: "[", count: 500),
+                "in the body, values are nested more than 100 levels deep"
+            ),
             ("[", "the body is not a JSON object, or has a number that is out of range"),
-        ] {
+        ] as [(String, String?)] {
             var message: String?
             do throws(APIError) {
                 _ = try JSON.decode(Body.self, from: Data(text.utf8))

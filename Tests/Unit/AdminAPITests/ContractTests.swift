@@ -13,7 +13,7 @@ import Testing
         let schema = document["components"]?["responses"]?["Error"]?["content"]?[
             "application/json"
         ]?["schema"]
-        let codes = schema?["properties"]?["code"]?["enum"]?.items.compactMap(\.text)
+        let codes = schema?["properties"]?["code"]?["enum"]?.elements?.compactMap(\.string)
         #expect(codes?.sorted() == APIError.Code.allCases.map(\.rawValue).sorted())
     }
 }

@@ -16,11 +16,11 @@ import Testing
     init() throws { document = try OpenAPIDocument.value() }
 
     private func queryNames(_ item: JSONValue?) -> [String] {
-        (item?["parameters"]?.items ?? []).compactMap { parameter in
-            let name = parameter["$ref"]?.text?.split(separator: "/").last
+        (item?["parameters"]?.elements ?? []).compactMap { parameter in
+            let name = parameter["$ref"]?.string?.split(separator: "/").last
             let resolved =
                 name.flatMap { document["components"]?["parameters"]?[String($0)] } ?? parameter
-            return resolved["in"]?.text == "query" ? resolved["name"]?.text : nil
+            return resolved["in"]?.string == "query" ? resolved["name"]?.string : nil
         }
     }
 

@@ -48,6 +48,12 @@ import Testing
         #expect(await store.keys.keys.map(\.id) == ["good"])
     }
 
+    @Test func keyIDsAreComparedAsBytes() async throws {
+        let keys = try await KeySet(json: "{\"keys\":[\(key(#""kid":"K""#))]}")
+        let counts = ["K", "\u{212a}"].map { keys.candidates(id: $0, algorithm: "EdDSA").count }
+        #expect(counts == [1, 0])
+    }
+
     @Test func aFailedLoadKeepsTheKeysAndAnEmptySetRevokesThem() async {
         let source = Source()
         let store = source.store(reloadInterval: .zero)

@@ -68,7 +68,7 @@ import Testing
     @Test(arguments: [0, 3, 4, 5], ["crashing", "hanging", "lagging"])
     func aFailedCanaryIsRolledBackAndNotTriedAgain(period: Int, image: String) throws {
         var model = try ModelCluster(crashPeriod: period)
-        model.spec["image"] = .text(image)
+        model.spec["image"] = .string(image)
         try model.run(seconds: 120)
         #expect(restarts(model) == [2, 2] && model.images == ["old", "old", "old"])
         #expect(
@@ -178,7 +178,7 @@ import Testing
             observed.workload = model.workload
             observed.pods = model.pods
             observed.volumes = model.volumes
-            let cluster: Cluster = try resource("ns/demo", .object(model.spec))
+            let cluster: Cluster = try resource("ns/demo", .fields(model.spec))
             return ClusterPlanner.repair(cluster, observed, names: ModelCluster.names)
         }
         let healthy = try repair(model)
@@ -201,13 +201,13 @@ import Testing
                 report: .failure(Outcome(.clusterUnavailable, "down"))
             )
             observed.workload = workload
-            let cluster: Cluster = try resource("ns/demo", .object(model.spec))
+            let cluster: Cluster = try resource("ns/demo", .fields(model.spec))
             let names = ModelCluster.names
             let plan = try ClusterPlanner.plan(cluster, observed, names: names, now: .distantPast)
             let environment = ClusterManifests(names).all(for: plan).first {
                 $0.key == names.environment
             }
-            return environment?.body["data"]?["POD_FOUNDERS"]?.text
+            return environment?.body["data"]?["POD_FOUNDERS"]?.string
         }
         #expect(try founders(of: nil) == "3")
         #expect(try founders(of: model.workload) == "0")

@@ -69,7 +69,7 @@ struct ModelCluster {
         )
         (observed.workload, observed.pods, observed.volumes) = (workload, pods, volumes)
         observed.isWorkloadObserved = controllerTemplate == workload?.template
-        var cluster: Cluster = try decoded ?? resource("ns/demo", .object(spec))
+        var cluster: Cluster = try decoded ?? resource("ns/demo", .fields(spec))
         decoded = cluster
         cluster.status = status
         let now = Date(timeIntervalSince1970: Double(seconds))

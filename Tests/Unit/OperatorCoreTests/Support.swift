@@ -6,9 +6,12 @@ import MartletKubernetes
 
 /// Decodes an object from its namespace, name and spec.
 func resource<Spec>(_ path: String, _ spec: JSONValue) throws -> CustomResource<Spec> {
-    let parts = path.split(separator: "/").map { JSONValue.text(String($0)) }
+    let parts = path.split(separator: "/").map { JSONValue.string(String($0)) }
     let object: JSONValue = ["metadata": ["namespace": parts[0], "name": parts[1]], "spec": spec]
-    return try JSONDecoder().decode(CustomResource<Spec>.self, from: JSONEncoder().encode(object))
+    return try BoundedDecoder().decode(
+        CustomResource<Spec>.self,
+        from: JSONEncoder().encode(object)
+    )
 }
 
 func reason(_ body: () throws -> Void) -> Reason? {

@@ -73,9 +73,9 @@ import Testing
     @Test func aUserTouchesOnlySecretsThatAreMeantForIt() throws {
         func secret(_ password: String, _ metadata: JSONValue) throws -> Secret {
             let fields = metadata.fields.merging(["namespace": "a", "name": "s"]) { $1 }
-            let data = JSONValue.text(Data(password.utf8).base64EncodedString())
-            let object: JSONValue = ["metadata": .object(fields), "data": ["password": data]]
-            return try JSONDecoder().decode(Secret.self, from: JSONEncoder().encode(object))
+            let data = JSONValue.string(Data(password.utf8).base64EncodedString())
+            let object: JSONValue = ["metadata": .fields(fields), "data": ["password": data]]
+            return try BoundedDecoder().decode(Secret.self, from: JSONEncoder().encode(object))
         }
         let foreign = try secret("theirs", [:])
         let generated = try UserCredentials(resource("a/bob", ["clusterRef": cluster]))

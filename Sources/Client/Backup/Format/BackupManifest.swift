@@ -1,6 +1,7 @@
 public import MartletBytes
 internal import FoundationEssentials
 internal import MartletDigests
+internal import MartletJSON
 
 /// What can be known about a backup without its key.
 public struct BackupSummary: Codable, Sendable, Equatable {
@@ -137,6 +138,6 @@ enum BackupJSON {
     }
 
     static func decode<Value: Decodable>(_ type: Value.Type, from bytes: ByteSlice) -> Value? {
-        try? JSONDecoder().decode(type, from: Data(bytes.array))
+        try? BoundedDecoder().decode(type, from: bytes.array)
     }
 }

@@ -1,3 +1,5 @@
+internal import MartletJSON
+
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
 #else
@@ -92,7 +94,7 @@ extension Codec where Value: Codable & SendableMetatype {
     public static func json(encoder: JSONEncoder, decoder: JSONDecoder) -> Codec {
         Codec(
             encode: { Array(try encoder.encode($0)) },
-            decode: { try decoder.decode(Value.self, from: Data($0)) }
+            decode: { try decoder.decodeScreened(Value.self, from: $0) }
         )
     }
 }

@@ -1,8 +1,4 @@
-#if canImport(FoundationEssentials)
-internal import FoundationEssentials
-#else
-internal import Foundation
-#endif
+internal import MartletJSON
 
 /// A node's complete response to a `ServiceRequest`.
 package struct ServiceResponse: Sendable {
@@ -14,10 +10,9 @@ package struct ServiceResponse: Sendable {
 
     /// Decodes the JSON body, whose fields are in snake case.
     package func decode<Value: Decodable>(_ type: Value.Type = Value.self) throws -> Value {
-        let decoder = JSONDecoder()
-        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        let decoder = BoundedDecoder(keys: .snakeCase)
         do {
-            return try decoder.decode(type, from: Data(body))
+            return try decoder.decode(type, from: body)
         } catch {
             throw MartletError(
                 .invalidResponse,

@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import MartletBytes
+internal import MartletJSON
 
 /// State that a mirror keeps on its target, as JSON with a format version.
 protocol StoredJSON: Codable, Sendable {
@@ -20,7 +21,7 @@ extension StoredJSON {
 
     /// Nil for malformed bytes and for other versions than 1.
     init?(decoding bytes: ByteSlice) {
-        guard let value = try? JSONDecoder().decode(Self.self, from: Data(bytes.array)),
+        guard let value = try? BoundedDecoder().decode(Self.self, from: bytes.array),
             value.version == 1, value.isValid
         else { return nil }
         self = value

@@ -37,13 +37,13 @@ public struct ClusterManifests: Sendable {
             "metadata": ["name": "data", "labels": .texts(names.labels)],
             "spec": [
                 "accessModes": ["ReadWriteOnce"],
-                "storageClassName": workload.storage.storageClassName.map(JSONValue.text),
-                "resources": ["requests": ["storage": .text(workload.storage.size)]],
+                "storageClassName": workload.storage.storageClassName.map(JSONValue.string),
+                "resources": ["requests": ["storage": .string(workload.storage.size)]],
             ],
         ]
         let spec: JSONValue = [
-            "replicas": .integer(Int64(workload.replicas)),
-            "serviceName": .text(names.headless.name), "podManagementPolicy": "Parallel",
+            "replicas": .integer(workload.replicas),
+            "serviceName": .string(names.headless.name), "podManagementPolicy": "Parallel",
             "updateStrategy": ["type": "OnDelete"],
             "persistentVolumeClaimRetentionPolicy": [
                 "whenDeleted": "Retain", "whenScaled": "Retain",
@@ -60,13 +60,13 @@ public struct ClusterManifests: Sendable {
     private func service(_ key: ObjectKey, isHeadless: Bool) -> ObjectManifest {
         let ports = Self.ports.filter { isHeadless || !["peer", "http"].contains($0.0) }
             .map { name, number -> JSONValue in
-                ["name": .text(name), "port": .integer(Int64(number)), "targetPort": .text(name)]
+                ["name": .string(name), "port": .integer(number), "targetPort": .string(name)]
             }
         var spec: [String: JSONValue] = [
-            "selector": .texts(names.selectorLabels), "ports": .list(ports),
+            "selector": .texts(names.selectorLabels), "ports": .array(ports),
         ]
         if isHeadless { (spec["clusterIP"], spec["publishNotReadyAddresses"]) = ("None", true) }
-        return object(.service, key, ["spec": .object(spec)])
+        return object(.service, key, ["spec": .fields(spec)])
     }
 
     private func object(_ type: ResourceType, _ key: ObjectKey, _ body: JSONValue) -> ObjectManifest

@@ -1,4 +1,4 @@
-internal import FoundationEssentials
+internal import MartletJSON
 public import MartletKubernetes
 
 /// What the operator wants of a StatefulSet.
@@ -23,7 +23,7 @@ public struct Workload: Codable, Sendable, Equatable {
     /// Returns nil if the StatefulSet has no valid annotation.
     public static func stored(in set: StatefulSet) -> Workload? {
         set.metadata.annotations?[Marks.workload].flatMap {
-            try? JSONDecoder().decode(Workload.self, from: Data($0.utf8))
+            try? BoundedDecoder().decode(Workload.self, from: $0.utf8)
         }
     }
 }

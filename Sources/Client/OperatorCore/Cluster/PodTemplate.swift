@@ -22,33 +22,36 @@ public struct PodTemplate: Codable, Sendable, Equatable {
 
     public init(_ spec: ClusterSpec, _ names: ClusterNames) throws(Outcome) {
         let pod = spec.pod ?? [:]
-        var podSpec = Self.podSpec(names, volumes: pod["volumes"]?.items ?? []).fields
+        var podSpec = Self.podSpec(names, volumes: pod["volumes"]?.elements ?? []).fields
         podSpec["containers"] = [try Self.container(spec, names)]
         for name in Self.podFields where pod[name] != nil { podSpec[name] = pod[name] }
         let affinity = podSpec["affinity"]?.fields ?? [:]
-        podSpec["affinity"] = .object(affinity.merging(pod["affinity"]?.fields ?? [:]) { $1 })
+        podSpec["affinity"] = .fields(affinity.merging(pod["affinity"]?.fields ?? [:]) { $1 })
         let labels = (pod["labels"]?.fields ?? [:]).merging(JSONValue.texts(names.labels).fields) {
             $1
         }
         var annotations = pod["annotations"]?.fields ?? [:]
         let digest = SHA256.hash(
             data: Data(
-                JSONValue.list([podSpec, labels, annotations].map { .object($0) }).sortedText.utf8
+                JSONValue.array([podSpec, labels, annotations].map { .fields($0) }).sortedText.utf8
             )
         )
         revision = digest.prefix(5).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
         image = spec.image
-        annotations[Marks.revision] = .text(revision)
-        annotations[Marks.image] = .text(image)
+        annotations[Marks.revision] = .string(revision)
+        annotations[Marks.image] = .string(image)
         content = [
-            "metadata": ["labels": .object(labels), "annotations": .object(annotations)],
-            "spec": .object(podSpec),
+            "metadata": ["labels": .fields(labels), "annotations": .fields(annotations)],
+            "spec": .fields(podSpec),
         ]
     }
 
     private static func podSpec(_ names: ClusterNames, volumes: [JSONValue]) -> JSONValue {
         func secret(_ name: String, _ key: ObjectKey) -> JSONValue {
-            ["name": .text(name), "secret": ["secretName": .text(key.name), "defaultMode": 0o440]]
+            [
+                "name": .string(name),
+                "secret": ["secretName": .string(key.name), "defaultMode": 0o440],
+            ]
         }
         let selector: JSONValue = ["matchLabels": .texts(names.selectorLabels)]
         let own: [JSONValue] = [
@@ -72,7 +75,7 @@ public struct PodTemplate: Codable, Sendable, Equatable {
             "affinity": [
                 "podAntiAffinity": ["requiredDuringSchedulingIgnoredDuringExecution": [otherHosts]]
             ],
-            "topologySpreadConstraints": [zones], "volumes": .list(own + volumes),
+            "topologySpreadConstraints": [zones], "volumes": .array(own + volumes),
         ]
     }
 
@@ -81,11 +84,14 @@ public struct PodTemplate: Codable, Sendable, Equatable {
         _ names: ClusterNames
     ) throws(Outcome) -> JSONValue {
         func mount(_ name: String, _ path: String, isReadOnly: Bool = true) -> JSONValue {
-            ["name": .text(name), "mountPath": .text(path), "readOnly": isReadOnly ? true : nil]
+            [
+                "name": .string(name), "mountPath": .string(path),
+                "readOnly": isReadOnly ? true : nil,
+            ]
         }
         func probe(_ path: String, every seconds: Int64, failures: Int64) -> JSONValue {
             [
-                "httpGet": ["path": .text(path), "port": "http"], "timeoutSeconds": 5,
+                "httpGet": ["path": .string(path), "port": "http"], "timeoutSeconds": 5,
                 "periodSeconds": .integer(seconds), "failureThreshold": .integer(failures),
             ]
         }
@@ -95,28 +101,28 @@ public struct PodTemplate: Codable, Sendable, Equatable {
             mount("peer-tls", "/etc/martlet/peer-tls"), mount("admin", "/etc/martlet/admin"),
         ]
         let ports = ClusterManifests.ports.map { name, number -> JSONValue in
-            ["name": .text(name), "containerPort": .integer(Int64(number))]
+            ["name": .string(name), "containerPort": .integer(number)]
         }
         let security: JSONValue = [
             "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
             "capabilities": ["drop": ["ALL"]],
         ]
         let container: [String: JSONValue?] = [
-            "name": .text(Self.container), "image": .text(spec.image),
+            "name": .string(Self.container), "image": .string(spec.image),
             "imagePullPolicy": spec.pod?["imagePullPolicy"],
             "command": ["martlet-pod", "start"] as JSONValue,
-            "args": .list(try spec.flags().map(JSONValue.text)),
-            "env": .list(try environment(names, adding: spec.pod?["env"]?.items ?? [])),
-            "envFrom": spec.pod?["envFrom"], "ports": .list(ports), "resources": spec.resources,
+            "args": .array(try spec.flags().map(JSONValue.string)),
+            "env": .array(try environment(names, adding: spec.pod?["env"]?.elements ?? [])),
+            "envFrom": spec.pod?["envFrom"], "ports": .array(ports), "resources": spec.resources,
             "startupProbe": probe("/livez", every: 1, failures: 1_800),
             "livenessProbe": probe("/livez", every: 10, failures: 6),
             "readinessProbe": probe("/readyz", every: 2, failures: 3),
             "lifecycle": ["preStop": ["exec": ["command": ["martlet-pod", "drain"]]]] as JSONValue,
             "securityContext": security,
-            "terminationMessagePolicy": .text("FallbackToLogsOnError"),
-            "volumeMounts": .list(mounts + (spec.pod?["volumeMounts"]?.items ?? [])),
+            "terminationMessagePolicy": .string("FallbackToLogsOnError"),
+            "volumeMounts": .array(mounts + (spec.pod?["volumeMounts"]?.elements ?? [])),
         ]
-        return .object(container.compactMapValues(\.self))
+        return .fields(container.compactMapValues(\.self))
     }
 
     /// Two values come from a ConfigMap, so that changing them restarts nothing.
@@ -125,11 +131,11 @@ public struct PodTemplate: Codable, Sendable, Equatable {
         adding extra: [JSONValue]
     ) throws(Outcome) -> [JSONValue] {
         func shared(_ name: String) -> JSONValue {
-            let source: JSONValue = ["name": .text(names.environment.name), "key": .text(name)]
-            return ["name": .text(name), "valueFrom": ["configMapKeyRef": source]]
+            let source: JSONValue = ["name": .string(names.environment.name), "key": .string(name)]
+            return ["name": .string(name), "valueFrom": ["configMapKeyRef": source]]
         }
         func field(_ name: String, _ path: String) -> JSONValue {
-            ["name": .text(name), "valueFrom": ["fieldRef": ["fieldPath": .text(path)]]]
+            ["name": .string(name), "valueFrom": ["fieldRef": ["fieldPath": .string(path)]]]
         }
         let defaults: [JSONValue] = [
             field("MARTLET_RACK", "metadata.labels['topology.kubernetes.io/zone']"),
@@ -137,12 +143,12 @@ public struct PodTemplate: Codable, Sendable, Equatable {
         ]
         let own: [JSONValue] = [
             field("POD_NAME", "metadata.name"), field("POD_NAMESPACE", "metadata.namespace"),
-            ["name": "POD_DOMAIN", "value": .text(names.podDomain)], shared(foundersKey),
+            ["name": "POD_DOMAIN", "value": .string(names.podDomain)], shared(foundersKey),
             ["name": "POD_TLS", "value": "true"], ["name": "POD_AUTH", "value": "true"],
             ["name": "POD_DRAIN_SECONDS", "value": "45"], shared(holdKey),
         ]
         let reserved = own.map { $0["name"] }
-        if let name = extra.first(where: { reserved.contains($0["name"]) })?["name"]?.text {
+        if let name = extra.first(where: { reserved.contains($0["name"]) })?["name"]?.string {
             throw Outcome(.invalidSpec, "the operator manages the variable \(name): remove it")
         }
         let given = extra.map { $0["name"] }

@@ -1,14 +1,9 @@
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletCompression
+internal import MartletJSON
 internal import MartletModel
 internal import MartletRecords
-
-#if canImport(FoundationEssentials)
-internal import FoundationEssentials
-#else
-internal import Foundation
-#endif
 
 /// Reads a topic partition by partition, and holds one fetch and one decompressed batch at a time.
 final class TopicCursor: TableCursor {
@@ -155,7 +150,7 @@ final class TopicCursor: TableCursor {
             let value = try decodedValue ?? decoded(record.value)
             decodedValue = value
             return value
-        case .headers: return try Self.json(of: record.headers)
+        case .headers: return Self.json(of: record.headers)
         case .schemaID: return record.value?.schemaID.map { .integer(Int64($0)) } ?? .null
         case .keyBytes: return record.key.map { .blob($0) } ?? .null
         case .valueBytes: return record.value.map { .blob($0) } ?? .null
@@ -175,17 +170,14 @@ final class TopicCursor: TableCursor {
         return .text(ByteSlice(json))
     }
 
-    private static let encoder = {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        return encoder
-    }()
-
     /// Of headers with the same name the last one counts, as with `lastHeader` in Kafka's clients.
-    private static func json(of headers: RecordHeaders) throws -> SQLValue {
+    private static func json(of headers: RecordHeaders) -> SQLValue {
         guard headers.count > 0 else { return .null }
-        let fields = Dictionary(headers.map { ($0.name.text, $0.value?.text) }) { $1 }
-        return .text(ByteSlice(Array(try encoder.encode(fields))))
+        let fields = Dictionary(headers.map { (ByteSlice($0.name.text), $0.value) }) { $1 }
+        let members = fields.sorted { $0.key < $1.key }.map { name, value in
+            JSONValue.Member(name.text, value.map { JSONValue.string($0.text) } ?? .null)
+        }
+        return .text(ByteSlice(JSONWriter().bytes(.object(members))))
     }
 }
 

@@ -3,6 +3,7 @@ public import HTTPTypes
 internal import Hummingbird
 internal import MartletBytes
 public import MartletHTTPFront
+internal import MartletJSON
 internal import NIOCore
 
 /// A request's path parameters, query and body; each accessor throws an error that names what is wrong.
@@ -113,7 +114,7 @@ public struct APIRequest: Sendable {
         headers[.contentType]?.prefix { $0 != ";" && $0 != " " }.lowercased()
     }
 
-    /// Reads the body as it is; the route must check `mediaType`.
+    /// Reads a JSON body whose strings are safe to compare; the route must check `mediaType`.
     public func bodyBytes(bytesMax: Int = APILimits.bodyBytesMax) async throws(APIError) -> Data {
         let tooLarge = APIError(.tooLarge, "the body is larger than \(bytesMax) bytes")
         guard headers[.contentLength].flatMap(Int.init) ?? 0 <= bytesMax else { throw tooLarge }
@@ -123,6 +124,10 @@ public struct APIRequest: Sendable {
         } catch {
             throw error is NIOTooManyBytesError
                 ? tooLarge : APIError(.invalidRequest, "the body is incomplete")
+        }
+        guard !JSONReader.containsString(in: buffer.readableBytesView, where: \.hasLongCombiningRun)
+        else {
+            throw APIError(.invalidRequest, "the body has too many combining marks in a row")
         }
         return Data(buffer.readableBytesView)
     }

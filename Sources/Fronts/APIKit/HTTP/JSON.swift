@@ -1,7 +1,7 @@
 public import FoundationEssentials
 public import HTTPTypes
 public import Hummingbird
-internal import MartletJSON
+public import MartletJSON
 internal import NIOCore
 
 /// The API's JSON: field names in snake case, and no unknown fields in requests.
@@ -13,6 +13,13 @@ public enum JSON {
         return try encoder.encode(value)
     }
 
+    /// A decoder with the limits of a request's body.
+    public static func requestDecoder(keys: BoundedDecoder.Keys) -> BoundedDecoder {
+        var decoder = BoundedDecoder(keys: keys)
+        decoder.options.valuesMax = APILimits.bodyValuesMax
+        return decoder
+    }
+
     /// `Decodable` skips unknown fields, so they are found by encoding the value again.
     public static func decode<Value: Codable>(
         _ type: Value.Type,
@@ -21,11 +28,12 @@ public enum JSON {
         let value: Value
         let unused: String?
         do {
-            let decoder = JSONDecoder()
-            decoder.keyDecodingStrategy = .convertFromSnakeCase
-            value = try decoder.decode(type, from: data)
-            let used = try JSONDecoder().decode(JSONValue.self, from: encode(value))
-            unused = try JSONDecoder().decode(JSONValue.self, from: data).field(missingFrom: used)
+            let decoder = requestDecoder(keys: .snakeCase)
+            let body = try decoder.parse(data)
+            value = try decoder.decode(type, from: body)
+            unused = body.field(missingFrom: try JSONValue(parsing: encode(value)))
+        } catch let error as JSONError where error.kind == .tooLarge {
+            throw APIError(.invalidRequest, "in the body, \(error.message)")
         } catch {
             throw APIError(.invalidRequest, problem(error))
         }
@@ -63,6 +71,7 @@ public enum JSON {
         case is String.Type: "a string"
         case is Bool.Type: "true or false"
         case is any BinaryInteger.Type: "a whole number"
+        case is Double.Type: "a number"
         case is [Any].Type: "a list"
         default: "an object: see /api/v1/openapi.json"
         }

@@ -1,7 +1,7 @@
-internal import FoundationEssentials
 internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
+internal import MartletJSON
 internal import MartletKeyspaceModel
 internal import MartletSystemKeyspaces
 
@@ -63,9 +63,8 @@ struct PrefixView: KeyspaceView {
     }
 
     mutating func put(_ entry: KeyValue) {
-        let decoder = JSONDecoder()
-        decoder.keyDecodingStrategy = .convertFromSnakeCase
-        let rule = try? decoder.decode(PrefixRule.self, from: Data(entry.value.array))
+        let decoder = BoundedDecoder(keys: .snakeCase)
+        let rule = try? decoder.decode(PrefixRule.self, from: entry.value.array)
         let isValid = rule.map {
             $0.problem == nil && entry.key == ByteSlice(PrefixRule.storedPrefix + $0.prefix)
         }

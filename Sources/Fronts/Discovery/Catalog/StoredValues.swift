@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import MartletAPIKit
 internal import MartletBytes
+internal import MartletJSON
 internal import MartletKeyspaceModel
 internal import MartletServiceModel
 
@@ -59,8 +60,7 @@ enum StoredJSON {
     }
 
     static func decode<Value: Decodable>(_ type: Value.Type, from bytes: ByteSlice) -> Value? {
-        let decoder = JSONDecoder()
-        decoder.keyDecodingStrategy = .convertFromSnakeCase
-        return try? decoder.decode(type, from: Data(bytes.array))
+        let decoder = BoundedDecoder(keys: .snakeCase)
+        return try? decoder.decode(type, from: bytes.array)
     }
 }

@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import MartletAPIKit
+internal import MartletBytes
 internal import MartletController
 internal import MartletJSON
 internal import MartletSchemas
@@ -68,13 +69,16 @@ extension APIRequest {
         }
         let data = try await bodyBytes(bytesMax: RegistryLimits.bodyBytes)
         do {
-            return try JSONDecoder().decode(type, from: data)
+            return try JSON.requestDecoder(keys: .asWritten).decode(type, from: data)
         } catch {
             throw RegistryError(.badRequest, Self.problem(error))
         }
     }
 
     private static func problem(_ error: any Error) -> String {
+        if let error = error as? JSONError, error.kind == .tooLarge {
+            return "In the body, \(error.message)"
+        }
         let path: [any CodingKey] =
             switch error as? DecodingError {
             case .keyNotFound(let key, let context): context.codingPath + [key]
@@ -118,6 +122,10 @@ struct SchemaBody: Decodable {
             let message = "The schema is larger than \(SchemaLimits.textBytes) bytes"
             throw RegistryError(.schemaTooLarge, message)
         }
+        // The schema's own escapes hide such text from the check of the body.
+        guard !JSONReader.containsString(in: schema.utf8, where: \.hasLongCombiningRun) else {
+            throw .invalidSchema("it has too many combining marks in a row")
+        }
         let references = references ?? []
         guard references.count <= SchemaLimits.references else {
             throw .invalidSchema("it has more than \(SchemaLimits.references) references")
@@ -139,9 +147,9 @@ extension JSONValue {
     /// Whether it holds nothing but nulls, false and empty values, which clients send for unused features.
     var isBlank: Bool {
         switch self {
-        case .null, .flag(false), .text(""): true
-        case .list(let items): items.allSatisfy(\.isBlank)
-        case .object(let fields): fields.values.allSatisfy(\.isBlank)
+        case .null, .bool(false), .string(""): true
+        case .array(let items): items.allSatisfy(\.isBlank)
+        case .object(let members): members.allSatisfy(\.value.isBlank)
         default: false
         }
     }

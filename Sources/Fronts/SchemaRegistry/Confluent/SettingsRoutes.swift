@@ -96,14 +96,14 @@ struct SettingsRoutes {
             switch (name, value) {
             // Some clients send back what they have read; `compatibility` is applied last.
             case ("compatibility", _), ("compatibilityLevel", _):
-                guard let level = CompatibilityLevel(rawValue: value.text?.uppercased() ?? "")
+                guard let level = CompatibilityLevel(rawValue: value.string?.uppercased() ?? "")
                 else {
                     let names = CompatibilityLevel.allCases.map(\.rawValue).joined(separator: ", ")
                     let message = "Invalid compatibility level: expected one of \(names)"
                     throw RegistryError(.invalidCompatibility, message)
                 }
                 config.compatibility = level
-            case ("normalize", .flag(let flag)): config.normalize = flag
+            case ("normalize", .bool(let flag)): config.normalize = flag
             case ("normalize", _):
                 throw RegistryError(.badRequest, "normalize must be true or false")
             case _ where value.isBlank: continue

@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import MartletBytes
 internal import MartletDigests
+internal import MartletJSON
 internal import MartletSchemas
 
 /// The keys of `__martlet_schemas`; docs/design/upgrades.md describes the format.
@@ -135,6 +136,6 @@ enum StoredJSON {
     }
 
     static func decode<Value: Decodable>(_ type: Value.Type, from bytes: ByteSlice) -> Value? {
-        try? JSONDecoder().decode(type, from: Data(bytes.array))
+        try? BoundedDecoder().decode(type, from: bytes.array)
     }
 }

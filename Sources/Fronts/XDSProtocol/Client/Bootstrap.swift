@@ -45,8 +45,8 @@ public struct Bootstrap: Sendable {
     private var node: JSONValue {
         let metadata = profile.settings.map { ($0.key.metadataName, $0.value) }
         return [
-            "id": .text(nodeID),
-            "cluster": .text(profile.service ?? "martlet"),
+            "id": .string(nodeID),
+            "cluster": .string(profile.service ?? "martlet"),
             "metadata": .texts(Dictionary(uniqueKeysWithValues: metadata)),
         ]
     }
@@ -54,29 +54,29 @@ public struct Bootstrap: Sendable {
     private var grpc: JSONValue {
         let tls: JSONValue? = authorityFile.map {
             [
-                "ca_certificate_file": .text($0),
-                "certificate_file": clientFiles.map { .text($0.certificate) },
-                "private_key_file": clientFiles.map { .text($0.key) },
+                "ca_certificate_file": .string($0),
+                "certificate_file": clientFiles.map { .string($0.certificate) },
+                "private_key_file": clientFiles.map { .string($0.key) },
             ]
         }
-        let channel: JSONValue = ["type": .text(tls == nil ? "insecure" : "tls"), "config": tls]
+        let channel: JSONValue = ["type": .string(tls == nil ? "insecure" : "tls"), "config": tls]
         let call = tokenFile.map { file -> JSONValue in
             let config = JSONValue.texts(["jwt_token_file": file])
-            return [.object(["type": "jwt_token_file", "config": config])]
+            return [.fields(["type": "jwt_token_file", "config": config])]
         }
         let servers = servers.map { server -> JSONValue in
             let host = server.host.contains(":") ? "[\(server.host)]" : server.host
             return [
-                "server_uri": .text("dns:///\(host):\(server.port)"),
-                "channel_creds": .list([channel]),
+                "server_uri": .string("dns:///\(host):\(server.port)"),
+                "channel_creds": .array([channel]),
                 "call_creds": call,
-                "server_features": .list(["xds_v3"]),
+                "server_features": .array(["xds_v3"]),
             ]
         }
         return [
             "node": node,
-            "xds_servers": .list(servers),
-            "server_listener_resource_name_template": .text(ResourceName.serverPrefix + "%s"),
+            "xds_servers": .array(servers),
+            "server_listener_resource_name_template": .string(ResourceName.serverPrefix + "%s"),
             "certificate_providers": certificateDirectory.map(Self.providers),
         ]
     }
@@ -88,8 +88,8 @@ public struct Bootstrap: Sendable {
             "ca_certificate_file": "\(directory)/\(ServiceCertificate.trustBundleFile)",
             "refresh_interval": "1s",
         ])
-        let provider = JSONValue.object(["plugin_name": "file_watcher", "config": config])
-        return .object([ResourceName.certificateProvider: provider])
+        let provider = JSONValue.fields(["plugin_name": "file_watcher", "config": config])
+        return .fields([ResourceName.certificateProvider: provider])
     }
 
     private var envoy: JSONValue {
@@ -98,46 +98,46 @@ public struct Bootstrap: Sendable {
                 "cluster_name": Self.serverCluster, "authority": servers.first?.host ?? "",
             ]),
             "initial_metadata": authorization.map {
-                .list([.texts(["key": "authorization", "value": $0])])
+                .array([.texts(["key": "authorization", "value": $0])])
             },
         ]
-        let ads = JSONValue.object([
+        let ads = JSONValue.fields([
             "api_type": "GRPC", "transport_api_version": "V3", "grpc_services": [service],
             "set_node_on_first_message_only": true,
         ])
-        let source = JSONValue.object(["ads": .object([:]), "resource_api_version": "V3"])
+        let source = JSONValue.fields(["ads": .fields([:]), "resource_api_version": "V3"])
         return [
             "node": node,
-            "admin": admin.map { .object(["address": Self.address($0)]) },
-            "dynamic_resources": .object([
+            "admin": admin.map { .fields(["address": Self.address($0)]) },
+            "dynamic_resources": .fields([
                 "ads_config": ads, "cds_config": source, "lds_config": source,
             ]),
-            "static_resources": .object(["clusters": [envoyCluster]]),
+            "static_resources": .fields(["clusters": [envoyCluster]]),
         ]
     }
 
     private var envoyCluster: JSONValue {
         let endpoints = servers.map {
-            JSONValue.object(["endpoint": .object(["address": Self.address($0)])])
+            JSONValue.fields(["endpoint": .fields(["address": Self.address($0)])])
         }
         // Pings find a server that has gone without closing the connection.
         let keepalive = JSONValue.texts(["interval": "10s", "timeout": "10s"])
-        let http2 = JSONValue.object(["connection_keepalive": keepalive])
+        let http2 = JSONValue.fields(["connection_keepalive": keepalive])
         let options = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions"
         let isStatic = servers.allSatisfy { SocketEndpoint.isIPAddress($0.host) }
         return [
-            "name": .text(Self.serverCluster),
-            "type": .text(isStatic ? "STATIC" : "STRICT_DNS"),
-            "dns_lookup_family": .text("V4_PREFERRED"),
-            "connect_timeout": .text("2s"),
-            "load_assignment": .object([
-                "cluster_name": .text(Self.serverCluster),
-                "endpoints": [.object(["lb_endpoints": .list(endpoints)])],
+            "name": .string(Self.serverCluster),
+            "type": .string(isStatic ? "STATIC" : "STRICT_DNS"),
+            "dns_lookup_family": .string("V4_PREFERRED"),
+            "connect_timeout": .string("2s"),
+            "load_assignment": .fields([
+                "cluster_name": .string(Self.serverCluster),
+                "endpoints": [.fields(["lb_endpoints": .array(endpoints)])],
             ]),
-            "typed_extension_protocol_options": .object([
-                options: .object([
-                    "@type": .text("type.googleapis.com/" + options),
-                    "explicit_http_config": .object(["http2_protocol_options": http2]),
+            "typed_extension_protocol_options": .fields([
+                options: .fields([
+                    "@type": .string("type.googleapis.com/" + options),
+                    "explicit_http_config": .fields(["http2_protocol_options": http2]),
                 ])
             ]),
             "transport_socket": authorityFile.map(envoyTLS),
@@ -146,38 +146,38 @@ public struct Bootstrap: Sendable {
 
     private func envoyTLS(trusting authority: String) -> JSONValue {
         let names = Set(servers.map(\.host)).sorted().map { host in
-            JSONValue.object([
-                "san_type": .text(SocketEndpoint.isIPAddress(host) ? "IP_ADDRESS" : "DNS"),
+            JSONValue.fields([
+                "san_type": .string(SocketEndpoint.isIPAddress(host) ? "IP_ADDRESS" : "DNS"),
                 "matcher": .texts(["exact": host]),
             ])
         }
         let certificate = clientFiles.map {
-            JSONValue.object([
+            JSONValue.fields([
                 "certificate_chain": .texts(["filename": $0.certificate]),
                 "private_key": .texts(["filename": $0.key]),
             ])
         }
         let common: JSONValue = [
-            "alpn_protocols": .list(["h2"]),
+            "alpn_protocols": .array(["h2"]),
             "tls_params": .texts(["tls_maximum_protocol_version": "TLSv1_3"]),
-            "tls_certificates": certificate.map { .list([$0]) },
-            "validation_context": .object([
+            "tls_certificates": certificate.map { .array([$0]) },
+            "validation_context": .fields([
                 "trusted_ca": .texts(["filename": authority]),
-                "match_typed_subject_alt_names": .list(names),
+                "match_typed_subject_alt_names": .array(names),
             ]),
         ]
         let type =
             "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext"
-        return .object([
+        return .fields([
             "name": "envoy.transport_sockets.tls",
-            "typed_config": .object(["@type": .text(type), "common_tls_context": common]),
+            "typed_config": .fields(["@type": .string(type), "common_tls_context": common]),
         ])
     }
 
     private static func address(_ server: Server) -> JSONValue {
-        let port = JSONValue.integer(Int64(server.port))
-        return .object([
-            "socket_address": .object(["address": .text(server.host), "port_value": port])
+        let port = JSONValue.integer(server.port)
+        return .fields([
+            "socket_address": .fields(["address": .string(server.host), "port_value": port])
         ])
     }
 }

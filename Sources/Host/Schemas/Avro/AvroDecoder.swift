@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletJSON
 
 /// Converts Avro's binary encoding to plain JSON, in which a union is just the value of its branch.
 struct AvroDecoder {
@@ -6,7 +7,7 @@ struct AvroDecoder {
     private var reader: ByteReader
     private var budget = DecodingBudget()
 
-    static func decode(_ bytes: ByteSlice, schema: AvroSchema) throws -> OrderedJSON {
+    static func decode(_ bytes: ByteSlice, schema: AvroSchema) throws -> JSONValue {
         var decoder = AvroDecoder(nodes: schema.nodes, bytes: bytes)
         let value = try decoder.value(schema.root, depth: 0)
         guard decoder.reader.isAtEnd else {
@@ -20,7 +21,7 @@ struct AvroDecoder {
         reader = ByteReader(bytes)
     }
 
-    private mutating func value(_ type: Int, depth: Int) throws -> OrderedJSON {
+    private mutating func value(_ type: Int, depth: Int) throws -> JSONValue {
         try budget.charge(depth: depth)
         var type = type
         if case .union(let branches) = nodes[type].kind { type = try choice(from: branches) }
@@ -38,8 +39,8 @@ struct AvroDecoder {
         }
     }
 
-    private mutating func record(_ fields: [AvroSchema.Field], depth: Int) throws -> OrderedJSON {
-        var members: [OrderedJSON.Member] = []
+    private mutating func record(_ fields: [AvroSchema.Field], depth: Int) throws -> JSONValue {
+        var members: [JSONValue.Member] = []
         members.reserveCapacity(fields.count)
         for field in fields {
             try budget.charge(bytes: field.name.utf8.count)
@@ -48,16 +49,16 @@ struct AvroDecoder {
         return .object(members)
     }
 
-    private mutating func array(of type: Int, depth: Int) throws -> OrderedJSON {
-        var items: [OrderedJSON] = []
+    private mutating func array(of type: Int, depth: Int) throws -> JSONValue {
+        var items: [JSONValue] = []
         while let count = try blockCount() {
             for _ in 0..<count { items.append(try value(type, depth: depth)) }
         }
         return .array(items)
     }
 
-    private mutating func map(of type: Int, depth: Int) throws -> OrderedJSON {
-        var members: [OrderedJSON.Member] = []
+    private mutating func map(of type: Int, depth: Int) throws -> JSONValue {
+        var members: [JSONValue.Member] = []
         while let count = try blockCount() {
             for _ in 0..<count {
                 let key = try lengthPrefixed().text
@@ -71,7 +72,7 @@ struct AvroDecoder {
         _ primitive: AvroSchema.Primitive,
         as logical: AvroLogicalType?
     )
-        throws -> OrderedJSON
+        throws -> JSONValue
     {
         switch primitive {
         case .null: return .null
@@ -81,16 +82,16 @@ struct AvroDecoder {
             guard primitive == .long || Int32(exactly: value) != nil else {
                 throw DecodeError.malformed("\(value) is out of range for an int")
             }
-            return logical?.json(value) ?? OrderedJSON(integer: value)
-        case .float: return OrderedJSON(float: Float(bitPattern: try reader.integer()))
-        case .double: return OrderedJSON(float: Double(bitPattern: try reader.integer()))
-        case .string: return OrderedJSON(text: try lengthPrefixed())
+            return logical?.json(value) ?? JSONValue.integer(value)
+        case .float: return JSONValue(float: Float(bitPattern: try reader.integer()))
+        case .double: return JSONValue(float: Double(bitPattern: try reader.integer()))
+        case .string: return JSONValue(text: try lengthPrefixed())
         case .bytes: return try binary(lengthPrefixed(), as: logical)
         }
     }
 
-    private func binary(_ bytes: ByteSlice, as logical: AvroLogicalType?) -> OrderedJSON {
-        logical?.json(bytes) ?? OrderedJSON(base64: bytes)
+    private func binary(_ bytes: ByteSlice, as logical: AvroLogicalType?) -> JSONValue {
+        logical?.json(bytes) ?? JSONValue(base64: bytes)
     }
 
     /// Returns the number of items in the next block of an array or a map, or nil at its end.

@@ -1,3 +1,5 @@
+internal import MartletJSON
+
 /// Checks that the default values of an Avro schema's fields match their types.
 struct AvroDefaults {
     private let schema: AvroSchema
@@ -25,7 +27,7 @@ struct AvroDefaults {
 
     private init(schema: AvroSchema) { self.schema = schema }
 
-    private mutating func matches(_ value: OrderedJSON, _ type: Int) -> Bool {
+    private mutating func matches(_ value: JSONValue, _ type: Int) -> Bool {
         remainingSteps -= 1
         guard remainingSteps >= 0 else { return false }
         switch schema.nodes[type].kind {
@@ -45,7 +47,7 @@ struct AvroDefaults {
         }
     }
 
-    private func matches(_ value: OrderedJSON, _ primitive: AvroSchema.Primitive) -> Bool {
+    private func matches(_ value: JSONValue, _ primitive: AvroSchema.Primitive) -> Bool {
         switch primitive {
         case .null: value == .null
         case .boolean: value == .bool(true) || value == .bool(false)

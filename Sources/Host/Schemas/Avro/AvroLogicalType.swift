@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletJSON
 
 /// A logical type of the Avro 1.12 specification, and its representation in JSON.
 enum AvroLogicalType {
@@ -11,7 +12,7 @@ enum AvroLogicalType {
     case duration
 
     /// Returns nil for an unknown or invalid annotation, which the specification says to ignore.
-    init?(_ json: OrderedJSON, on kind: AvroSchema.Kind) {
+    init?(_ json: JSONValue, on kind: AvroSchema.Kind) {
         guard let name = json["logicalType"]?.string else { return nil }
         switch (name, kind) {
         case ("decimal", .primitive(.bytes)), ("decimal", .fixed):
@@ -36,29 +37,29 @@ enum AvroLogicalType {
     }
 
     /// Converts an int or a long, or returns nil if it is out of range.
-    func json(_ value: Int64) -> OrderedJSON? {
+    func json(_ value: Int64) -> JSONValue? {
         let text: String? =
             switch self {
-            case .date: OrderedJSON.date(days: value)
-            case .time(let digits): format(value, digits, OrderedJSON.time)
+            case .date: JSONValue.date(days: value)
+            case .time(let digits): format(value, digits, JSONValue.time)
             case .timestamp(let digits, let isLocal):
-                format(value, digits, OrderedJSON.dateTime).map { isLocal ? $0 : $0 + "Z" }
+                format(value, digits, JSONValue.dateTime).map { isLocal ? $0 : $0 + "Z" }
             case .decimal, .bigDecimal, .uuid, .duration: nil
             }
         return text.map { .string($0) }
     }
 
     /// Converts bytes or a fixed value, or returns nil if it is invalid.
-    func json(_ bytes: ByteSlice) -> OrderedJSON? {
+    func json(_ bytes: ByteSlice) -> JSONValue? {
         var reader = ByteReader(bytes)
         switch self {
-        case .decimal(let scale): return OrderedJSON(decimal: bytes.array, scale: scale)
+        case .decimal(let scale): return JSONValue(decimal: bytes.array, scale: scale)
         case .bigDecimal:
             guard let count = try? reader.varint(),
                 let unscaled = try? reader.slice(Int(Int64(zigZag: count))),
                 let bits = try? reader.varint(), let scale = Int32(exactly: Int64(zigZag: bits))
             else { return nil }
-            return OrderedJSON(decimal: unscaled.array, scale: scale)
+            return JSONValue(decimal: unscaled.array, scale: scale)
         case .uuid:
             let parts = bytes.array.enumerated().map { index, byte in
                 ([4, 6, 8, 10].contains(index) ? "-" : "") + String(byte, radix: 16).zeroPadded(2)
@@ -67,7 +68,7 @@ enum AvroLogicalType {
         case .duration:
             return .object(
                 ["months", "days", "milliseconds"].map {
-                    .init($0, OrderedJSON(integer: (try? reader.integer(UInt32.self)) ?? 0))
+                    .init($0, JSONValue.integer((try? reader.integer(UInt32.self)) ?? 0))
                 }
             )
         case .date, .time, .timestamp: return nil

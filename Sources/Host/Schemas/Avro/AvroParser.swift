@@ -1,3 +1,5 @@
+internal import MartletJSON
+
 /// Builds an `AvroSchema`'s table from JSON, and rejects what Apache Avro's Java parser rejects.
 struct AvroParser {
     private typealias Name = AvroSchema.Name
@@ -15,7 +17,7 @@ struct AvroParser {
     ]
 
     /// Parses a type inside `namespace` and returns its index.
-    mutating func type(_ json: OrderedJSON, in namespace: String) throws(SchemaError) -> Int {
+    mutating func type(_ json: JSONValue, in namespace: String) throws(SchemaError) -> Int {
         if let branches = json.elements { return try union(branches, in: namespace) }
         guard let keyword = json.string ?? json["type"]?.string else {
             throw SchemaError(
@@ -46,7 +48,7 @@ struct AvroParser {
     }
 
     private mutating func union(
-        _ branches: [OrderedJSON],
+        _ branches: [JSONValue],
         in namespace: String
     )
         throws(SchemaError) -> Int
@@ -66,7 +68,7 @@ struct AvroParser {
         return add(.union(indexes), .null)
     }
 
-    private mutating func record(_ json: OrderedJSON, in outer: String) throws(SchemaError) -> Int {
+    private mutating func record(_ json: JSONValue, in outer: String) throws(SchemaError) -> Int {
         let isError = json["type"] == .string("error")
         // The name is defined first, so that the fields can refer to it.
         let index = try define(.record([], isError: isError), json, in: outer)
@@ -90,7 +92,7 @@ struct AvroParser {
     }
 
     private mutating func field(
-        _ json: OrderedJSON,
+        _ json: JSONValue,
         in namespace: String
     ) throws(SchemaError)
         -> AvroSchema.Field
@@ -114,7 +116,7 @@ struct AvroParser {
         )
     }
 
-    private func enumeration(_ json: OrderedJSON) throws(SchemaError) -> AvroSchema.Kind {
+    private func enumeration(_ json: JSONValue) throws(SchemaError) -> AvroSchema.Kind {
         let name = try name(of: json).quoted
         guard let symbols = json["symbols"]?.strings else {
             throw SchemaError("enum \(name) needs an array of strings as its \"symbols\"")
@@ -135,7 +137,7 @@ struct AvroParser {
         return .enumeration(symbols: symbols, default: fallback)
     }
 
-    private func fixed(_ json: OrderedJSON) throws(SchemaError) -> AvroSchema.Kind {
+    private func fixed(_ json: JSONValue) throws(SchemaError) -> AvroSchema.Kind {
         guard let size = json["size"]?.integer, (0...Int64(Int32.max)).contains(size) else {
             throw SchemaError(
                 "fixed type \(try name(of: json).quoted) needs a non-negative integer \"size\""
@@ -146,7 +148,7 @@ struct AvroParser {
 
     private mutating func define(
         _ kind: AvroSchema.Kind,
-        _ json: OrderedJSON,
+        _ json: JSONValue,
         in outer: String
     )
         throws(SchemaError) -> Int
@@ -170,7 +172,7 @@ struct AvroParser {
         return index
     }
 
-    private mutating func add(_ kind: AvroSchema.Kind, _ json: OrderedJSON) -> Int {
+    private mutating func add(_ kind: AvroSchema.Kind, _ json: JSONValue) -> Int {
         let properties = (json.members ?? []).filter { !Self.typeAttributes.contains($0.key) }
         nodes.append(
             .init(kind: kind, properties: properties, logicalType: AvroLogicalType(json, on: kind))
@@ -178,21 +180,21 @@ struct AvroParser {
         return nodes.count - 1
     }
 
-    private func required(_ key: String, of json: OrderedJSON) throws(SchemaError) -> OrderedJSON {
+    private func required(_ key: String, of json: JSONValue) throws(SchemaError) -> JSONValue {
         guard let value = json[key] else {
             throw SchemaError("\"\(key)\" is missing in \(json.text.quoted)")
         }
         return value
     }
 
-    private func name(of json: OrderedJSON) throws(SchemaError) -> String {
+    private func name(of json: JSONValue) throws(SchemaError) -> String {
         guard let name = try required("name", of: json).string else {
             throw SchemaError("\"name\" must be a string in \(json.text.quoted)")
         }
         return name
     }
 
-    private func aliases(of json: OrderedJSON) throws(SchemaError) -> [String] {
+    private func aliases(of json: JSONValue) throws(SchemaError) -> [String] {
         guard let value = json["aliases"] else { return [] }
         guard let aliases = value.strings else {
             throw SchemaError("\"aliases\" must be an array of strings, not \(value.text.quoted)")

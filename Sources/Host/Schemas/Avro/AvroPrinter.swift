@@ -1,9 +1,11 @@
+internal import MartletJSON
+
 /// Writes an Avro schema with the attribute order of Apache Avro's `Schema.toString`.
 ///
 /// This is what Confluent's registry stores. Unlike the specification's Parsing Canonical Form, it keeps
 /// documentation, defaults and custom attributes. Normalization also sorts aliases and custom attributes.
 struct AvroPrinter {
-    private typealias Member = OrderedJSON.Member
+    private typealias Member = JSONValue.Member
 
     private let schema: AvroSchema
     private let normalizes: Bool
@@ -19,7 +21,7 @@ struct AvroPrinter {
         self.normalizes = normalizes
     }
 
-    private mutating func type(_ index: Int, in namespace: String) -> OrderedJSON {
+    private mutating func type(_ index: Int, in namespace: String) -> JSONValue {
         let node = schema.nodes[index]
         if let name = node.name, index < schema.firstOwnNode || !printed.insert(index).inserted {
             return .string(
@@ -33,7 +35,7 @@ struct AvroPrinter {
         case .union(let branches): return .array(branches.map { type($0, in: namespace) })
         case .array(let items): members.append(Member("items", type(items, in: namespace)))
         case .map(let values): members.append(Member("values", type(values, in: namespace)))
-        case .fixed(let size): members.append(Member("size", OrderedJSON(integer: size)))
+        case .fixed(let size): members.append(Member("size", JSONValue.integer(size)))
         case .enumeration(let symbols, let fallback):
             members.append(Member("symbols", .array(symbols.map { .string($0) })))
             if let fallback { members.append(Member("default", .string(fallback))) }
@@ -75,7 +77,7 @@ struct AvroPrinter {
         return properties(node.properties, leading: leading) + aliases(names)
     }
 
-    private mutating func field(_ field: AvroSchema.Field, in namespace: String) -> OrderedJSON {
+    private mutating func field(_ field: AvroSchema.Field, in namespace: String) -> JSONValue {
         var members = [
             Member("name", .string(field.name)), Member("type", type(field.type, in: namespace)),
         ]
@@ -93,7 +95,7 @@ struct AvroPrinter {
     }
 
     private func properties(_ members: [Member], leading: [String] = []) -> [Member] {
-        guard normalizes, let sorted = OrderedJSON.object(members).withSortedKeys.members else {
+        guard normalizes, let sorted = JSONValue.object(members).withSortedKeys.members else {
             return members
         }
         return sorted.filter { leading.contains($0.key) }

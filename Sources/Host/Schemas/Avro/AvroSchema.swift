@@ -1,3 +1,5 @@
+internal import MartletJSON
+
 /// An Avro schema as a table of types that refer to each other by index.
 struct AvroSchema: Sendable {
     enum Primitive: String {
@@ -40,7 +42,7 @@ struct AvroSchema: Sendable {
         var aliases: [Name] = []
 
         /// The attributes that the specification does not reserve, including `logicalType`.
-        var properties: [OrderedJSON.Member] = []
+        var properties: [JSONValue.Member] = []
         var logicalType: AvroLogicalType?
 
         /// The full name of a named type, or else the keyword; unique among a union's branches.
@@ -63,14 +65,14 @@ struct AvroSchema: Sendable {
         var name: String
         var type: Int
         var doc: String?
-        var defaultValue: OrderedJSON?
+        var defaultValue: JSONValue?
         var order: String
         var aliases: [String]
-        var properties: [OrderedJSON.Member]
+        var properties: [JSONValue.Member]
     }
 
     /// The parsed text, which a schema that references this one parses again into its own table.
-    let document: OrderedJSON
+    let document: JSONValue
     let nodes: [Node]
     let root: Int
 
@@ -79,7 +81,7 @@ struct AvroSchema: Sendable {
 
     /// Parses a schema; each of `references` may use the types of those before it.
     init(_ text: String, references: [Schema.Reference]) throws(SchemaError) {
-        document = try JSONParser.parse(Array(text.utf8), allowsComments: true)
+        document = try JSONValue(schemaText: text.utf8, allowsComments: true)
         var parser = AvroParser()
         var parsed: Set<String> = []
         for reference in references where parsed.insert(reference.schema.canonical).inserted {

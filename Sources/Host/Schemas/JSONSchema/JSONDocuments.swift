@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletJSON
 
 #if canImport(FoundationEssentials)
 internal import FoundationEssentials
@@ -10,7 +11,7 @@ internal import Foundation
 struct JSONDocuments {
     /// A value inside a document; location 0 is the root schema.
     struct Location {
-        let value: OrderedJSON
+        let value: JSONValue
         let parent: Int?
         let key: String
 
@@ -31,7 +32,7 @@ struct JSONDocuments {
     /// Documents, `$id`s and anchors by absolute URI, and documents also by reference name.
     private var resources: [String: Int] = [:]
 
-    init(root: OrderedJSON, referenced: [(name: String, document: OrderedJSON)]) throws {
+    init(root: JSONValue, referenced: [(name: String, document: JSONValue)]) throws {
         try add(root, uri: Self.defaultBase)
         for (name, document) in referenced {
             let index = locations.count
@@ -67,7 +68,7 @@ struct JSONDocuments {
         return keys.reversed().joined(separator: "/")
     }
 
-    private mutating func add(_ document: OrderedJSON, uri: String) throws {
+    private mutating func add(_ document: JSONValue, uri: String) throws {
         let dialect = document["$schema"]?.string ?? ""
         let isModern = dialect.contains("/2019-09/") || dialect.contains("/2020-12/")
         var index = locations.count
@@ -79,7 +80,7 @@ struct JSONDocuments {
         while index < locations.count {
             try register(index, idKeyword: dialect.contains("/draft-04/") ? "id" : "$id")
             let (value, base) = (locations[index].value, locations[index].base)
-            let elements = value.elements?.enumerated().map { OrderedJSON.Member("\($0)", $1) }
+            let elements = value.elements?.enumerated().map { JSONValue.Member("\($0)", $1) }
             for child in value.members ?? elements ?? [] {
                 switch child.value {
                 case .null, .number, .string: continue

@@ -1,3 +1,5 @@
+internal import MartletJSON
+
 /// A JSON Schema as a table of subschemas that refer to each other by index.
 ///
 /// It has the shape in which Confluent's registry compares schemas: each subschema has one kind, a list
@@ -67,14 +69,14 @@ struct JSONSchema: Sendable {
         var isConnectBytes = false
     }
 
-    let document: OrderedJSON
+    let document: JSONValue
 
     /// The root is the first node.
     let nodes: [Node]
 
     init(_ text: String, references: [Schema.Reference]) throws {
-        document = try OrderedJSON(parsing: text.utf8)
-        let referenced = references.compactMap { reference -> (String, OrderedJSON)? in
+        document = try JSONValue(schemaText: text.utf8)
+        let referenced = references.compactMap { reference -> (String, JSONValue)? in
             guard case .json(let schema) = reference.schema.model else { return nil }
             return (reference.name, schema.document)
         }

@@ -1,3 +1,5 @@
+internal import MartletJSON
+
 /// Validates the keywords of a JSON Schema (drafts 4 to 2020-12) and builds its table of subschemas.
 ///
 /// Subschemas are queued instead of loaded recursively, because chains of `$ref` have any length.
@@ -32,7 +34,7 @@ struct JSONSchemaLoader {
 
     /// The location being loaded, and its keywords.
     private var location = 0
-    private var keywords: [String: OrderedJSON] = [:]
+    private var keywords: [String: JSONValue] = [:]
 
     static func load(_ documents: JSONDocuments) throws -> [JSONSchema.Node] {
         var loader = JSONSchemaLoader(documents: documents)
@@ -257,7 +259,7 @@ struct JSONSchemaLoader {
         -> [Int]?
     {
         guard let elements = try read(keyword, "an array", \.elements) else { return nil }
-        var seen: Set<OrderedJSON> = []
+        var seen: Set<JSONValue> = []
         return try elements.indices.filter {
             !mergesDuplicates || seen.insert(elements[$0]).inserted
         }
@@ -268,7 +270,7 @@ struct JSONSchemaLoader {
     private func read<Value>(
         _ keyword: String,
         _ expected: String,
-        _ convert: (OrderedJSON) -> Value?
+        _ convert: (JSONValue) -> Value?
     )
         throws -> Value?
     {

@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletJSON
 
 /// Converts a Protobuf message to JSON.
 ///
@@ -12,7 +13,7 @@ struct ProtobufDecoder {
     private var budget = DecodingBudget()
 
     /// Decodes Confluent's message indexes and the message that follows them.
-    static func decode(_ bytes: ByteSlice, schema: ProtobufSchema) throws -> OrderedJSON {
+    static func decode(_ bytes: ByteSlice, schema: ProtobufSchema) throws -> JSONValue {
         var reader = ByteReader(bytes)
         let count = Int64(zigZag: try reader.varint())
         guard count >= 0 else {
@@ -40,12 +41,11 @@ struct ProtobufDecoder {
     /// Decodes the message with index `type`.
     ///
     /// The recursive functions pass indexes and leave the rest to others, to keep their frames small.
-    private mutating func message(_ type: Int, _ bytes: ByteSlice, depth: Int) throws -> OrderedJSON
-    {
+    private mutating func message(_ type: Int, _ bytes: ByteSlice, depth: Int) throws -> JSONValue {
         try budget.charge(depth: depth)
         let fields = fields(of: type)
         let values = try occurrences(of: fields, in: bytes)
-        var members: [OrderedJSON.Member] = []
+        var members: [JSONValue.Member] = []
         for field in fields {
             if let value = try value(of: field, values[field.number] ?? [], depth: depth + 1) {
                 members.append(.init(field.name, value))
@@ -59,11 +59,11 @@ struct ProtobufDecoder {
     }
 
     private mutating func specialForm(
-        of object: OrderedJSON,
+        of object: JSONValue,
         type: Int,
         depth: Int
     ) throws
-        -> OrderedJSON
+        -> JSONValue
     {
         let name = types.messages[type].fullName
         if name == ".google.protobuf.Any" { return try expand(object, depth: depth) }
@@ -98,7 +98,7 @@ struct ProtobufDecoder {
         _ values: [Value],
         depth: Int
     ) throws
-        -> OrderedJSON?
+        -> JSONValue?
     {
         try budget.charge(bytes: field.name.utf8.count)
         guard let type = types.indexes[field.typeName] else {
@@ -116,11 +116,10 @@ struct ProtobufDecoder {
         return ByteSlice(parts.flatMap(\.array))
     }
 
-    private mutating func messages(_ type: Int, _ values: [Value], depth: Int) throws -> OrderedJSON
-    {
+    private mutating func messages(_ type: Int, _ values: [Value], depth: Int) throws -> JSONValue {
         let parts = values.compactMap(\.bytes)
         if types.messages[type].isMapEntry { return try map(fields(of: type), parts, depth: depth) }
-        var items: [OrderedJSON] = []
+        var items: [JSONValue] = []
         for part in parts { items.append(try message(type, part, depth: depth)) }
         return .array(items)
     }
@@ -130,14 +129,14 @@ struct ProtobufDecoder {
         _ parts: [ByteSlice],
         depth: Int
     ) throws
-        -> OrderedJSON
+        -> JSONValue
     {
-        var members: [OrderedJSON.Member] = []
+        var members: [JSONValue.Member] = []
         var indexes: [[UInt8]: Int] = [:]
         for part in parts {
             try budget.charge(depth: depth)
             let values = try occurrences(of: entry, in: part)
-            var pair: [OrderedJSON] = []
+            var pair: [JSONValue] = []
             for field in entry {
                 let given = values[field.number] ?? [field.type.zero]
                 pair.append(try value(of: field, given, depth: depth) ?? .null)
@@ -154,13 +153,13 @@ struct ProtobufDecoder {
         return .object(members)
     }
 
-    private mutating func scalars(of field: Field, _ values: [Value]) throws -> OrderedJSON? {
+    private mutating func scalars(of field: Field, _ values: [Value]) throws -> JSONValue? {
         guard field.label == .repeated else {
             let hasPresence = field.label != nil || field.oneof != nil || field.extendee != nil
             let value = values.last ?? (hasPresence ? nil : field.type.zero)
             return try value.map { try scalar(of: field, $0) }
         }
-        var items: [OrderedJSON] = []
+        var items: [JSONValue] = []
         for value in values {
             guard let packed = value.bytes, field.type.zero.bytes == nil else {
                 items.append(try scalar(of: field, value))
@@ -180,12 +179,12 @@ struct ProtobufDecoder {
         return .array(items)
     }
 
-    private mutating func scalar(of field: Field, _ value: Value) throws -> OrderedJSON {
+    private mutating func scalar(of field: Field, _ value: Value) throws -> JSONValue {
         let bits: UInt64
         switch value {
         case .bytes(let bytes), .group(let bytes):
             try budget.charge(bytes: bytes.count)
-            return field.type == .string ? OrderedJSON(text: bytes) : OrderedJSON(base64: bytes)
+            return field.type == .string ? JSONValue(text: bytes) : JSONValue(base64: bytes)
         case .varint(let number), .fixed64(let number): bits = number
         case .fixed32(let number): bits = UInt64(number)
         }
@@ -193,32 +192,32 @@ struct ProtobufDecoder {
         let low = UInt32(truncatingIfNeeded: bits)
         switch field.type {
         case .bool: return .bool(bits != 0)
-        case .float: return OrderedJSON(float: Float(bitPattern: low))
-        case .double: return OrderedJSON(float: Double(bitPattern: bits))
-        case .int32, .sfixed32: return OrderedJSON(integer: Int32(bitPattern: low))
-        case .int64, .sfixed64: return OrderedJSON(integer: Int64(bitPattern: bits))
-        case .uint32, .fixed32: return OrderedJSON(integer: low)
-        case .sint32: return OrderedJSON(integer: Int64(zigZag: UInt64(low)))
-        case .sint64: return OrderedJSON(integer: Int64(zigZag: bits))
+        case .float: return JSONValue(float: Float(bitPattern: low))
+        case .double: return JSONValue(float: Double(bitPattern: bits))
+        case .int32, .sfixed32: return JSONValue.integer(Int32(bitPattern: low))
+        case .int64, .sfixed64: return JSONValue.integer(Int64(bitPattern: bits))
+        case .uint32, .fixed32: return JSONValue.integer(low)
+        case .sint32: return JSONValue.integer(Int64(zigZag: UInt64(low)))
+        case .sint64: return JSONValue.integer(Int64(zigZag: bits))
         case .enumeration:
             if field.typeName == ".google.protobuf.NullValue" { return .null }
             let number = Int(Int32(bitPattern: low))
             guard let name = types.enums[field.typeName]?[number] else {
-                return OrderedJSON(integer: number)
+                return JSONValue.integer(number)
             }
             try budget.charge(bytes: name.utf8.count)
             return .string(name)
-        case .uint64, .fixed64, .string, .bytes, .message, .group: return OrderedJSON(integer: bits)
+        case .uint64, .fixed64, .string, .bytes, .message, .group: return JSONValue.integer(bits)
         }
     }
 
     /// Decodes the content of an `Any` if the schema contains its type.
-    private mutating func expand(_ any: OrderedJSON, depth: Int) throws -> OrderedJSON {
+    private mutating func expand(_ any: JSONValue, depth: Int) throws -> JSONValue {
         guard let url = any["type_url"]?.string, let encoded = any["value"]?.string else {
             return any
         }
         guard let name = url.split(separator: "/").last else { return .object([]) }
-        let type = OrderedJSON.Member("@type", .string(url))
+        let type = JSONValue.Member("@type", .string(url))
         guard let index = types.indexes[".\(name)"],
             let bytes = Base64.decode(Array(encoded.utf8))
         else { return .object([type, .init("value", .string(encoded))]) }

@@ -1,9 +1,10 @@
 internal import MartletBytes
+internal import MartletJSON
 
 /// The special JSON forms of Google's well-known types and of Confluent's decimal.
 enum WellKnownJSON {
     /// Converts a message that was decoded field by field; returns nil if it has no special form.
-    static func convert(_ object: OrderedJSON, of fullName: String) -> OrderedJSON? {
+    static func convert(_ object: JSONValue, of fullName: String) -> JSONValue? {
         let prefix = ".google.protobuf."
         if fullName == ".confluent.type.Decimal" { return decimal(object) }
         guard fullName.hasPrefix(prefix) else { return nil }
@@ -21,15 +22,15 @@ enum WellKnownJSON {
         }
     }
 
-    private static func timestamp(_ object: OrderedJSON) -> OrderedJSON? {
-        guard let whole = object["seconds"]?.integer.flatMap(OrderedJSON.dateTime),
+    private static func timestamp(_ object: JSONValue) -> JSONValue? {
+        guard let whole = object["seconds"]?.integer.flatMap(JSONValue.dateTime),
             let nanos = object["nanos"]?.integer, nanos >= 0,
             let fraction = fraction(nanos.magnitude)
         else { return nil }
         return .string("\(whole)\(fraction)Z")
     }
 
-    private static func duration(_ object: OrderedJSON) -> OrderedJSON? {
+    private static func duration(_ object: JSONValue) -> JSONValue? {
         guard let seconds = object["seconds"]?.integer, let nanos = object["nanos"]?.integer,
             seconds.signum() * nanos.signum() >= 0, let fraction = fraction(nanos.magnitude)
         else { return nil }
@@ -44,10 +45,10 @@ enum WellKnownJSON {
         return digits.isEmpty ? "" : ".\(digits)"
     }
 
-    private static func decimal(_ object: OrderedJSON) -> OrderedJSON? {
+    private static func decimal(_ object: JSONValue) -> JSONValue? {
         guard let unscaled = object["value"]?.string.flatMap({ Base64.decode(Array($0.utf8)) }),
             let scale = object["scale"]?.integer.flatMap({ Int32(exactly: $0) })
         else { return nil }
-        return OrderedJSON(decimal: unscaled, scale: scale)
+        return JSONValue(decimal: unscaled, scale: scale)
     }
 }

@@ -3,7 +3,7 @@
 /// The size of the input is no bound: in Avro, a few bytes can announce billions of nulls.
 struct DecodingBudget {
     /// The approximate memory of one value, without the content of its strings.
-    private static let bytesPerValue = 48
+    static let bytesPerValue = 48
 
     private var remaining = SchemaLimits.decodedBytes
 

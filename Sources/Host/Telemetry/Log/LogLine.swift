@@ -1,3 +1,5 @@
+internal import MartletJSON
+
 /// Writes records as lines, in either format; the same record always gives the same bytes.
 struct LogLine {
     var format: LogFormat
@@ -44,21 +46,15 @@ struct LogLine {
 
     /// As JSON writes strings; a control character can begin no line of its own.
     private func appendQuoted(_ text: String, to line: inout [UInt8]) {
-        line.append(UInt8(ascii: "\""))
-        for scalar in cut(text).unicodeScalars {
-            switch scalar {
-            case "\"": line.append(contentsOf: "\\\"".utf8)
-            case "\\": line.append(contentsOf: "\\\\".utf8)
-            case "\n": line.append(contentsOf: "\\n".utf8)
-            case "\r": line.append(contentsOf: "\\r".utf8)
-            case "\t": line.append(contentsOf: "\\t".utf8)
-            case _ where scalar.value < 0x20 || scalar.value == 0x7f:
-                let digits = String(scalar.value, radix: 16)
-                line.append(contentsOf: "\\u00\(digits.count < 2 ? "0" : "")\(digits)".utf8)
-            default: line.append(contentsOf: String(scalar).utf8)
-            }
+        JSONWriter(shortEscapes: "nrt", alsoEscapes: Self.isControl).append(cut(text), to: &line)
+    }
+
+    /// DEL, C1, the line and paragraph separators, and the controls that reorder text.
+    private static func isControl(_ scalar: Unicode.Scalar) -> Bool {
+        switch scalar.value {
+        case 0x7f...0x9f, 0x2028...0x202e, 0x2066...0x2069: true
+        default: false
         }
-        line.append(UInt8(ascii: "\""))
     }
 
     private func cut(_ text: String) -> String {

@@ -158,7 +158,7 @@ struct ClusterReconciler: Reconciler {
             guard let claim = snapshot.claims[ordinal] else { return }
             try await client.patch(
                 claim,
-                spec: ["resources": ["requests": ["storage": .text(size)]]]
+                spec: ["resources": ["requests": ["storage": .string(size)]]]
             )
         case .removeMember(let id): try await asAdmin { try await $0.removeNode(id) }
         case .cancelRemoval(let id): try await asAdmin { try await $0.cancelRemoval(ofNode: id) }

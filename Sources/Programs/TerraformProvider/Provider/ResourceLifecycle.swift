@@ -1,6 +1,6 @@
-import FoundationEssentials
 import MartletAdminClient
 import MartletBytes
+import MartletJSON
 import MartletResources
 
 /// The steps of Terraform's resource lifecycle, which are the same for every type.
@@ -36,9 +36,9 @@ struct ResourceLifecycle: Sendable {
             let problem = Problem("The state is too new", "Upgrade the Martlet provider.")
             return StateResponse(diagnostics: [problem.asError])
         }
-        let json = Data(request.rawState?.json.array ?? [])
+        let json = try JSONValue(parsing: request.rawState?.json.array ?? [])
         return StateResponse(
-            state: encode(Object(try JSONDecoder().decode(Value.self, from: json)))
+            state: encode(Object(try Value(json: json)))
         )
     }
 

@@ -1,3 +1,5 @@
+import MartletJSON
+
 /// A value of Terraform's type system, as far as the provider's schemas use it.
 enum Value: Sendable, Hashable {
     case null
@@ -52,21 +54,15 @@ enum Value: Sendable, Hashable {
 }
 
 /// Terraform stores state as JSON.
-extension Value: Decodable {
-    init(from decoder: any Decoder) throws {
-        let container = try decoder.singleValueContainer()
-        if container.decodeNil() {
-            self = .null
-        } else if let flag = try? container.decode(Bool.self) {
-            self = .bool(flag)
-        } else if let number = try? container.decode(Int64.self) {
-            self = .integer(number)
-        } else if let string = try? container.decode(String.self) {
-            self = .string(string)
-        } else if let values = try? container.decode([Value].self) {
-            self = .list(values)
-        } else {
-            self = .map(try container.decode([String: Value].self))
+extension Value {
+    init(json: JSONValue) throws {
+        switch json {
+        case .null: self = .null
+        case .bool(let flag): self = .bool(flag)
+        case .number: self = .integer(try BoundedDecoder().decode(Int64.self, from: json))
+        case .string(let string): self = .string(string)
+        case .array(let items): self = .list(try items.map(Value.init(json:)))
+        case .object: self = .map(try json.fields.mapValues(Value.init(json:)))
         }
     }
 }

@@ -1,4 +1,5 @@
 internal import FoundationEssentials
+internal import MartletJSON
 public import MartletNodeSettings
 internal import MartletSystemEnvironment
 
@@ -46,7 +47,7 @@ public struct KeyringFile: Codable, Sendable {
         } catch {
             throw CLIError(failure: error.failure, cause: error.cause, fix: restoreAdvice)
         }
-        let format = try? JSONDecoder().decode(Version.self, from: json).format
+        let format = try? BoundedDecoder().decode(Version.self, from: json).format
         if let format, format > formatNewest {
             throw CLIError(
                 failure: "\(path) has format \(format); this version reads up to \(formatNewest)",
@@ -54,7 +55,7 @@ public struct KeyringFile: Codable, Sendable {
                 fix: "use that version"
             )
         }
-        guard let file = try? JSONDecoder().decode(KeyringFile.self, from: json) else {
+        guard let file = try? BoundedDecoder().decode(KeyringFile.self, from: json) else {
             throw corrupt(in: directory)
         }
         return file

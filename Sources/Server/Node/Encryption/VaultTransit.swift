@@ -1,5 +1,6 @@
 internal import AsyncHTTPClient
 internal import FoundationEssentials
+internal import MartletJSON
 internal import MartletNodeSettings
 internal import MartletSockets
 internal import NIOCore
@@ -67,7 +68,7 @@ struct VaultTransit {
     ) async throws(CLIError) -> Response.Fields {
         let path = "\(settings.mount)/\(operation)/\(settings.keyName)"
         let (status, bytes) = try await post(body, to: path)
-        let response = try? JSONDecoder().decode(Response.self, from: Data(bytes))
+        let response = try? BoundedDecoder().decode(Response.self, from: bytes)
         if status == 200, let fields = response?.data { return fields }
         guard status != 200 else { throw notVault }
         let fix =

@@ -1,4 +1,5 @@
 public import MartletBytes
+internal import MartletJSON
 
 // ProtoJSON: etcd's messages in protobuf's JSON, to and from the bytes of the wire.
 //
@@ -20,12 +21,10 @@ public enum ProtoJSON {
         max: Int
     ) throws(DecodeError) -> [ByteSlice] {
         guard let name = ProtoSchema.etcd.methods[method.path]?.request else { return [] }
-        var reader = JSONReader(text)
+        var transcoder = RequestTranscoder(text)
         var requests: [ByteSlice] = []
-        while requests.count < max, reader.hasMore {
-            var writer = ByteWriter()
-            try reader.message(name, into: &writer, depth: 0)
-            requests.append(writer.slice)
+        while requests.count < max, let request = try transcoder.nextMessage(name) {
+            requests.append(request)
         }
         return requests
     }
@@ -37,7 +36,7 @@ public enum ProtoJSON {
         to text: inout [UInt8]
     ) throws(DecodeError) {
         guard let name = ProtoSchema.etcd.methods[method.path]?.response else { return }
-        var writer = JSONWriter(appendingTo: text)
+        var writer = ResponseTranscoder(appendingTo: text)
         text = []
         try writer.message(response, name)
         text = writer.text
@@ -45,9 +44,6 @@ public enum ProtoJSON {
 
     /// Appends a string in quotes.
     public static func append(_ string: String, to text: inout [UInt8]) {
-        var writer = JSONWriter(appendingTo: text)
-        text = []
-        writer.string(string.utf8)
-        text = writer.text
+        JSONWriter(shortEscapes: "").append(string, to: &text)
     }
 }

@@ -7,6 +7,7 @@ internal import CoreMetrics
 internal import Logging
 internal import MartletClientCore
 public import MartletFlagModel
+internal import MartletJSON
 internal import MartletResilience
 public import ServiceLifecycle
 internal import Synchronization
@@ -107,7 +108,7 @@ public final class FlagSubscription: Service, Sendable {
         guard let value = evaluate(key, context: context).value else { return defaultValue }
         if case .bool(let flag) = value, let flag = flag as? Value { return flag }
         if case .string(let text) = value, let text = text as? Value { return text }
-        return (try? JSONDecoder().decode(Value.self, from: Data(value.json()))) ?? defaultValue
+        return (try? JSONDecoder().decodeScreened(Value.self, from: value.json())) ?? defaultValue
     }
 
     /// Evaluates a flag.

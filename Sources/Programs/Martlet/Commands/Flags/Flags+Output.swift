@@ -13,18 +13,7 @@ extension FlagSetVersion {
 }
 
 extension FlagValue {
-    var output: OutputValue {
-        switch self {
-        case .null: .null
-        case .bool(let flag): .flag(flag)
-        case .integer(let number): .number(number)
-        case .double: .literal(description)
-        case .string(let text): .text(text)
-        case .array(let items): .list(items.map(\.output))
-        case .object(let fields):
-            .fields(fields.sortedByName.map { .init(name: $0.key, value: $0.value.output) })
-        }
-    }
+    var output: OutputValue { OutputValue(tree) }
 }
 
 extension FlagEvaluation {

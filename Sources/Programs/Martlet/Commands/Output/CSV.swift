@@ -1,13 +1,15 @@
+import MartletJSON
+
 /// Comma-separated values (RFC 4180) that a spreadsheet opens without running a formula.
 enum CSV {
     /// One row without its line ending; null is an empty field.
     static func line(_ cells: [OutputValue]) -> String {
         cells.map { cell in
-            switch cell {
+            switch cell.tree {
             case .null: ""
-            case .text(let text): field(text)
-            case .flag, .number, .decimal, .literal: cell.json
-            case .list, .fields: field(cell.json)
+            case .string(let text): field(text)
+            case .bool, .number: cell.json
+            case .array, .object: field(cell.json)
             }
         }.joined(separator: ",")
     }

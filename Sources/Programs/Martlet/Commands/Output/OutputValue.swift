@@ -1,23 +1,39 @@
-import FoundationEssentials
+import MartletJSON
 
 /// A result that can be printed as JSON or YAML.
 ///
 /// Fields keep their order and decimals their number of places, which `JSONEncoder` cannot do.
-indirect enum OutputValue: Equatable {
-    case null
-    case flag(Bool)
-    case number(Int64)
-    case decimal(Double, places: Int = 3)
-
-    /// A number as JSON writes it.
-    case literal(String)
-    case text(String)
-    case list([OutputValue])
-    case fields([Field])
-
+struct OutputValue: Equatable {
     struct Field: Equatable {
         var name: String
         var value: OutputValue
+    }
+
+    let tree: JSONValue
+
+    init(_ tree: JSONValue) { self.tree = tree }
+
+    static var null: OutputValue { OutputValue(JSONValue.null) }
+
+    static func flag(_ flag: Bool) -> OutputValue { OutputValue(.bool(flag)) }
+
+    static func number(_ number: Int64) -> OutputValue { OutputValue(.integer(number)) }
+
+    /// Null for a number that is not finite.
+    static func decimal(_ number: Double, places: Int = 3) -> OutputValue {
+        guard number.isFinite else { return .null }
+        let fitsInteger = (0..<places).reduce(abs(number)) { scaled, _ in scaled * 10 } < 9e18
+        return OutputValue(.number(fitsInteger ? BenchReport.decimal(number, places) : "\(number)"))
+    }
+
+    static func text(_ text: String) -> OutputValue { OutputValue(.string(text)) }
+
+    static func list(_ values: [OutputValue]) -> OutputValue {
+        OutputValue(.array(values.map(\.tree)))
+    }
+
+    static func fields(_ fields: [Field]) -> OutputValue {
+        OutputValue(.object([])).appending(fields)
     }
 
     static func optional(_ text: String?) -> OutputValue { text.map { .text($0) } ?? .null }
@@ -30,8 +46,8 @@ indirect enum OutputValue: Equatable {
 
     /// Adds fields to an object.
     func appending(_ more: [Field]) -> OutputValue {
-        guard case .fields(let fields) = self else { preconditionFailure("not an object") }
-        return .fields(fields + more)
+        guard let members = tree.members else { preconditionFailure("not an object") }
+        return OutputValue(.object(members + more.map { JSONValue.Member($0.name, $0.value.tree) }))
     }
 
     /// Prints the value as JSON or YAML, or else calls `table`.
@@ -57,39 +73,7 @@ extension OutputValue: ExpressibleByArrayLiteral {
 
 extension OutputValue {
     /// Compact, on one line.
-    var json: String {
-        switch self {
-        case .null: "null"
-        case .flag(let flag): "\(flag)"
-        case .number(let number): "\(number)"
-        case .decimal(let number, let places): BenchReport.decimal(number, places)
-        case .literal(let text): text
-        case .text(let text): Self.quoted(text)
-        case .list(let values): "[" + values.map(\.json).joined(separator: ",") + "]"
-        case .fields(let fields):
-            "{"
-                + fields.map { "\(Self.quoted($0.name)):\($0.value.json)" }.joined(separator: ",")
-                + "}"
-        }
-    }
-
-    /// Returns a JSON string that is also valid YAML and safe to print on a terminal.
-    private static func quoted(_ text: String) -> String {
-        // `consume` prints several strings per record, and most need no escaping.
-        if text.utf8.allSatisfy({ (0x20..<0x7f).contains($0) && $0 != 0x22 && $0 != 0x5c }) {
-            return "\"\(text)\""
-        }
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = .withoutEscapingSlashes
-        guard let data = try? encoder.encode(text) else {
-            preconditionFailure("every string can be encoded as JSON")
-        }
-        let json = String(decoding: data, as: UTF8.self)
-        guard json.unicodeScalars.contains(where: needsEscape) else { return json }
-        return json.unicodeScalars
-            .map { needsEscape($0) ? "\\u" + TerminalText.hex($0.value, digits: 4) : String($0) }
-            .joined()
-    }
+    var json: String { JSONWriter(alsoEscapes: Self.needsEscape).text(tree) }
 
     /// Whether JSON allows a scalar that a terminal would interpret or that YAML forbids.
     private static func needsEscape(_ scalar: Unicode.Scalar) -> Bool {
@@ -101,35 +85,29 @@ extension OutputValue {
     var yaml: String { yamlLines.joined(separator: "\n") }
 
     private var yamlLines: [String] {
-        switch self {
-        case .fields(let fields) where !fields.isEmpty:
-            return fields.flatMap { field in
-                let name = Self.plain(field.name)
-                guard !field.value.isOnOneLine else { return ["\(name): \(field.value.yaml)"] }
-                return ["\(name):"] + field.value.yamlLines.map { "  " + $0 }
+        switch tree {
+        case .object(let members) where !members.isEmpty:
+            return members.flatMap { member in
+                let (name, value) = (Self.plain(member.key), OutputValue(member.value))
+                guard !value.isOnOneLine else { return ["\(name): \(value.yaml)"] }
+                return ["\(name):"] + value.yamlLines.map { "  " + $0 }
             }
-        case .list(let values) where !isOnOneLine:
-            return values.flatMap { value in
-                value.yamlLines.enumerated().map { ($0 == 0 ? "- " : "  ") + $1 }
+        case .array(let items) where !isOnOneLine:
+            return items.flatMap { item in
+                OutputValue(item).yamlLines.enumerated().map { ($0 == 0 ? "- " : "  ") + $1 }
             }
-        case .text(let text): return [Self.plain(text)]
-        case .list(let values): return ["[" + values.map(\.yaml).joined(separator: ", ") + "]"]
-        case .null, .flag, .number, .decimal, .literal, .fields: return [json]
+        case .string(let text): return [Self.plain(text)]
+        case .array(let items):
+            return ["[\(items.map { OutputValue($0).yaml }.joined(separator: ", "))]"]
+        case .null, .bool, .number, .object: return [json]
         }
     }
 
     private var isOnOneLine: Bool {
-        switch self {
-        case .null, .flag, .number, .decimal, .literal, .text: true
-        case .list(let values): values.allSatisfy { !$0.hasParts }
-        case .fields(let fields): fields.isEmpty
-        }
-    }
-
-    private var hasParts: Bool {
-        switch self {
-        case .null, .flag, .number, .decimal, .literal, .text: false
-        case .list, .fields: true
+        switch tree {
+        case .null, .bool, .number, .string: true
+        case .array(let items): items.allSatisfy { $0.elements == nil && $0.members == nil }
+        case .object(let members): members.isEmpty
         }
     }
 
@@ -138,7 +116,7 @@ extension OutputValue {
         let isWord =
             text.utf8.first.map { isLetter($0) } ?? false
             && text.utf8.allSatisfy { isLetter($0) || isDigit($0) || "._-/".utf8.contains($0) }
-        return isWord && !reserved.contains(text.lowercased()) ? text : quoted(text)
+        return isWord && !reserved.contains(text.lowercased()) ? text : Self.text(text).json
     }
 
     /// Words that YAML 1.1 reads as booleans or null.

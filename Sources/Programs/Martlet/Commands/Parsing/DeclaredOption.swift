@@ -1,5 +1,5 @@
 import ArgumentParser
-import FoundationEssentials
+import MartletJSON
 
 /// A flag, option or argument from ArgumentParser's description of a command (`ToolInfoV0`).
 struct DeclaredOption: Decodable {
@@ -18,7 +18,7 @@ struct DeclaredOption: Decodable {
     var takesValue: Bool { kind == "option" }
 
     static func all(of command: any ParsableCommand.Type) -> [DeclaredOption] {
-        let info = try? JSONDecoder().decode(ToolInfo.self, from: Data(command._dumpHelp().utf8))
+        let info = try? BoundedDecoder().decode(ToolInfo.self, from: command._dumpHelp().utf8)
         return info?.command.arguments ?? []
     }
 

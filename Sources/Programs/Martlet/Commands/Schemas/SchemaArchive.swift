@@ -1,5 +1,6 @@
 import FoundationEssentials
 import MartletClient
+import MartletJSON
 import MartletNodeSettings
 
 /// The contents of a registry, as the JSON Lines of `schema export` and `schema import`.
@@ -45,14 +46,14 @@ struct SchemaArchive: Equatable {
     /// Adds one line, whose `number` counts from 1.
     mutating func add(_ line: ArraySlice<UInt8>, number: Int) throws(CLIError) {
         guard line.contains(where: { $0 > 0x20 }) else { return }
-        let (decoder, data) = (JSONDecoder(), Data(line))
-        if let version = try? decoder.decode(Version.self, from: data), version.version > 0,
+        let decoder = BoundedDecoder()
+        if let version = try? decoder.decode(Version.self, from: line), version.version > 0,
             version.id >= 0
         {
             return versions.append(version)
         }
         // A damaged version must not pass for a subject without settings.
-        guard let entry = try? decoder.decode(Settings.self, from: data),
+        guard let entry = try? decoder.decode(Settings.self, from: line),
             entry.config != SchemaConfig()
         else {
             throw CLIError(

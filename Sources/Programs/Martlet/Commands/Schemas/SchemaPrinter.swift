@@ -1,4 +1,5 @@
 import MartletBytes
+import MartletJSON
 import MartletModel
 import MartletSchemaDecoding
 import MartletSchemas
@@ -48,7 +49,7 @@ struct SchemaPrinter {
         _ bytes: ByteSlice?,
         _ name: String,
         at place: (partition: Int32, offset: Int64)
-    ) async throws -> (id: Int32, json: OrderedJSON)? {
+    ) async throws -> (id: Int32, json: JSONValue)? {
         switch try await decoder.decode(bytes?.array ?? []) {
         case .decoded(let id, let json): return (id, json)
         case .notFramed: return nil
@@ -66,23 +67,11 @@ struct SchemaPrinter {
 
     private static func fields(
         _ name: String,
-        _ decoded: (id: Int32, json: OrderedJSON)
+        _ decoded: (id: Int32, json: JSONValue)
     ) -> [OutputValue.Field] {
         [
-            OutputValue.Field(name: name, value: output(decoded.json)),
+            OutputValue.Field(name: name, value: OutputValue(decoded.json)),
             OutputValue.Field(name: name + "_schema_id", value: .integer(decoded.id)),
         ]
-    }
-
-    private static func output(_ json: OrderedJSON) -> OutputValue {
-        switch json {
-        case .null: .null
-        case .bool(let flag): .flag(flag)
-        case .number(let text): .literal(text)
-        case .string(let text): .text(text)
-        case .array(let items): .list(items.map(output))
-        case .object(let members):
-            .fields(members.map { OutputValue.Field(name: $0.key, value: output($0.value)) })
-        }
     }
 }

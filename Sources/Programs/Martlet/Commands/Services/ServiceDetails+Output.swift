@@ -54,22 +54,8 @@ extension ServicePolicy {
         get throws {
             let encoder = JSONEncoder()
             encoder.keyEncodingStrategy = .convertToSnakeCase
-            return Self.value(
-                of: try JSONDecoder().decode(JSONValue.self, from: encoder.encode(self))
-            )
-        }
-    }
-
-    private static func value(of json: JSONValue) -> OutputValue {
-        switch json {
-        case .null: .null
-        case .flag(let flag): .flag(flag)
-        case .integer(let number): .number(number)
-        case .number(let number): .decimal(number)
-        case .text(let text): .text(text)
-        case .list(let items): .list(items.map(value(of:)))
-        case .object(let fields):
-            .fields(fields.sorted { $0.key < $1.key }.map { .init(name: $0, value: value(of: $1)) })
+            encoder.outputFormatting = .sortedKeys
+            return OutputValue(try JSONValue(parsing: encoder.encode(self)))
         }
     }
 }

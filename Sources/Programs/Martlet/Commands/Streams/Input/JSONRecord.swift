@@ -1,7 +1,7 @@
 import MartletBytes
 import MartletClientCore
+import MartletJSON
 import MartletNodeSettings
-import MartletEtcdWire
 
 /// Parses a record as `consume -o json` prints it.
 ///
@@ -61,7 +61,7 @@ struct JSONRecord {
             case "value", "value_base64": record.value = try parser.bytes(name)
             case "headers": record.headers += try parser.headers()
             case "timestamp": record.timestamp = try parser.timestamp() ?? record.timestamp
-            default: try parser.reader.skipValue(depth: 0)
+            default: try parser.reader.skipValue()
             }
         }
         guard !reader.hasMore else { throw Invalid(problem: "unexpected text after the object") }
@@ -83,18 +83,15 @@ struct JSONRecord {
         _ visit: (String, inout JSONRecord) throws -> Void
     ) throws -> [String] {
         var found: [String] = []
-        try reader.expect("{")
-        if try reader.take("}") { return found }
-        repeat {
-            let name = String(decoding: try reader.string(), as: UTF8.self)
-            try reader.expect(":")
+        guard try reader.nextToken() == .object else { throw reader.failure("expected an object") }
+        while let bytes = try reader.nextName() {
+            let name = try reader.text(bytes)
             guard known.contains(name) else { throw Self.unknown(name, among: known) }
             let base = String(name.prefix { $0 != "_" })
             guard !found.contains(base) else { throw Invalid(problem: "duplicate field '\(base)'") }
             found.append(base)
             try visit(name, &self)
-        } while try reader.take(",")
-        try reader.expect("}")
+        }
         return found
     }
 
@@ -109,15 +106,15 @@ struct JSONRecord {
     }
 
     private mutating func bytes(_ name: String) throws -> ByteSlice? {
-        if try reader.takeNull() { return nil }
-        guard try reader.peek() == UInt8(ascii: "\"") else {
+        let token = try reader.nextToken()
+        if token == .null { return nil }
+        guard case .string(let text) = token else {
             throw Invalid(
                 problem: "'\(name)' is not a string",
                 expected:
                     "expected a string or null; to quote nested JSON: jq -c '.\(name) |= tojson'"
             )
         }
-        let text = try reader.string()
         guard name.hasSuffix(RecordText.base64Suffix) else { return ByteSlice(text) }
         guard let bytes = Base64.decode(text) else {
             throw Invalid(
@@ -129,12 +126,13 @@ struct JSONRecord {
     }
 
     private mutating func timestamp() throws -> Int64? {
-        if try reader.takeNull() { return nil }
-        let isString = try reader.peek() == UInt8(ascii: "\"")
-        let time =
-            isString
-            ? UTCTime.milliseconds(String(decoding: try reader.string(), as: UTF8.self))
-            : Int64(try reader.word())
+        let time: Int64?
+        switch try reader.nextToken() {
+        case .null: return nil
+        case .string(let bytes): time = UTCTime.milliseconds(try reader.text(bytes))
+        case .number(let text): time = Int64(text)
+        case .bool, .array, .object: time = nil
+        }
         guard let time else {
             throw Invalid(
                 problem: "invalid 'timestamp'",
@@ -146,13 +144,13 @@ struct JSONRecord {
 
     private mutating func headers() throws -> [(name: ByteSlice, value: ByteSlice?)] {
         let expected = #"expected "headers":[{"name":"a","value":"b"}]"#
-        if try reader.takeNull() { return [] }
-        guard try reader.take("[") else {
+        let token = try reader.nextToken()
+        if token == .null { return [] }
+        guard token == .array else {
             throw Invalid(problem: "'headers' is not an array", expected: expected)
         }
         var headers: [(name: ByteSlice, value: ByteSlice?)] = []
-        if try reader.take("]") { return headers }
-        repeat {
+        while try reader.hasElement() {
             var name: ByteSlice?
             var value: ByteSlice?
             _ = try object(of: Self.headerFields) { field, parser in
@@ -163,8 +161,7 @@ struct JSONRecord {
                 throw Invalid(problem: "a header has no 'name'", expected: expected)
             }
             headers.append((name, value))
-        } while try reader.take(",")
-        try reader.expect("]")
+        }
         return headers
     }
 }

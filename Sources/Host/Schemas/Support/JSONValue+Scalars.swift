@@ -1,13 +1,12 @@
 internal import MartletBytes
+internal import MartletJSON
 
 /// The JSON representations of the scalar types that Avro and Protobuf have in common.
-extension OrderedJSON {
+extension JSONValue {
     /// The longest unscaled decimal that is converted; the conversion takes quadratic time.
     private static let maxDecimalBytes = 128
 
     private static let secondsPerDay: Int64 = 86_400
-
-    init(integer: some BinaryInteger) { self = .number(String(integer)) }
 
     /// Uses the strings of Protobuf's JSON mapping for the values that JSON lacks.
     init(float: some BinaryFloatingPoint & CustomStringConvertible) {

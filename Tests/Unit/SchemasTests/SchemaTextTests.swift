@@ -1,7 +1,8 @@
+import MartletJSON
 import MartletSchemas
 import Testing
 
-struct OrderedJSONTests {
+struct SchemaTextTests {
     @Test(arguments: [
         (
             #" { "b" : 1.50 , "a" : [ true , null , -0e+1 ] } "#,
@@ -13,7 +14,7 @@ struct OrderedJSONTests {
         (#""\ud83d\u0041""#, "\"\u{fffd}A\""),
     ])
     func textIsCompactedWithoutLoss(_ input: String, _ expected: String) throws {
-        #expect(try OrderedJSON(parsing: input.utf8).text == expected)
+        #expect(try JSONValue(schemaText: input.utf8).text == expected)
     }
 
     @Test(arguments: [
@@ -21,14 +22,14 @@ struct OrderedJSONTests {
         "nul", "/**/1",
     ])
     func invalidTextIsRejected(_ input: String) {
-        #expect(failure { try OrderedJSON(parsing: input.utf8) }.hasPrefix("invalid JSON at line"))
+        #expect(failure { try JSONValue(schemaText: input.utf8) }.hasPrefix("invalid JSON at line"))
     }
 
     @Test func errorsGiveThePosition() {
         #expect(
-            failure { try OrderedJSON(parsing: "[1,\n  x]".utf8) }
+            failure { try JSONValue(schemaText: "[1,\n  x]".utf8) }
                 == "invalid JSON at line 2, column 3: expected a value"
         )
-        #expect(failure { try OrderedJSON(parsing: [0x22, 0xff, 0x22]) }.contains("UTF-8"))
+        #expect(failure { try JSONValue(schemaText: [0x22, 0xff, 0x22]) }.contains("UTF-8"))
     }
 }

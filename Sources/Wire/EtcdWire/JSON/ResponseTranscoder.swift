@@ -1,7 +1,7 @@
 internal import MartletBytes
 
 /// Writes protobuf's bytes as JSON.
-struct JSONWriter {
+struct ResponseTranscoder {
     private(set) var text: [UInt8]
 
     init(appendingTo text: [UInt8]) { self.text = text }
@@ -32,7 +32,7 @@ struct JSONWriter {
             if last.number == field.number, field.isRepeated { return raw(",") }
             raw(last.isRepeated ? "]," : ",")
         }
-        string(field.name.utf8)
+        string(field.name)
         raw(field.isRepeated ? ":[" : ":")
     }
 
@@ -47,7 +47,7 @@ struct JSONWriter {
             raw("\"")
             Base64.encode(bytes, into: &text)
             raw("\"")
-        case .string: string(try reader.string().utf8)
+        case .string: string(try reader.string())
         case .message(let name): try message(try reader.slice(), name)
         case .bool, .int32, .int64, .uint32, .uint64, .enumeration:
             try numbers(of: field, isPacked: tag & 7 == 2, from: &reader)
@@ -78,7 +78,7 @@ struct JSONWriter {
         case .enumeration(let name):
             let number = Int32(truncatingIfNeeded: value)
             if let name = ProtoSchema.etcd.enumerations[name]?.names[number] {
-                string(name.utf8)
+                string(name)
             } else {
                 raw("\(number)")
             }
@@ -86,21 +86,7 @@ struct JSONWriter {
         }
     }
 
-    mutating func string(_ utf8: some Sequence<UInt8>) {
-        raw("\"")
-        for byte in utf8 {
-            switch byte {
-            case UInt8(ascii: "\""), UInt8(ascii: "\\"):
-                text.append(UInt8(ascii: "\\"))
-                text.append(byte)
-            case 0..<0x20:
-                let digits = String(byte, radix: 16)
-                raw(digits.utf8.count == 1 ? "\\u000\(digits)" : "\\u00\(digits)")
-            default: text.append(byte)
-            }
-        }
-        raw("\"")
-    }
+    private mutating func string(_ string: String) { ProtoJSON.append(string, to: &text) }
 
     private mutating func raw(_ string: String) { text.append(contentsOf: string.utf8) }
 }
