@@ -75,12 +75,8 @@ public struct LeaderElection: Sendable {
     public func run(_ body: @escaping @Sendable () async -> Void) async throws {
         let acquired = try await acquire()
         logger.info("became the leader", metadata: ["identity": "\(identity)"])
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { await body() }
-            group.addTask { try await renew(since: acquired) }
-            defer { group.cancelAll() }
-            try await group.next()
-        }
+        try await supervise(by: [{ try await renew(since: acquired) }]) { await body() }
+        try Task.checkCancellation()
     }
 
     /// Gives up the lease if this process holds it, so that another need not wait for the expiry.
@@ -136,10 +132,10 @@ public struct LeaderElection: Sendable {
 
     /// Fails with a conflict if another process has written the lease since it was read.
     private func write(over lease: Lease?) async throws {
-        let now = JSONValue.text(Self.microTime(Date()))
+        let now = JSONValue.string(Self.microTime(Date()))
         let isHeld = lease?.spec?.holderIdentity == identity
         let spec: JSONValue = [
-            "holderIdentity": .text(identity), "leaseDurationSeconds": .integer(seconds),
+            "holderIdentity": .string(identity), "leaseDurationSeconds": .integer(seconds),
             "renewTime": now, "acquireTime": isHeld ? nil : now,
             "leaseTransitions": isHeld ? nil : .integer((lease?.spec?.leaseTransitions ?? -1) + 1),
         ]

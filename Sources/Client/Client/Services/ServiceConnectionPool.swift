@@ -26,7 +26,12 @@ final class ServiceConnectionPool: Sendable {
 
     private struct State {
         var current: Int
-        var isClosed = false
+        var isClosing = false
+
+        /// The number of scopes that keep the pool open after `close`.
+        var holdCount = 0
+
+        var isClosed: Bool { isClosing && holdCount == 0 }
 
         /// Connections to the current node, most recently used last.
         var idle: [Link] = []
@@ -47,9 +52,27 @@ final class ServiceConnectionPool: Sendable {
         state = Mutex(State(current: first))
     }
 
+    /// Runs `body`, during which `close` does not take effect.
+    func holdingOpen<Value>(_ body: () async throws -> Value) async throws -> Value {
+        try state.withLock { state in
+            guard !state.isClosing else { throw MartletError.clientClosed }
+            state.holdCount += 1
+        }
+        defer {
+            state.withLock { $0.holdCount -= 1 }
+            disconnectIfClosed()
+        }
+        return try await body()
+    }
+
     func close() {
+        state.withLock { $0.isClosing = true }
+        disconnectIfClosed()
+    }
+
+    private func disconnectIfClosed() {
         let connections: [HTTP1Connection] = state.withLock { state in
-            state.isClosed = true
+            guard state.isClosed else { return [] }
             defer { state.idle = [] }
             return state.idle.map(\.connection) + Array(state.busy.values)
         }

@@ -13,8 +13,8 @@ public final class ServicesClient: Service, Sendable {
     let telemetry: ClientTelemetry
     let logger: Logger
     let schemaCache = SchemaCache()
+    let pool: ServiceConnectionPool
 
-    private let pool: ServiceConnectionPool
     private let resilience: Resilience
     private let timeouts: ClientConfiguration.Timeouts
 
@@ -57,7 +57,8 @@ public final class ServicesClient: Service, Sendable {
 
     /// Waits for graceful shutdown or cancellation, and then shuts the client down.
     ///
-    /// In a `ServiceGroup`, list the client before the services that use it.
+    /// In a `ServiceGroup`, list the client before the services that use it. The connections stay open
+    /// until running registrations have ended.
     public func run() async {
         try? await gracefulShutdown()
         shutdown()

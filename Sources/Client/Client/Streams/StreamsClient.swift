@@ -111,7 +111,8 @@ public final class StreamsClient: Service, Sendable {
     ///   - clientID: The name by which brokers log this client and apply quotas to it.
     ///   - body: Uses the client.
     /// - Returns: The result of `body`.
-    /// - Throws: ``MartletError`` if the configuration is invalid, or the error of `body`.
+    /// - Throws: ``MartletError`` if the configuration is invalid or an enqueued record fails during
+    ///   the shutdown, or the error of `body`.
     public static func withClient<Result>(
         configuration: ClientConfiguration,
         passwordMechanism: PasswordMechanism = .scramSHA256,
@@ -125,18 +126,26 @@ public final class StreamsClient: Service, Sendable {
         )
         client.state.withLock { $0.hasRun = true }
         async let running: Void = client.runProducers()
+        let outcome: Swift.Result<Result, any Error>
         do {
-            let result = try await body(client)
-            client.shutDown()
-            await running
-            await client.core.close()
-            return result
+            outcome = .success(try await body(client))
         } catch {
-            client.shutDown()
-            await running
-            await client.core.close()
-            throw error
+            outcome = .failure(error)
         }
+        let producers = client.state.withLock { Array($0.producers.values) }
+        let counts = producers.map { $0.state.withLock { $0.accumulator.failureCount } }
+        client.shutDown()
+        await running
+        await client.core.close()
+        let result = try outcome.get()
+        // No later flush could report these failures.
+        for (producer, count) in zip(producers, counts) {
+            let error = producer.state.withLock {
+                $0.accumulator.failureCount > count ? $0.accumulator.lastFailure : nil
+            }
+            if let error { throw error }
+        }
+        return result
     }
 
     /// Runs the client's producers until graceful shutdown or cancellation, then closes its connections.

@@ -8,12 +8,7 @@ import Testing
             let id = try await client.withLease(timeToLive: .seconds(12)) { lease in
                 try await client.put(key, "alive", lease: lease.id)
                 #expect(try await client.get(key)?.lease == lease.id)
-                var lowest = Duration.seconds(12)
-                try await eventually("a renewal") {
-                    let remaining = try #require(try await client.timeToLive(of: lease.id))
-                    lowest = min(lowest, remaining)
-                    return remaining > lowest
-                }
+                try await waitForRenewal(of: lease.id, by: client)
                 return lease.id
             }
             #expect(try await client.get(key) == nil)
@@ -33,6 +28,41 @@ import Testing
             try await eventually("its removal") {
                 try await coordinationFailure { try await client.put("\(name)", "", lease: lease) }?
                     .code == .notFound
+            }
+        }
+    }
+
+    @Test func aCancelledHolderIsRenewedUntilItsBodyEnds() async throws {
+        try await withCoordination { client, name in
+            let leases = EventLog<LeaseID>()
+            try await cancelling { body in
+                try await client.withLock(name, timeToLive: .seconds(12)) { lock in
+                    leases.append(lock.lease.id)
+                    try await body()
+                }
+            } cleanup: {
+                try await waitForRenewal(of: leases.element(at: 0), by: client)
+            }
+            #expect(try await client.leader(of: name) == nil)
+        }
+    }
+
+    private func waitForRenewal(of lease: LeaseID, by client: CoordinationClient) async throws {
+        var lowest = Duration.seconds(12)
+        try await eventually("a renewal") {
+            let remaining = try #require(try await client.timeToLive(of: lease))
+            lowest = min(lowest, remaining)
+            return remaining > lowest
+        }
+    }
+
+    @Test func aLateCleanupLeavesTheLockOfARetry() async throws {
+        try await withCoordination { client, name in
+            let earlier = try await client.withLock(name, timeToLive: .seconds(60)) { $0 }
+            try await client.withLock(name, timeToLive: .seconds(60)) { lock in
+                try await client.revokeLease(earlier.lease.id)
+                try await client.delete(earlier.key)
+                #expect(try await client.leader(of: name)?.fencingToken == lock.fencingToken)
             }
         }
     }

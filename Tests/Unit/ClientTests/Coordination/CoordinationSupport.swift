@@ -42,6 +42,28 @@ func waitForCancellation() async throws {
     throw CancellationError()
 }
 
+/// Cancels `scope` once it calls its argument, which then runs `cleanup` uncancelled.
+func cancelling(
+    _ scope:
+        @escaping @Sendable (_ body: @escaping @Sendable () async throws -> Void) async throws ->
+        Void,
+    cleanup: @escaping @Sendable () async throws -> Void
+) async throws {
+    let starts = EventLog<Bool>()
+    let task = Task {
+        try await scope {
+            starts.append(true)
+            try? await waitForCancellation()
+            try await Task { try await cleanup() }.value
+        }
+    }
+    do {
+        defer { task.cancel() }
+        try await starts.element(at: 0)
+    }
+    try await task.value
+}
+
 /// Values that concurrent tasks record, in order.
 final class EventLog<Element: Sendable>: Sendable {
     private let elements = Mutex<[Element]>([])

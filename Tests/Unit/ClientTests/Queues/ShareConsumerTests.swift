@@ -69,6 +69,18 @@ import Testing
         }
     }
 
+    @Test func aCancelledHandlerThatReturnsDoesNotAcceptItsRecord() async throws {
+        try await withQueue(count: 1) { fixture, configuration in
+            try await cancelling { body in
+                try await fixture.client.withShareConsumer(configuration) { consumer in
+                    _ = try? await consumer.process { _ in try await body() }
+                }
+            } cleanup: {
+            }
+            #expect(try await lag(of: fixture) == 1)
+        }
+    }
+
     @Test func anExpiredLockFailsTheCommit() async throws {
         let settings: [String: String?] = [
             "share.record.lock.duration.ms": "1000", "share.delivery.count.limit": "1000",
@@ -84,6 +96,8 @@ import Testing
                 let second = try #require(try await deliveries.next())
                 #expect(second.deliveryCount > first.deliveryCount && !first.isLocked)
                 first.accept()
+                // Another task's commit must not hide the failure from this one.
+                _ = await Task { try await consumer.commit() }.result
                 let error = await #expect(throws: MartletError.self) { try await consumer.commit() }
                 #expect(error?.code == .acknowledgementFailed)
             }

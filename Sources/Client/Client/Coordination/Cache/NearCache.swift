@@ -1,6 +1,7 @@
 internal import CoreMetrics
 internal import MartletBytes
 internal import MartletKeyspaceModel
+internal import MartletResilience
 public import ServiceLifecycle
 internal import Synchronization
 

@@ -5,6 +5,7 @@ extension CoordinationClient {
     /// Runs `body` with a lease that is kept alive, and revokes the lease afterwards.
     ///
     /// If the lease ends, or 90% of its time to live pass without a renewal, `body` is cancelled.
+    /// If the calling task is cancelled, the lease is renewed until `body` has ended.
     ///
     /// - Parameters:
     ///   - timeToLive: How long the lease's keys outlive a crash of this process. It is rounded up to

@@ -5,6 +5,7 @@ extension CoordinationClient {
     ///
     /// The lock excludes `etcdctl lock` and etcd's `concurrency.Mutex` of the same name. It is not
     /// reentrant. If its key is deleted, or its lease cannot be renewed, `body` is cancelled.
+    /// If the calling task is cancelled, the lock is held until `body` has ended.
     ///
     /// A paused process can resume after it has lost the lock. Guard writes with the transaction
     /// condition `.holding(lock)`, or with ``DistributedLock/fencingToken`` in other systems.

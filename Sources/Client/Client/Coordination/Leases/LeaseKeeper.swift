@@ -109,6 +109,8 @@ struct LeaseKeeper: Sendable {
             } else {
                 try await channel.pause(afterFailures: failures, backoff)
             }
+            // A lost lease is always due, and would be renewed without pause until the body ends.
+            guard lease.isValid else { return }
             let reply: CoordinationChannel.Reply<LeaseKeepAliveResponse>
             do {
                 let request = LeaseKeepAliveRequest(id: lease.id.rawValue)
@@ -132,6 +134,8 @@ struct LeaseKeeper: Sendable {
     }
 
     /// Revokes the lease if that is possible soon; otherwise it expires by itself.
+    ///
+    /// No later call uses this lease, so a revocation that arrives late cannot release a retry's lock.
     private func release(_ lease: Lease) async {
         lease.invalidate()
         let deadline = Deadline(min(lease.timeToLive, channel.timeouts.request))

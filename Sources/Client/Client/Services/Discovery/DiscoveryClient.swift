@@ -36,7 +36,13 @@ public struct DiscoveryClient: Sendable {
         timeToLive: Duration = .seconds(10),
         _ body: @escaping @Sendable (ServiceRegistration) async throws -> Result
     ) async throws -> Result {
-        try await ServiceRegistration(instance, in: service, timeToLive: timeToLive, self).run(body)
+        let registration = try ServiceRegistration(
+            instance,
+            in: service,
+            timeToLive: timeToLive,
+            self
+        )
+        return try await client.pool.holdingOpen { try await registration.run(body) }
     }
 
     /// Lists the services that the caller may describe.

@@ -1,4 +1,5 @@
 @_exported public import MartletFlagModel
+internal import MartletResilience
 
 extension ServicesClient {
     /// The feature flags of the caller's tenant.

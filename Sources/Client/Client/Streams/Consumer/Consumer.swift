@@ -37,6 +37,7 @@ public final class Consumer: Sendable {
     ///
     /// A record counts as processed when the next one is requested. After a loop ends early, the
     /// next loop starts with the record that was not processed, unless ``commit()`` was called.
+    /// To work concurrently, use ``batches(maxRecords:)`` and finish each batch inside the loop.
     public var records: ConsumerRecords { ConsumerRecords(context: context) }
 
     /// Returns the records in batches, which are never empty and never wait to fill up.

@@ -29,21 +29,23 @@ extension StreamsClient {
             }
         }
         var outcome: Result<Value, any Error> = .failure(CancellationError())
-        await withTaskGroup(of: Void.self) { tasks in
-            tasks.addTask { await Deadline.ignoringInherited { await consumer.runBackground() } }
-            do {
-                try await withGracefulShutdownHandler {
-                    try await consumer.awaitPartitions()
-                    outcome = .success(try await body(consumer))
-                } onGracefulShutdown: {
-                    consumer.stop()
-                }
-            } catch {
-                outcome = .failure(error)
-            }
-            await consumer.finishRebalance()
-            tasks.cancelAll()
+        // A cancelled body keeps its partitions until it has ended, so its heartbeats must go on.
+        let background = Task {
+            await Deadline.ignoringInherited { await consumer.runBackground() }
         }
+        do {
+            try await withGracefulShutdownHandler {
+                try await consumer.awaitPartitions()
+                outcome = .success(try await body(consumer))
+            } onGracefulShutdown: {
+                consumer.stop()
+            }
+        } catch {
+            outcome = .failure(error)
+        }
+        await consumer.finishRebalance()
+        background.cancel()
+        await background.value
         // Cancellation must not prevent the last commit, and does not reach an unstructured task.
         let closing = await Task { try await consumer.close() }.result
         let value = try outcome.get()

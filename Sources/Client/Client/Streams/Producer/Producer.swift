@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// Writes records to any number of topics, from any number of tasks.
 ///
 /// Retries never duplicate or reorder records: those that one task sends to one partition are stored in
@@ -39,16 +41,22 @@ public final class Producer: Sendable {
 
     /// Sends all records that were accepted so far, and waits for their results.
     ///
-    /// - Throws: The first ``MartletError`` of a record from ``enqueue(_:)`` that no earlier flush has
-    ///   reported, whichever task enqueued it; or `CancellationError`.
+    /// If it returns, the records that this task has enqueued since its last flush are stored, whichever
+    /// other tasks flush. A child task is a task of its own.
+    ///
+    /// - Throws: The first ``MartletError`` of those records, or else of another task's record that no
+    ///   earlier flush has reported; or `CancellationError`.
     public func flush() async throws { try await engine.flush() }
 
     /// Rejects further records, delivers those that were accepted, and closes the producer's connections.
     ///
-    /// - Throws: The same errors as ``flush()``.
+    /// - Throws: The errors of ``flush()``, and the failure of any enqueued record that was reported
+    ///   neither to this task nor to the one that enqueued it.
     public func close() async throws {
         engine.close()
         try await engine.flush()
+        let failures = engine.state.withLock { $0.accumulator.taskFailures }
+        if let error = failures.failure(unknownTo: .current) { throw error }
     }
 }
 
@@ -74,7 +82,7 @@ extension StreamsClient {
     ///   - configuration: How the producer batches, buffers and retries.
     ///   - body: Uses the producer.
     /// - Returns: The result of `body`.
-    /// - Throws: The error of `body`, or that of the final ``Producer/flush()``.
+    /// - Throws: The error of `body`, or that of ``Producer/close()``.
     public func withProducer<Result>(
         _ configuration: ProducerConfiguration = .init(),
         _ body: (Producer) async throws -> Result

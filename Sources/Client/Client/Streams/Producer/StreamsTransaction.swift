@@ -30,7 +30,10 @@ public struct StreamsTransaction: Sendable {
     /// - Throws: ``MartletError`` if the record was not accepted, or the transaction has failed.
     @discardableResult
     public func enqueue(_ record: ProducerRecord) async throws -> Delivery {
-        try await enqueue(engine.prepare(record), to: record.topic, codec: engine.codec)
+        let options = AppendOptions(codec: engine.codec, transaction: number)
+        return try await engine.failing(number) {
+            try await engine.append(engine.prepare(record), to: record.topic, options)
+        }
     }
 
     /// Like `enqueue(_:)`, for a record in the transport's form that has a codec of its own.
@@ -39,7 +42,10 @@ public struct StreamsTransaction: Sendable {
         to topic: String,
         codec: CompressionCodec
     ) async throws -> Delivery {
-        try await engine.append(record, to: topic, AppendOptions(codec: codec, transaction: number))
+        let options = AppendOptions(codec: codec, transaction: number)
+        return try await engine.failing(number) {
+            try await engine.append(record, to: topic, options)
+        }
     }
 
     /// Sends the records that were accepted so far, and waits until they are stored.

@@ -18,8 +18,8 @@ public struct ShareConsumer: Sendable {
 
     /// Runs `handler` for each record, until the consumer stops.
     ///
-    /// A record is accepted if the handler returns and released if it throws, unless the handler has
-    /// acknowledged it. The handler's errors are logged, and do not end the consumer.
+    /// A record is accepted if the handler returns and released if it throws or was cancelled, unless the
+    /// handler has acknowledged it. The handler's errors are logged, and do not end the consumer.
     ///
     /// - Parameters:
     ///   - concurrency: How many records are processed at once.
@@ -54,6 +54,8 @@ public struct ShareConsumer: Sendable {
             try await telemetry.measure("share_process", kind: .consumer, parent: parent) {
                 try await handler(delivery)
             }
+            // Cancellation may have cut the handler's work short.
+            try Task.checkCancellation()
             delivery.accept()
         } catch {
             delivery.release()
@@ -73,12 +75,15 @@ public struct ShareConsumer: Sendable {
     /// A record whose acceptance or rejection was confirmed is never delivered again.
     ///
     /// - Throws: ``MartletError`` with the code `acknowledgementFailed` if any acknowledgement since the
-    ///   last commit was not confirmed. The consumer carries on, and those records may be delivered again.
+    ///   last commit, or one by this task since its own last commit, was not confirmed.
+    ///   The consumer carries on, and those records may be delivered again.
     public func commit() async throws {
         let last = context.state.read { $0.acknowledgementCount }
         try await context.state.wait { $0.hasAnswered(upTo: last) || $0.failure != nil }
         try context.state.update { state in
+            let own = state.taskFailures.take(for: .current)
             if let failures = state.failedAcknowledgements.take() { throw MartletError(failures) }
+            if let own { throw own }
             if let failure = state.failure, !state.hasAnswered(upTo: last) { throw failure }
         }
     }
@@ -93,7 +98,7 @@ extension MartletError.Code {
 }
 
 extension MartletError {
-    fileprivate init(_ failures: FailedAcknowledgements) {
+    init(_ failures: FailedAcknowledgements) {
         let subject = failures.count == 1 ? "acknowledgement was" : "acknowledgements were"
         self.init(
             .acknowledgementFailed,

@@ -111,13 +111,20 @@ final class ShareContext: RetryContext {
     func acknowledge(_ lock: RecordLock.ID, as type: AcknowledgeType) {
         let now = clock.now
         let isQueued = state.update { $0.acknowledge(lock, as: type, at: now) }
-        if !isQueued, type != .renew { reportFailure(of: 1, "the record's lock was lost") }
+        if !isQueued, type != .renew {
+            reportFailure(of: 1, "the record's lock was lost", by: .current)
+        }
     }
 
     /// Records acknowledgements that were not confirmed, for the next commit.
-    func reportFailure(of count: Int, _ reason: String) {
+    ///
+    /// Without `task`, they could be those of any task that awaits an answer.
+    func reportFailure(of count: Int, _ reason: String, by task: TaskID? = nil) {
         guard count > 0 else { return }
+        let error = MartletError(FailedAcknowledgements(count: count, firstReason: reason))
         let isFirst = state.update { state in
+            let tasks = task.map { [$0] } ?? Array(state.unanswered.keys)
+            state.taskFailures.add(error, for: tasks)
             let earlier = state.failedAcknowledgements
             state.failedAcknowledgements = FailedAcknowledgements(
                 count: (earlier?.count ?? 0) + count,

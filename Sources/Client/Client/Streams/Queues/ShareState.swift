@@ -52,6 +52,10 @@ struct ShareState: Sendable {
     var waitingTakers = 0
     private(set) var acknowledgementCount = 0
     var failedAcknowledgements: FailedAcknowledgements?
+    var taskFailures = TaskFailures()
+
+    /// The number of each task's last acknowledgement, until it is answered.
+    private(set) var unanswered: [TaskID: Int] = [:]
 
     private(set) var isStopping = false
     var isClosing = false
@@ -106,7 +110,8 @@ extension ShareState {
     /// The broker's share of `maxRecords`; if there is too little for all, the longest wait goes first.
     func grant(for node: Int32) -> Grant? {
         guard waitingTakers > 0, !wakesTakers, let partitions = led[node] else { return nil }
-        let total = min(configuration.maxRecords, configuration.recordLimit - acquiredCount)
+        var total = min(configuration.maxRecords, configuration.recordLimit - acquiredCount)
+        if configuration.startsSlowly { total = min(total, acquiredCount + 1) }
         let share = max(1, total / led.count)
         let place = { (node: Int32) in (fetching[node]?.turn ?? 0, node) }
         let ahead = led.keys.count { fetching[$0]?.quota ?? 0 == 0 && place($0) < place(node) }
@@ -181,6 +186,7 @@ extension ShareState {
     ) -> Bool {
         guard holds(id, at: now) else { return false }
         queue(type, for: id)
+        if type != .renew { unanswered[.current] = acknowledgementCount }
         return true
     }
 
@@ -220,6 +226,7 @@ extension ShareState {
             let time = confirmed.contains(partition) ? sentAt : nil
             locks[node]?.finishRenewals(sent, in: partition, confirmedAt: time)
         }
+        unanswered = unanswered.filter { !hasAnswered(upTo: $0.value) }
     }
 
     /// Whether the acknowledgements up to this number have been confirmed or have failed.

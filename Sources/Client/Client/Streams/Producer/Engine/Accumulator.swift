@@ -38,9 +38,11 @@ struct Accumulator {
     private var announced: [BatchResult] = []
 
     /// The failed batches of pipelined records, and how many of them flushes have reported.
-    private var failureCount = 0
+    private(set) var failureCount = 0
     private var reportedCount = 0
     private var firstFailure: MartletError?
+    private(set) var lastFailure: MartletError?
+    private(set) var taskFailures = TaskFailures()
 
     private let partitioner: Partitioner
     private let linger: TimeAmount
@@ -130,9 +132,11 @@ struct Accumulator {
         case .success(let offset): outcome = .written(partition, baseOffset: offset)
         case .failure(let error):
             outcome = .failed(error)
-            if batch.isPipelined {
+            if !batch.enqueuers.isEmpty {
                 if failureCount == reportedCount { firstFailure = error }
                 failureCount += 1
+                lastFailure = error
+                taskFailures.add(error, for: batch.enqueuers)
             }
         }
         byteCount -= batch.byteCount
@@ -179,13 +183,18 @@ struct Accumulator {
         return (results, reportedCount)
     }
 
-    /// The first failure that had not been reported when a flush began.
+    /// The current task's own failure, or else the first that had not been reported when its flush began.
     mutating func failure(since mark: Int) -> MartletError? {
+        let own = taskFailures.take(for: .current)
+        if reportedCount < failureCount { taskFailures.markReported(to: .current) }
         reportedCount = failureCount
-        return failureCount > mark ? firstFailure : nil
+        return own ?? (failureCount > mark ? firstFailure : nil)
     }
 
-    mutating func dismissFailures() { reportedCount = failureCount }
+    mutating func dismissFailures() {
+        reportedCount = failureCount
+        taskFailures = TaskFailures()
+    }
 }
 
 extension PartitionQueue.Batch {
@@ -195,7 +204,9 @@ extension PartitionQueue.Batch {
     ) -> (Delivery, addedBytes: Int) {
         let (index, before) = (records.count, records.byteCount)
         records.append(record)
-        if isPipelined { self.isPipelined = true }
+        if isPipelined, case let task = TaskID.current, enqueuers.last != task {
+            enqueuers.append(task)
+        }
         return (Delivery(batch: result, index: index), records.byteCount - before)
     }
 }

@@ -21,8 +21,8 @@ struct PartitionQueue {
         /// When the batch stops lingering; the delivery timeout counts from here.
         var readyAt: NIODeadline
 
-        /// Whether it has a record whose failure a flush must report.
-        var isPipelined = false
+        /// The tasks that have pipelined records in it, whose flushes must report its failure.
+        var enqueuers: [TaskID] = []
 
         /// Whether an attempt has ended without showing that the batch was not written.
         var mayBeWritten = false

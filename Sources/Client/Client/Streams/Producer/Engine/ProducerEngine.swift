@@ -121,7 +121,29 @@ final class ProducerEngine: Sendable {
         let attributes = ["messaging.system": "kafka", "messaging.destination.name": record.topic]
         return try await telemetry.measure("send", kind: .producer, attributes: attributes) {
             let options = AppendOptions(codec: codec, isPipelined: false, transaction: transaction)
-            return try await append(prepare(record), to: record.topic, options).result()
+            return try await failing(transaction) {
+                try await append(prepare(record), to: record.topic, options)
+            }.result()
+        }
+    }
+
+    /// Fails the transaction if `accept` throws, so that it cannot commit without the record.
+    func failing(
+        _ transaction: Int?,
+        unless accept: () async throws -> Delivery
+    ) async throws -> Delivery {
+        do {
+            return try await accept()
+        } catch {
+            guard let transaction else { throw error }
+            let failure =
+                (error as? MartletError)?.endingTransaction
+                ?? MartletError(
+                    .transactionAborted,
+                    "a record was cancelled before it was accepted"
+                )
+            update { $0.fail(transaction: transaction, with: failure) }
+            throw error
         }
     }
 

@@ -199,6 +199,11 @@ struct ProducerState {
     mutating func endAddition(to number: Int, error: MartletError?) {
         additionsInFlight -= 1
         noteProgress()
+        if let error { fail(transaction: number, with: error) }
+    }
+
+    /// Keeps a transaction from committing, if it is still open.
+    mutating func fail(transaction number: Int, with error: MartletError) {
         guard transaction?.number == number, transaction?.error == nil else { return }
         transaction?.error = error
     }
