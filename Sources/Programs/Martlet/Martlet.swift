@@ -10,27 +10,43 @@ import Glibc
 @main
 enum Program {
     static func main() async {
+        StandardStreams.reserveClosed()
+        var code = ExitCode.success
         do {
-            let words = MisplacedOptions.reordered(Array(CommandLine.arguments.dropFirst()))
+            let words = MisplacedOptions.reordered(ByteArgument.commandLine)
             try await run(SettingsArguments.forward(words))
-        } catch let failure as CommandFailure {
-            Output.printError(failure.error)
-            exit(failure.exitCode.rawValue)
-        } catch let error as CLIError {
-            Output.printError(error)
-            exit(ExitCode.usage.rawValue)
         } catch {
-            let code = Martlet.exitCode(for: error)
-            guard code != .success, !(error is ExitCode) else { Martlet.exit(withError: error) }
+            code = report(error)
+        }
+        exit(StandardStreams.finish(with: code).rawValue)
+    }
+
+    private static func report(_ error: any Error) -> ExitCode {
+        switch error {
+        case let code as ExitCode: return code
+        case let failure as CommandFailure:
+            Output.printError(failure.error)
+            return failure.exitCode
+        case let error as CLIError:
+            Output.printError(error)
+            return .usage
+        default:
+            let (code, message) = (Martlet.exitCode(for: error), Martlet.fullMessage(for: error))
+            guard code != .success else {
+                if !message.isEmpty { print(message) }
+                return code
+            }
             // The parser's messages quote the arguments.
-            let lines = Martlet.fullMessage(for: error).split(separator: "\n")
-            Output.writeError(lines.map { TerminalText.escape(String($0)) + "\n" }.joined())
-            exit(code.rawValue)
+            let lines = ByteArgument(argument: message).bytes.split(separator: 0x0a)
+            Output.writeError(lines.map { TerminalText.escape(bytes: Array($0)) + "\n" }.joined())
+            return code
         }
     }
 
     private static func run(_ words: [String]) async throws {
+        try ByteArgument.requireText(Array(words.prefix(1)))
         let (named, path) = try CommandPath.check(words, under: Martlet.self)
+        if !(named is any TakesBytes.Type) { try ByteArgument.requireText(words) }
         var command: any ParsableCommand
         do {
             command = try await Martlet.asyncParseAsRoot(words)
@@ -40,6 +56,7 @@ enum Program {
             }
             throw error
         }
+        try ByteArgument.requireText(words, except: (command as? any TakesBytes)?.data ?? [])
         for warning in RepeatedOptions.warnings(in: words, of: type(of: command)) {
             Output.warn(warning)
         }

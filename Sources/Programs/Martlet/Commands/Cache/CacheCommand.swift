@@ -111,24 +111,24 @@ struct CacheCommand: AsyncParsableCommand {
             abstract: "Print a key's value, or the fields of a hash."
         )
 
-        @Argument(help: "The key.") var key: String
+        @Argument(help: "The key.") var key: ByteArgument
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
         func run() async throws {
             let found: Key = try await http.withServices {
                 try await $0.call(
-                    ServiceRequest("cache.get", .get, ["cache", "key"], query: ["key": key])
+                    ServiceRequest("cache.get", .get, ["cache", "key"], query: key.fields("key"))
                 )
             }
             let fields = found.fields?.map { field -> OutputValue in
                 ["name": field.name.output, "value": field.value.output]
             }
-            let result: OutputValue = [
-                "key": .text(key), "type": .text(found.type), "ttl_ms": .integer(found.ttlMs),
+            let result: KeyValuePairs<String, OutputValue> = [
+                "type": .text(found.type), "ttl_ms": .integer(found.ttlMs),
                 "value": found.value?.output ?? .null, "fields": fields.map { .list($0) } ?? .null,
             ]
-            result.show(as: output.format) {
+            key.keyed(result).show(as: output.format) {
                 if let value = found.value { return Output.line(value.bytes) }
                 let rows = (found.fields ?? []).map { [$0.name.escaped, $0.value.escaped] }
                 Table.show([["FIELD", "VALUE"]] + rows)
@@ -147,8 +147,8 @@ struct CacheCommand: AsyncParsableCommand {
             abstract: "Store a string under a key."
         )
 
-        @Argument(help: "The key.") var key: String
-        @Argument(help: "The value.") var value: String
+        @Argument(help: "The key.") var key: ByteArgument
+        @Argument(help: "The value.") var value: ByteArgument
 
         @Option(
             help: ArgumentHelp(
@@ -163,11 +163,16 @@ struct CacheCommand: AsyncParsableCommand {
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
         func run() async throws {
-            let request = ServiceRequest("cache.set", .put, ["cache", "key"], query: ["key": key])
+            let request = ServiceRequest(
+                "cache.set",
+                .put,
+                ["cache", "key"],
+                query: key.fields("key")
+            )
             _ = try await http.withServices {
-                try await $0.send(request.with(Body(value: ["data": value], ttlMs: ttl)))
+                try await $0.send(request.with(Body(value: value.fields("data"), ttlMs: ttl)))
             }
-            output.show(["key": .text(key), "ttl_ms": .integer(ttl)], message: "OK")
+            output.show(key.keyed(["ttl_ms": .integer(ttl)]), message: "OK")
         }
     }
 
@@ -177,7 +182,7 @@ struct CacheCommand: AsyncParsableCommand {
             aliases: ["del"]
         )
 
-        @Argument(help: "The key.") var key: String
+        @Argument(help: "The key.") var key: ByteArgument
         @OptionGroup var output: OutputOptions
         @OptionGroup(title: "Connection") var http: HTTPOptions
 
@@ -186,7 +191,7 @@ struct CacheCommand: AsyncParsableCommand {
                 "cache.delete",
                 .delete,
                 ["cache", "key"],
-                query: ["key": key]
+                query: key.fields("key")
             )
             let response: [String: Int] = try await http.withServices { try await $0.call(request) }
             let count = response["deleted"] ?? 0
@@ -224,6 +229,19 @@ struct CacheCommand: AsyncParsableCommand {
     }
 }
 
+extension ByteArgument {
+    /// The bytes as the admin API takes them.
+    fileprivate func fields(_ name: String) -> [String: String] {
+        isText ? [name: escaped] : [name: Base64.encode(slice).text, "encoding": "base64"]
+    }
+
+    /// Puts this key before the fields of an object.
+    fileprivate func keyed(_ fields: KeyValuePairs<String, OutputValue>) -> OutputValue {
+        let rest = fields.map { OutputValue.Field(name: $0.key, value: $0.value) }
+        return .fields([RecordText.field("key", slice)] + rest)
+    }
+}
+
 /// A key or value as the admin API sends it.
 private struct CacheBytes: Decodable, Hashable {
     let data: String
@@ -236,4 +254,16 @@ private struct CacheBytes: Decodable, Hashable {
     var escaped: String { TerminalText.escape(bytes: bytes.array) }
 
     var output: OutputValue { ["data": .text(data), "encoding": .text(encoding)] }
+}
+
+extension CacheCommand.Get: TakesBytes {
+    var data: [ByteArgument?] { [key] }
+}
+
+extension CacheCommand.Put: TakesBytes {
+    var data: [ByteArgument?] { [key, value] }
+}
+
+extension CacheCommand.Delete: TakesBytes {
+    var data: [ByteArgument?] { [key] }
 }

@@ -63,7 +63,7 @@ struct Top: AsyncParsableCommand {
                 try await target.withClient(at: target.connection.addresses) { client in
                     while true {
                         let later = try await client.reports([.traffic])
-                        Screen.draw(
+                        try Screen.draw(
                             earlier.map { traffic(from: $0, to: later).lines } ?? ["measuring"]
                         )
                         (earlier, hasSampled) = (later, true)
@@ -74,7 +74,7 @@ struct Top: AsyncParsableCommand {
                 guard hasSampled || earlier != nil && error.isTransient else {
                     throw await target.explain(error)
                 }
-                Screen.draw(["reconnecting: \(error)"])
+                try Screen.draw(["reconnecting: \(error)"])
                 try await Task.sleep(for: pause)
             }
         }
@@ -110,13 +110,13 @@ private enum Screen {
     }
 
     /// Shows as much of the lines as fits without wrapping or scrolling.
-    static func draw(_ lines: [String]) {
+    static func draw(_ lines: [String]) throws {
         var size = winsize()
         let hasSize = ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0 && size.ws_col > 0
         let (columns, rows) = hasSize ? (Int(size.ws_col), Int(size.ws_row)) : (80, 24)
         let text = lines.prefix(max(1, rows - 1)).map {
             TerminalText.escape($0).prefix(columns - 1) + "\u{1b}[K\n"
         }
-        _ = Output.write(Array(("\u{1b}[H" + text.joined() + "\u{1b}[J").utf8))
+        try Output.send(Array(("\u{1b}[H" + text.joined() + "\u{1b}[J").utf8))
     }
 }

@@ -77,13 +77,8 @@ struct FlagGet: AsyncParsableCommand {
             value = found
         }
         value.output.show(as: output.format) {
-            // Control characters occur only inside strings, where this escape means the same.
-            let text = String(decoding: value.json(isIndented: true), as: UTF8.self).unicodeScalars
-                .map {
-                    $0 != "\n" && TerminalText.isControl($0)
-                        ? "\\u" + TerminalText.hex($0.value, digits: 4) : String($0)
-                }
-            print(text.joined())
+            let text = value.json(isIndented: true, alsoEscaping: TerminalText.isControl)
+            print(String(decoding: text, as: UTF8.self))
         }
     }
 }
@@ -133,7 +128,7 @@ struct FlagWatch: AsyncParsableCommand {
                                 ?? "there is no flag set \(name)"
                         )
                     }
-                    Output.flush()
+                    try Output.check()
                 }
             }
         }

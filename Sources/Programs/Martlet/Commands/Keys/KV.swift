@@ -74,10 +74,10 @@ struct KV: AsyncParsableCommand {
         static let configuration = CommandConfiguration(abstract: "Store a value under a key.")
 
         @Argument(help: "The key.")
-        var key: String
+        var key: ByteArgument
 
         @Argument(help: "The value.")
-        var value: String
+        var value: ByteArgument
 
         @Option(help: "Attach the key to this lease: hexadecimal as etcdctl prints it, or decimal.")
         var lease: LeaseArgument?
@@ -88,8 +88,8 @@ struct KV: AsyncParsableCommand {
         func run() async throws {
             try await etcd.withClient(.keyspace) { client, _ in
                 let request = PutRequest(
-                    key: ByteSlice(key),
-                    value: ByteSlice(value),
+                    key: key.slice,
+                    value: value.slice,
                     lease: try await lease?.resolve(with: client) ?? 0
                 )
                 let response: PutResponse = try await client.call(.put, request)
@@ -194,7 +194,7 @@ struct KV: AsyncParsableCommand {
                     }
                     if response.created, output == .table { print("TYPE\tREVISION\tKEY\tVALUE") }
                     response.events.forEach(show)
-                    Output.flush()
+                    try Output.check()
                 }
             }
         }
@@ -244,4 +244,20 @@ extension KeyValue {
             ),
         ]
     }
+}
+
+extension KV.Get: TakesBytes {
+    var data: [ByteArgument?] { [keys.key] }
+}
+
+extension KV.Put: TakesBytes {
+    var data: [ByteArgument?] { [key, value] }
+}
+
+extension KV.Delete: TakesBytes {
+    var data: [ByteArgument?] { [keys.key] }
+}
+
+extension KV.Watch: TakesBytes {
+    var data: [ByteArgument?] { [keys.key] }
 }

@@ -66,7 +66,7 @@ struct Audit: AsyncParsableCommand {
                     guard record.map(matches) ?? true else { return true }
                     guard format == .table else {
                         // This changes no record that the cluster wrote, as those are printable ASCII.
-                        try Export.line(TerminalText.escape(bytes: value.array))
+                        try Output.send(line: TerminalText.escape(bytes: value.array))
                         return true
                     }
                     if rows.count == Self.tableRowsMax {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import MartletController
+import MartletJSON
 import MartletMetering
 
 struct TenantUsage: AsyncParsableCommand {
@@ -107,19 +108,19 @@ struct TenantUsage: AsyncParsableCommand {
             let header = Self.columns.map { $0.uppercased().replacing("_", with: " ") }
             Table.show([header] + rows.map { $0.map(Self.tableCell) })
         case .csv:
-            try Export.line(CSV.line(Self.columns.map { .text($0) }))
-            for row in rows { try Export.line(CSV.line(row)) }
+            try Output.send(line: CSV.line(Self.columns.map { .text($0) }))
+            for row in rows { try Output.send(line: CSV.line(row)) }
         case .json, .yaml:
             let value = OutputValue.list(
                 rows.map { .fields(zip(Self.columns, $0).map { .init(name: $0, value: $1) }) }
             )
-            try Export.line(format == .json ? value.json : value.yaml)
+            try Output.send(line: format == .json ? value.json : value.yaml)
         }
     }
 
     private static func tableCell(_ value: OutputValue) -> String {
-        switch value {
-        case .text(let text): text
+        switch value.tree {
+        case .string(let text): text
         case .null: "-"
         default: value.json
         }

@@ -50,17 +50,37 @@ enum Output {
 
     /// Prints the bytes unchanged, followed by a line feed.
     static func line(_ bytes: ByteSlice) {
-        bytes.withUnsafeBytes { for byte in $0 { putchar(Int32(byte)) } }
-        putchar(0x0a)
+        StandardStreams.buffer(bytes.array + [0x0a])
+    }
+
+    /// Writes data to standard output at once, and throws as `check` does.
+    static func send(_ bytes: [UInt8]) throws(ExitCode) {
+        try check()
+        guard !write(bytes, to: STDOUT_FILENO) else { return }
+        StandardStreams.noteFailure(errno)
+        throw .failure
+    }
+
+    static func send(line: String) throws(ExitCode) { try send(Array(line.utf8) + [0x0a]) }
+
+    /// Flushes standard output, and throws if any of it was lost; the reason is printed at the exit.
+    static func check() throws(ExitCode) {
+        guard StandardStreams.flush() else { throw .failure }
     }
 
     /// Writes the bytes unbuffered.
     ///
-    /// Returns false if the reader has gone.
-    static func write(_ bytes: [UInt8], to descriptor: Int32 = STDOUT_FILENO) -> Bool {
+    /// Returns false, with the reason in `errno`, unless all were written.
+    static func write(_ bytes: [UInt8], to descriptor: Int32) -> Bool {
         var rest = bytes[...]
         while !rest.isEmpty {
             let count = Glibc.write(descriptor, [UInt8](rest), rest.count)
+            if count < 0, errno == EAGAIN {
+                // Another process has made the pipe non-blocking.
+                var output = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
+                _ = poll(&output, 1, -1)
+                continue
+            }
             guard count > 0 || errno == EINTR else { return false }
             rest = rest.dropFirst(max(0, count))
         }
@@ -70,7 +90,7 @@ enum Output {
     /// Exits without cleaning up, as after a second Ctrl-C.
     static func endAtOnce() -> Never { _exit(130) }
 
-    static func flush() { fflush(nil) }
+    static func flush() { StandardStreams.flush() }
 
     /// Writes unescaped text to standard error, after any buffered output.
     static func writeError(_ text: String) {

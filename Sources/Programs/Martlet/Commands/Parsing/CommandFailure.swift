@@ -32,4 +32,7 @@ extension ExitCode {
     static let unavailable = ExitCode(69)
     static let denied = ExitCode(77)
     static let timedOut = ExitCode(124)
+
+    /// The reader of standard output has gone; a shell reports the same for SIGPIPE.
+    static let brokenPipe = ExitCode(141)
 }

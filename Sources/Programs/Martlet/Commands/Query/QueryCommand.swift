@@ -44,7 +44,7 @@ struct QueryCommand: AsyncParsableCommand {
     @OptionGroup(title: "Connection") var connection: QueryConnectionOptions
 
     func run() async throws {
-        let query = Query(sql == "-" ? Self.readInput() : sql, maxLateness: try lateness())
+        let query = try Query(sql == "-" ? Self.readInput() : sql, maxLateness: lateness())
         let (connection, format) = (connection, output)
         let start = ContinuousClock.now
         let task = Task { try await Self.print(query, as: format, from: connection) }
@@ -69,7 +69,10 @@ struct QueryCommand: AsyncParsableCommand {
         let statistics: QueryStatistics
         do {
             statistics = try await CommandQuerySource.with(options) { source in
-                try await query.run(on: source) { try printer.print($0) }
+                try await query.run(on: source) { rows in
+                    try printer.print(rows)
+                    return true
+                }
             }
         } catch {
             try? printer.finish()
@@ -79,9 +82,14 @@ struct QueryCommand: AsyncParsableCommand {
         return statistics
     }
 
-    private static func readInput() -> String {
-        var text = ""
-        while let line = readLine(strippingNewline: false) { text += line }
+    private static func readInput() throws(CLIError) -> String {
+        guard let text = String(validating: try LineReader.standardInput(), as: UTF8.self) else {
+            throw CLIError(
+                failure: "the query is not valid UTF-8",
+                cause: "standard input has another encoding",
+                fix: "convert it with iconv, and write bytes as x'e9'"
+            )
+        }
         return text
     }
 

@@ -2,10 +2,6 @@ import ArgumentParser
 import MartletBytes
 import MartletQuery
 
-#if canImport(Glibc)
-import Glibc
-#endif
-
 enum QueryFormat: String, ExpressibleByArgument, CaseIterable {
     case table, csv, json
 
@@ -24,40 +20,34 @@ struct QueryPrinter {
     private static let paddedWidthMax = 100
 
     private let format: QueryFormat
-    private let write: ([UInt8]) throws -> Bool
     private var names: [String]?
     private var sample: [[String]] = []
     private var sampleBytes = 0
     private var widths: [Int]?
 
-    /// `write` returns false if the reader has gone.
-    init(_ format: QueryFormat, write: @escaping ([UInt8]) throws -> Bool = Self.writeOutput) {
-        self.format = format
-        self.write = write
-    }
+    init(_ format: QueryFormat) { self.format = format }
 
-    /// Returns false if the reader has gone.
-    mutating func print(_ batch: QueryRows) throws -> Bool {
+    mutating func print(_ batch: QueryRows) throws {
         let isFirst = names == nil
         let names = names ?? Self.unique(batch.columns)
         self.names = names
         let header = isFirst ? [batch.columns.map { QueryValue.text($0) }] : []
         switch format {
-        case .json: return try write(lines: batch.rows.map { Self.json($0, names) })
-        case .csv: return try write(lines: (header + batch.rows).map(Self.csv))
+        case .json: try write(lines: batch.rows.map { Self.json($0, names) })
+        case .csv: try write(lines: (header + batch.rows).map(Self.csv))
         case .table:
             let rows = (header + batch.rows).map { $0.map(Self.text) }
             sample += rows
             sampleBytes += rows.joined().reduce(0) { $0 + $1.utf8.count }
             let isFull = sample.count > Self.sampleRowsMax || sampleBytes > Self.sampleBytesMax
-            return widths != nil || isFull ? try printSample() : true
+            if widths != nil || isFull { try printSample() }
         }
     }
 
-    mutating func finish() throws { _ = try printSample() }
+    mutating func finish() throws { try printSample() }
 
-    private mutating func printSample() throws -> Bool {
-        guard let first = sample.first else { return true }
+    private mutating func printSample() throws {
+        guard let first = sample.first else { return }
         let widths =
             widths
             ?? first.indices.map { column in
@@ -71,28 +61,16 @@ struct QueryPrinter {
             }
             return (padded + row.suffix(1)).joined(separator: "  ")
         }
-        return try write(lines: lines)
+        try write(lines: lines)
     }
 
-    private func write(lines: [String]) throws -> Bool {
+    private func write(lines: [String]) throws {
         var bytes: [UInt8] = []
         for line in lines {
             bytes += line.utf8
             bytes.append(UInt8(ascii: "\n"))
         }
-        return try write(bytes)
-    }
-
-    /// A full disk must not look like a short result.
-    private static func writeOutput(_ bytes: [UInt8]) throws -> Bool {
-        guard !Output.write(bytes) else { return true }
-        let code = errno
-        guard code != EPIPE else { return false }
-        throw CommandFailure(
-            failure: "cannot write the result",
-            cause: String(cString: strerror(code)),
-            fix: "check where standard output goes"
-        )
+        try Output.send(bytes)
     }
 
     private static func text(_ value: QueryValue) -> String {

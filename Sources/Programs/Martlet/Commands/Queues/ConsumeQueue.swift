@@ -45,7 +45,7 @@ struct ConsumeQueue: AsyncParsableCommand {
     var output: OutputFormat?
 
     @Option(help: "A template for each record.")
-    var format: String?
+    var format: ByteArgument?
 
     @OptionGroup(title: "Connection") var kafka: KafkaOptions
 
@@ -62,13 +62,14 @@ struct ConsumeQueue: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let format = try RecordFormat(template: format, output: output)
+        let format = try RecordFormat(template: format?.escaped, output: output)
         var configuration = ShareConsumerConfiguration(group: name, topics: Set(topics))
         configuration.recordLimit = count ?? .max
+        configuration.startsSlowly = true
         configuration.idleTimeout = follow ? nil : Self.idleTimeout
         try await Queues.withAdmin(kafka) { _, client in
             for topic in topics { _ = try await client.topic(topic) }
-            if output == .table { _ = Output.write(Array(RecordFormat.tableHeader.utf8)) }
+            if output == .table { try Output.send(Array(RecordFormat.tableHeader.utf8)) }
             do {
                 try await client.withShareConsumer(configuration) {
                     try await consume($0, as: format)
@@ -94,10 +95,8 @@ struct ConsumeQueue: AsyncParsableCommand {
         var released: [ShareDelivery] = []
         var printed = 0
         for try await delivery in consumer.deliveries {
-            guard Output.write(Self.text(of: delivery, as: format)) else {
-                delivery.release()
-                break
-            }
+            // After a failure, closing the consumer releases the record.
+            try Output.send(Self.text(of: delivery, as: format))
             switch ack {
             case .accept: delivery.accept()
             case .reject: delivery.reject()
@@ -124,4 +123,8 @@ struct ConsumeQueue: AsyncParsableCommand {
             ((format == .json ? object.json : OutputValue.list([object]).yaml) + "\n").utf8
         )
     }
+}
+
+extension ConsumeQueue: TakesBytes {
+    var data: [ByteArgument?] { [format] }
 }

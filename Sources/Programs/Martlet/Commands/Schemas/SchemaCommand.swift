@@ -192,7 +192,7 @@ struct SchemaCommand: AsyncParsableCommand {
             summary.appending([.init(name: "schema", value: .text(definition.text))])
                 .show(as: output.format) {
                     let end = definition.text.utf8.last == 0x0a ? "" : "\n"
-                    _ = Output.write(Array((definition.text + end).utf8))
+                    print(definition.text, terminator: end)
                 }
         }
     }

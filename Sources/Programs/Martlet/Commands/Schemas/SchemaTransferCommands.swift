@@ -40,13 +40,7 @@ struct SchemaExport: AsyncParsableCommand {
                 try await read(SchemaRegistryClient(client, root: root))
             }
         }
-        guard Output.write(try archive.encoded()) else {
-            throw CommandFailure(
-                failure: "cannot write the export",
-                cause: "standard output was closed, or its disk is full",
-                fix: "discard what was written, and export again"
-            )
-        }
+        try Output.send(archive.encoded())
     }
 
     private func read(_ schemas: SchemaRegistryClient) async throws -> SchemaArchive {

@@ -1,5 +1,4 @@
 import Dispatch
-import FoundationEssentials
 import MartletNodeSettings
 import Synchronization
 
@@ -16,7 +15,7 @@ final class ChildProcess: Sendable {
     private let hasExited = Mutex(false)
 
     /// Starts a program from `PATH`; with its own process group, signals reach its children too.
-    init(_ words: [String], hasOwnGroup: Bool = false) throws(CLIError) {
+    init(_ words: [ByteArgument], hasOwnGroup: Bool = false) throws(CLIError) {
         // If this process was started with SIGCHLD ignored, exit statuses would be discarded.
         signal(SIGCHLD, SIG_DFL)
         var attributes = posix_spawnattr_t()
@@ -33,11 +32,11 @@ final class ChildProcess: Sendable {
             &attributes,
             Int16(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | group)
         )
-        let arguments = words.map { strdup($0) } + [nil]
-        let environment = ProcessInfo.processInfo.environment.map { strdup("\($0)=\($1)") } + [nil]
-        defer { for text in arguments + environment { free(text) } }
+        let texts: [[CChar]] = words.map { $0.bytes.map { CChar(truncatingIfNeeded: $0) } + [0] }
+        let arguments = texts.map { strdup($0) } + [nil]
+        defer { for text in arguments { free(text) } }
         var pid: pid_t = 0
-        let code = posix_spawnp(&pid, words[0], nil, &attributes, arguments, environment)
+        let code = posix_spawnp(&pid, texts[0], nil, &attributes, arguments, environ)
         guard code == 0 else {
             throw CLIError(
                 failure: "cannot run '\(words[0])'",

@@ -16,7 +16,7 @@ struct HealthCheck: Sendable {
         case http(Endpoint, path: String)
 
         /// A shell command, which passes with exit status 0.
-        case command(String)
+        case command(ByteArgument)
     }
 
     let probe: Probe
@@ -77,11 +77,12 @@ struct HealthCheck: Sendable {
         }
     }
 
-    private func failure(of command: String) async -> String? {
+    private func failure(of command: ByteArgument) async -> String? {
         let child: ChildProcess
         do throws(CLIError) {
-            let script = "exec </dev/null >/dev/null\n" + command
-            child = try ChildProcess(["/bin/sh", "-c", script], hasOwnGroup: true)
+            let script = "exec </dev/null >/dev/null\n" + command.escaped
+            let words = ["/bin/sh", "-c", script].map { ByteArgument(argument: $0) }
+            child = try ChildProcess(words, hasOwnGroup: true)
         } catch {
             return "\(error.failure): \(error.cause)"
         }

@@ -26,7 +26,7 @@ struct InstanceSupervisor: Sendable {
     /// Runs `command`, which may be empty, and returns its exit status.
     ///
     /// If the instance cannot be registered for a lasting reason, it stops the command and throws.
-    func run(_ command: [String], with discovery: DiscoveryClient) async throws -> Int32 {
+    func run(_ command: [ByteArgument], with discovery: DiscoveryClient) async throws -> Int32 {
         let (events, continuation) = AsyncStream.makeStream(of: Event.self)
         let trap = SignalTrap([SIGINT, SIGTERM, SIGHUP]) { _ in continuation.yield(.signalled) }
         defer { withExtendedLifetime(trap) {} }

@@ -96,7 +96,7 @@ struct ServiceCommand: AsyncParsableCommand {
                         try details.value,
                         message: addresses.isEmpty ? "(none)" : addresses
                     )
-                    Output.flush()
+                    try Output.check()
                 }
             }
         }

@@ -28,7 +28,7 @@ struct ServiceRun: AsyncParsableCommand {
     var checkHttp: String?
 
     @Option(help: ArgumentHelp("Check that a shell command exits with 0.", valueName: "command"))
-    var check: String?
+    var check: ByteArgument?
 
     @Option(
         help: ArgumentHelp(
@@ -52,7 +52,7 @@ struct ServiceRun: AsyncParsableCommand {
     @OptionGroup(title: "Connection") var http: HTTPOptions
 
     @Argument(parsing: .postTerminator, help: "The command to run, after --.")
-    var command: [String] = []
+    var command: [ByteArgument] = []
 
     func validate() throws {
         guard [checkTcp, checkHttp != nil, check != nil].count(where: \.self) <= 1 else {
@@ -95,4 +95,8 @@ struct ServiceRun: AsyncParsableCommand {
             : checkHttp.map { .http(endpoint, path: $0) } ?? check.map { .command($0) }
         return probe.map { HealthCheck(probe: $0, interval: interval, failuresMax: checkFailures) }
     }
+}
+
+extension ServiceRun: TakesBytes {
+    var data: [ByteArgument?] { [check] + command.map(Optional.some) }
 }

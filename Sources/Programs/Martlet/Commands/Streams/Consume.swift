@@ -59,7 +59,7 @@ struct Consume: AsyncParsableCommand {
     var output: OutputFormat?
 
     @Option(help: "A template for each record.")
-    var format: String?
+    var format: ByteArgument?
 
     @Flag(help: "Print keys and values that have a schema ID as JSON, using the schema registry.")
     var decode = false
@@ -85,13 +85,13 @@ struct Consume: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let format = try RecordFormat(template: format, output: output)
+        let format = try RecordFormat(template: format?.escaped, output: output)
         let stop = StopRequest()
         // Leaving the group spares its other members the wait for the session timeout.
         let trap = SignalTrap { isFirst in if isFirst { stop.request() } else { Output.endAtOnce() }
         }
         try await kafka.withConnection { client, connection in
-            if output == .table { _ = Output.write(Array(RecordFormat.tableHeader.utf8)) }
+            if output == .table { try Output.send(Array(RecordFormat.tableHeader.utf8)) }
             // Records on the terminal show the progress themselves, as may the reader of a pipe.
             try await Progress.during("reading \(topic)", if: Output.isFile) {
                 guard decode else { return try await read(with: client, as: format, until: stop) }
@@ -132,7 +132,7 @@ struct Consume: AsyncParsableCommand {
         }
     }
 
-    /// Prints and commits records; false if the limit was reached or standard output was closed.
+    /// Commits each batch once all of it is written; false if the limit was reached.
     private func printRecords(
         from consumer: Consumer,
         as format: RecordFormat,
@@ -152,7 +152,7 @@ struct Consume: AsyncParsableCommand {
                     try await printer?.write(fields, topic, partition, as: format, into: &bytes)
                 }
             }
-            let isOpen = Output.write(bytes)
+            try Output.send(bytes)
             printed += wanted.count
             Progress.update("read \(Count.of(printed, "record")) from \(topic)")
             if group != nil {
@@ -162,7 +162,7 @@ struct Consume: AsyncParsableCommand {
                         ? nil : consumer.positions.merging(unprinted, uniquingKeysWith: min)
                 )
             }
-            guard isOpen, printed < limit else { return false }
+            guard printed < limit else { return false }
         }
         return true
     }
@@ -191,4 +191,8 @@ private final class StopRequest: Sendable {
             if state.isRequested { consumer.stop() }
         }
     }
+}
+
+extension Consume: TakesBytes {
+    var data: [ByteArgument?] { [format] }
 }

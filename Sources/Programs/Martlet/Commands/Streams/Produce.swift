@@ -29,22 +29,22 @@ struct Produce: AsyncParsableCommand {
     var topic: String
 
     @Argument(help: "The records. (default: the lines of standard input)")
-    var values: [String] = []
+    var values: [ByteArgument] = []
 
     // `--key` is the TLS private key.
     @Option(name: [.customShort("k"), .long], help: "The key of every record.")
-    var recordKey: String?
+    var recordKey: ByteArgument?
 
     @Option(
         help: "Split each line into key and value at this text; \\t, \\0 and \\xNN are expanded."
     )
-    var keySeparator: String?
+    var keySeparator: ByteArgument?
 
     @Option(
         name: [.customShort("H"), .long],
         help: ArgumentHelp("A header for every record. Repeatable.", valueName: "name=value")
     )
-    var header: [String] = []
+    var header: [ByteArgument] = []
 
     @Option(
         name: .shortAndLong,
@@ -105,9 +105,9 @@ struct Produce: AsyncParsableCommand {
     private func write(to producer: TopicWriter) async throws {
         let input = RecordInput(
             format: input,
-            keySeparator: RecordInput.separator(keySeparator ?? ""),
+            keySeparator: RecordInput.separator(keySeparator?.escaped ?? ""),
             isRaw: raw,
-            key: recordKey.map { ByteSlice($0) },
+            key: recordKey?.slice,
             partition: partition,
             headers: header.map { Self.header($0) }
         )
@@ -118,7 +118,7 @@ struct Produce: AsyncParsableCommand {
             } else if values.isEmpty {
                 try await sendStandardInput(with: &sender)
             } else {
-                try await sender.send(values.map { ArraySlice($0.utf8) })
+                try await sender.send(values.map { ArraySlice($0.bytes) })
             }
         } catch var error as CLIError {
             // Every line before the invalid one is written, so the user knows where to resume.
@@ -130,7 +130,7 @@ struct Produce: AsyncParsableCommand {
         if let first = sender.firstUnsplit {
             Output.warn(
                 "wrote \(Count.of(sender.unsplitCount, "record")) without a key, starting at line "
-                    + "\(first): the separator '\(keySeparator ?? "")' was not found"
+                    + "\(first): the separator '\(keySeparator?.description ?? "")' was not found"
             )
         }
     }
@@ -157,9 +157,13 @@ struct Produce: AsyncParsableCommand {
         return codec
     }
 
-    private static func header(_ word: String) -> (name: ByteSlice, value: ByteSlice?) {
-        let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-        return (ByteSlice(String(parts[0])), parts.count > 1 ? ByteSlice(String(parts[1])) : nil)
+    private static func header(_ word: ByteArgument) -> (name: ByteSlice, value: ByteSlice?) {
+        let parts = word.bytes.split(
+            separator: UInt8(ascii: "="),
+            maxSplits: 1,
+            omittingEmptySubsequences: false
+        )
+        return (ByteSlice(Array(parts[0])), parts.count > 1 ? ByteSlice(Array(parts[1])) : nil)
     }
 
     private func report(_ producer: TopicWriter) throws(CommandFailure) {
@@ -240,4 +244,8 @@ private struct LineSender {
 extension TopicWriter {
     /// How many records the brokers have acknowledged.
     fileprivate var recordCount: Int { tallies.values.reduce(0) { $0 + $1.records } }
+}
+
+extension Produce: TakesBytes {
+    var data: [ByteArgument?] { [recordKey, keySeparator] + (values + header).map(Optional.some) }
 }

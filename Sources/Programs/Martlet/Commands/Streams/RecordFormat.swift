@@ -33,10 +33,10 @@ enum RecordFormat: Equatable {
     ]
 
     private static let escapes: [Character: String] = [
-        "n": "\n", "t": "\t", "r": "\r", "0": "\0", "\\": "\\",
+        "n": "\n", "t": "\t", "r": "\r", "0": ByteArgument.escape(0), "\\": "\\",
     ]
 
-    /// Parses the value of `--format`.
+    /// Parses the value of `--format`, which is escaped as in `ByteArgument`.
     init(template: String) throws(CLIError) {
         var parts: [Part] = []
         var text = ""
@@ -48,7 +48,7 @@ enum RecordFormat: Equatable {
                 if letter == "%" {
                     text += "%"
                 } else if let part = letter.flatMap({ Self.letters[$0] }) {
-                    if !text.isEmpty { parts.append(.text(Array(text.utf8))) }
+                    if !text.isEmpty { parts.append(.text(ByteArgument(argument: text).bytes)) }
                     text = ""
                     parts.append(part)
                 } else {
@@ -63,13 +63,14 @@ enum RecordFormat: Equatable {
             default: text.append(character)
             }
         }
-        if !text.isEmpty { parts.append(.text(Array(text.utf8))) }
+        if !text.isEmpty { parts.append(.text(ByteArgument(argument: text).bytes)) }
         self = .template(parts)
     }
 
     private static func invalid(_ template: String, _ sequence: String) -> CLIError {
         CLIError(
-            failure: "unknown sequence '\(sequence)' in --format '\(template)'",
+            failure:
+                "unknown sequence '\(sequence)' in --format '\(ByteArgument(argument: template))'",
             cause: "the sequences are \(syntax)",
             fix: "--format '%k\\t%v\\n'"
         )

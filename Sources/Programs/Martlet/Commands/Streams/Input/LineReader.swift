@@ -27,6 +27,14 @@ struct LineReader {
         guard descriptor >= 0 else { throw readError }
     }
 
+    /// Returns all of standard input, with a line feed after each line.
+    static func standardInput() throws(CLIError) -> [UInt8] {
+        var reader = LineReader(isRaw: true, alternative: "save the input as UTF-8")
+        var bytes: [UInt8] = []
+        while let lines = try reader.next() { for line in lines { bytes += Array(line) + [0x0a] } }
+        return bytes
+    }
+
     private var readError: CLIError {
         let cause = String(cString: strerror(errno))
         return CLIError(

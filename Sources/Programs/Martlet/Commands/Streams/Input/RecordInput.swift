@@ -19,7 +19,7 @@ struct RecordInput {
     var partition: Int32?
     var headers: [(name: ByteSlice, value: ByteSlice?)] = []
 
-    /// Expands `\t`, `\0`, `\\` and `\xNN`.
+    /// Expands `\t`, `\0`, `\\` and `\xNN`, and the escapes of `ByteArgument`.
     ///
     /// Any other backslash stands for itself.
     static func separator(_ text: String) -> [UInt8] {
@@ -35,6 +35,9 @@ struct RecordInput {
             {
                 bytes.append(byte)
                 rest.removeFirst(3)
+            } else if character == "\0", let byte = UInt8(rest.prefix(2), radix: 16) {
+                bytes.append(byte)
+                rest = rest.dropFirst(2)
             } else {
                 bytes += character.utf8
             }
