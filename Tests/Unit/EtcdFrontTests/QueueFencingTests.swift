@@ -112,7 +112,7 @@ import Testing
     @Test func anAbandonedUnlockDoesNotReleaseTheNextHold() throws {
         let cluster = try TestCluster()
         let group = try #require(cluster.placement).group
-        let leader = cluster.origin.shard.leader(of: group)
+        let leader = try #require(cluster.origin.shard.leader(of: group)).node
         let holders = cluster.nodes.filter { $0 !== cluster.origin && $0.shard.node != leader }
         let (stale, client) = (try TestClient(holders[0]), try TestClient(holders[1]))
         let _: LeaseGrantResponse = try cluster.call(
@@ -122,7 +122,7 @@ import Testing
         )
         let _: LockResponse = try cluster.call(.lock, request, by: client)
         // The request is lost with the leader, and its node repeats it in the next term.
-        cluster.stopped = [leader].compactMap(\.self)
+        cluster.stopped = [leader]
         _ = try cluster.start(.unlock, UnlockRequest(key: "a/2"), by: stale)
         try stale.close()
         cluster.settle()
