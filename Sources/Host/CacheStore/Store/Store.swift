@@ -50,7 +50,9 @@ public final class Store {
     /// All that the store has ever grown by, whatever it has freed since.
     public private(set) var allocatedBytes = 0
 
-    /// The bytes that commands have padded, searched or returned in batches. It wraps around.
+    /// The bytes that commands have padded, searched or returned in batches.
+    ///
+    /// It wraps around.
     var workBytes = 0
     public internal(set) var counters = Counters()
 
