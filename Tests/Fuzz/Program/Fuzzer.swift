@@ -1,5 +1,6 @@
 import MartletBytes
 import MartletFuzzTargets
+import MartletLiveFuzzTargets
 
 /// libFuzzer's main function, but for the name.
 @_extern(c, "LLVMFuzzerRunDriver")
@@ -12,13 +13,19 @@ private func runDriver(
 /// Hands a target to libFuzzer.
 struct Fuzzer {
     /// For libFuzzer, whose function has no context.
-    nonisolated(unsafe) private static var attacked: FuzzTarget?
+    nonisolated(unsafe) private static var attack: ((ByteSlice) -> Void)?
     private static let heap = HookedHeap()
 
     init(_ target: FuzzTarget) {
-        Self.attacked = target
+        Self.attack = { input in
+            if let fault = target.run(input, heap: Self.heap).first { fatalError(fault) }
+        }
         // Tables that are made at their first use are no input's fault.
         for sample in target.samples() { _ = target.run(sample) }
+    }
+
+    init(live target: any LiveTarget) {
+        Self.attack = { target.runBlocking($0.array) }
     }
 
     /// Ends the process when libFuzzer's flags say so, or at the first fault.
@@ -33,8 +40,7 @@ struct Fuzzer {
             let input = ByteSlice(
                 copying: UnsafeRawBufferPointer(start: UnsafeRawPointer(bytes), count: count)
             )
-            let faults = Fuzzer.attacked?.run(input, heap: Fuzzer.heap) ?? []
-            if let fault = faults.first { fatalError(fault) }
+            Fuzzer.attack?(input)
             return 0
         }
     }

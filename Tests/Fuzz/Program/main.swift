@@ -1,4 +1,5 @@
 import MartletFuzzTargets
+import MartletLiveFuzzTargets
 
 // The program Fuzz: one target in libFuzzer's hands.
 //
@@ -10,10 +11,13 @@ import MartletFuzzTargets
 switch CommandLine.arguments.dropFirst().first {
 case "--list":
     for target in FuzzTarget.all { print(target.name) }
+    for target in LiveTargets.all { print(target.name) }
 case let name:
-    guard let target = FuzzTarget.named(name ?? "") else {
+    if let target = FuzzTarget.named(name ?? "") {
+        Fuzzer(target).run()
+    } else if let target = LiveTargets.named(name ?? "") {
+        Fuzzer(live: target).run()
+    } else {
         print("usage: Fuzz --list | TARGET [libFuzzer's flags] [corpus]")
-        break
     }
-    Fuzzer(target).run()
 }

@@ -64,7 +64,7 @@ import Testing
 
     @Test func everyFolderHasATarget() throws {
         let folders = try FileManager.default.contentsOfDirectory(atPath: Self.corpus.path())
-        #expect(folders.filter { FuzzTarget.named($0) == nil } == [])
+        #expect(folders.filter { FuzzTarget.named($0) == nil && !$0.hasPrefix("live-") } == [])
     }
 
     /// The measures themselves: a target that breaks its promises is reported.
