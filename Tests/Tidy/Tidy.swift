@@ -65,8 +65,11 @@ struct Tidy {
     }
 
     @Test func everyFolderOfUnitTestsIsBuilt() {
-        let folders = SourceFile.all.map { $0.path.split(separator: "/") }
-            .filter { $0.count > 3 && $0[1] == "Unit" }.map { String($0[2]) }
+        let folders = SourceFile.all.compactMap { (file) -> String? in
+            let parts: [Substring] = file.path.split(separator: "/")
+            guard parts.count > 3, parts[1] == "Unit" else { return nil }
+            return String(parts[2])
+        }
         let built = ModuleTable.current.modules.values.filter(\.hasTests).map { $0.name + "Tests" }
         #expect(Set(folders).subtracting(built) == [])
     }
