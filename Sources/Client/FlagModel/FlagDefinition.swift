@@ -145,7 +145,9 @@ public struct FlagDefinition: Sendable {
             )
         }
         if outcome.isNull { return result(.default, flag.defaultVariant) }
-        guard let name = outcome.variantName, flag.variants[name] != nil else {
+        guard let name = outcome.variantName, name.utf8.count <= FlagLimits.keyBytesMax,
+            flag.variants[name] != nil
+        else {
             // The value may come from the context, so the message, which may be logged, leaves it out.
             return result(
                 .error,

@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletFlagModel
+internal import MartletSystemKeyspaces
 
 /// The keys and values of `__martlet_flags` (docs/design/upgrades.md).
 ///
@@ -51,16 +52,25 @@ enum FlagRecord {
     }
 
     static func version(in value: ByteSlice) throws(FlagFormatError) -> FlagSetVersion {
-        try FlagSetVersion(json: FlagValue(parsing: value[0..<firstLineLength(of: value)].array))
+        try FlagSetVersion(
+            json: FlagValue(parsing: screened(value[0..<firstLineLength(of: value)]))
+        )
     }
 
     static func decode(_ value: ByteSlice) throws(FlagFormatError) -> FlagSet {
         FlagSet(
             version: try version(in: value),
             definition: try FlagDefinition(
-                utf8: value[firstLineLength(of: value)..<value.count].array
+                utf8: screened(value[firstLineLength(of: value)..<value.count])
             )
         )
+    }
+
+    private static func screened(_ json: ByteSlice) throws(FlagFormatError) -> [UInt8] {
+        guard !json.isCostlyJSON else {
+            throw FlagFormatError(at: "", "it has too many combining marks in a row")
+        }
+        return json.array
     }
 
     private static func firstLineLength(of value: ByteSlice) -> Int {

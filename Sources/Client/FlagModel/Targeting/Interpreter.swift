@@ -169,6 +169,11 @@ struct Interpreter {
         }
         var value = item
         for part in path.utf8.split(separator: 0x2e, omittingEmptySubsequences: false) {
+            if part.count > FlagLimits.keyBytesMax {
+                // `cat` can build a run of combining marks, which takes quadratic time to hash.
+                let count = part.count(where: { $0 >= 0x80 }) / 16
+                try budget.charge(count * count)
+            }
             let name = String(decoding: part, as: UTF8.self)
             switch value {
             case nil: value = attribute(name)

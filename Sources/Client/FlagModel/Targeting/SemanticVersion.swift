@@ -10,7 +10,10 @@ struct SemanticVersion {
         case sameMajor = "^"
         case sameMinor = "~"
 
-        init?(_ value: FlagValue) { self.init(rawValue: value.string ?? "") }
+        init?(_ value: FlagValue) {
+            guard let text = value.string, text.utf8.count <= 2 else { return nil }
+            self.init(rawValue: text)
+        }
 
         func holds(_ left: SemanticVersion, _ right: SemanticVersion) -> Bool {
             switch self {

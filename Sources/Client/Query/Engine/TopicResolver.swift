@@ -36,13 +36,13 @@ struct TopicResolver {
     }
 
     static func validate(_ name: String) throws {
-        let isValid = name.allSatisfy {
-            $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0))
-        }
-        guard isValid, (1...nameBytesMax).contains(name.utf8.count) else {
+        // The length comes first: SQL can compute one character of megabytes, which is slow to compare.
+        guard (1...nameBytesMax).contains(name.utf8.count),
+            name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0)) })
+        else {
             throw QueryError(
                 .invalidQuery,
-                "'\(name.prefix(nameBytesMax))' is not a valid topic name",
+                "'\(String(name.unicodeScalars.prefix(nameBytesMax)))' is not a valid topic name",
                 hint: "the tables are topics, topic('NAME'), keys and keyspace('NAME')"
             )
         }

@@ -3,6 +3,7 @@ internal import MartletBytes
 internal import MartletDigests
 internal import MartletJSON
 internal import MartletSchemas
+internal import MartletSystemKeyspaces
 
 /// The keys of `__martlet_schemas`; docs/design/upgrades.md describes the format.
 enum RegistryKey: Equatable {
@@ -136,6 +137,7 @@ enum StoredJSON {
     }
 
     static func decode<Value: Decodable>(_ type: Value.Type, from bytes: ByteSlice) -> Value? {
-        try? BoundedDecoder().decode(type, from: bytes.array)
+        guard !bytes.isCostlyJSON else { return nil }
+        return try? BoundedDecoder().decode(type, from: bytes.array)
     }
 }

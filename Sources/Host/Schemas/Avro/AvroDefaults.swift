@@ -31,7 +31,10 @@ struct AvroDefaults {
         remainingSteps -= 1
         guard remainingSteps >= 0 else { return false }
         switch schema.nodes[type].kind {
-        case .primitive(let primitive): return matches(value, primitive)
+        case .primitive(let primitive):
+            if case .number(let text) = value { charge(for: text) }
+            if primitive == .float || primitive == .double { charge(for: value.string ?? "") }
+            return matches(value, primitive)
         case .enumeration, .fixed: return value.string != nil
         case .union(let branches): return branches.contains { matches(value, $0) }
         case .array(let items): return value.elements?.allSatisfy { matches($0, items) } ?? false
@@ -40,12 +43,16 @@ struct AvroDefaults {
         case .record(let fields, _):
             guard let members = value.members else { return false }
             remainingSteps -= fields.count + members.count
+            for member in members { charge(for: member.key) }
             let given = Dictionary(members.map { ($0.key, $0.value) }) { $1 }
             return fields.allSatisfy { field in
                 given[field.name].map { matches($0, field.type) } ?? (field.defaultValue != nil)
             }
         }
     }
+
+    /// Each branch of a union reads the same text again.
+    private mutating func charge(for text: String) { remainingSteps -= text.utf8.count / 16 }
 
     private func matches(_ value: JSONValue, _ primitive: AvroSchema.Primitive) -> Bool {
         switch primitive {

@@ -71,6 +71,7 @@ struct JSONDocuments {
     private mutating func add(_ document: JSONValue, uri: String) throws {
         let dialect = document["$schema"]?.string ?? ""
         let isModern = dialect.contains("/2019-09/") || dialect.contains("/2020-12/")
+        let idKeyword = dialect.contains("/draft-04/") ? "id" : "$id"
         var index = locations.count
         resources[uri] = resources[uri] ?? index
         let key = index == 0 ? "#" : "\(uri)#"
@@ -78,7 +79,7 @@ struct JSONDocuments {
             .init(value: document, parent: nil, key: key, base: uri, isModern: isModern)
         )
         while index < locations.count {
-            try register(index, idKeyword: dialect.contains("/draft-04/") ? "id" : "$id")
+            try register(index, idKeyword: idKeyword)
             let (value, base) = (locations[index].value, locations[index].base)
             let elements = value.elements?.enumerated().map { JSONValue.Member("\($0)", $1) }
             for child in value.members ?? elements ?? [] {

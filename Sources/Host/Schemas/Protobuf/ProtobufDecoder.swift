@@ -216,7 +216,10 @@ struct ProtobufDecoder {
         guard let url = any["type_url"]?.string, let encoded = any["value"]?.string else {
             return any
         }
-        guard let name = url.split(separator: "/").last else { return .object([]) }
+        guard let last = url.utf8.split(separator: UInt8(ascii: "/")).last else {
+            return .object([])
+        }
+        let name = ByteSlice(Array(last)).screenedText
         let type = JSONValue.Member("@type", .string(url))
         guard let index = types.indexes[".\(name)"],
             let bytes = Base64.decode(Array(encoded.utf8))
