@@ -13,7 +13,7 @@ let table = """
     Credentials         Bytes Digests |
     Digests             Bytes Crypto CryptoExtras |
     Environment         Bytes Model
-    JSONSyntax
+    JSON                |
     KeyspaceModel       Bytes
     Model               |
     Records             Bytes Model
@@ -32,21 +32,22 @@ let table = """
     CYAML
     Compression         Bytes CCodecs Records | Streams
     DNSWire             Bytes
-    DiagnosticReports   Bytes
-    EtcdWire            Bytes KeyspaceModel |
+    DiagnosticReports   Bytes JSON
+    EtcdWire            Bytes JSON KeyspaceModel |
     HTTP2Wire           Bytes | NIOCore NIOEmbedded NIOHPACK NIOHTTP2
     KafkaWire           Bytes |
     KeyspaceWire        Bytes Digests EtcdWire Keyspace KeyspaceModel Model
     PeerWire            Bytes Model RaftCore |
     RESPWire            Bytes |
     SASLWire            Bytes Credentials |
-    TraceWire           Bytes Model |
+    TraceWire           Bytes JSON Model |
     XDSWire             Bytes EtcdWire
     XML                 Bytes CExpat
-    YAML                CYAML |
+    YAML                CYAML JSON |
 
     [Host]
     Bcrypt              Bytes Credentials KeyspaceModel |
+    CCrash
     CPCRE2
     CPosix
     CProtobuf
@@ -66,16 +67,15 @@ let table = """
                         EtcdWire Journal Keyspace KeyspaceModel KeyspaceService KeyspaceWire Model
                         PartitionService PeerWire RaftCore Replication Segments Streams DequeModule
                         | SystemEnvironment
-    JSON                YAML
     Journal             Bytes Environment Model | SystemEnvironment
     KeyspaceService     Access Bytes EtcdWire Keyspace KeyspaceModel Model RaftCore Replication
-    Metering            Bytes Controller Digests Environment Groups Model Sessions Streams Telemetry
-                        DequeModule | NodeRuntime SystemEnvironment
+    Metering            Bytes Controller Digests Environment Groups JSON Model Sessions Streams
+                        Telemetry DequeModule | NodeRuntime SystemEnvironment
     NodeRuntime         Bytes ClusterMetrics Controller Environment Groups Model PeerWire RaftCore
                         Sessions Telemetry | SystemEnvironment
     NodeSettings        Bytes Controller Groups Model Telemetry UserInput YAML |
-    OIDC                NodeSettings Sessions Sockets Telemetry AsyncHTTPClient JWTKit NIOCore
-                        NIOHTTP1 NIOSSL |
+    OIDC                Bytes JSON NodeSettings Sessions Sockets Telemetry AsyncHTTPClient JWTKit
+                        NIOCore NIOHTTP1 NIOSSL |
     OTLP                Bytes Compression Sessions Sockets Streams Telemetry TraceWire
                         AsyncHTTPClient NIOCore NIOHTTP1 NIOSSL |
     ObjectStorage       Bytes Digests |
@@ -84,14 +84,14 @@ let table = """
     Replication         Bytes Environment Journal Model PeerWire RaftCore |
     S3Storage           Bytes Digests ObjectStorage Sockets UserInput XML AsyncHTTPClient Crypto
                         NIOCore NIOHTTP1 NIOSSL | NIOPosix
-    Schemas             Bytes CPCRE2 CProtobuf JSONSyntax |
+    Schemas             Bytes CPCRE2 CProtobuf JSON |
     Segments            Bytes Compression Environment Model Streams | SystemEnvironment
     Sessions            Bytes Controller Credentials Digests Environment Groups Model Telemetry
                         TraceWire DequeModule |
     SessionsNIO         Bytes Environment Sessions Transport NIOCore | NIOEmbedded
     Sockets             Bytes NIOCore NIOPosix NIOSSL
-    SystemEnvironment   Bytes CPosix Environment Model DequeModule |
-    Telemetry           Controller Groups Keyspace Model PeerWire Logging |
+    SystemEnvironment   Bytes CPosix Environment JSON Model DequeModule |
+    Telemetry           Controller Groups JSON Keyspace Model PeerWire Logging |
     Tiering             Bytes Compression Controller Environment Groups Model Segments Sessions
                         Streams Telemetry Crypto |
     Transport           Bytes Environment Model PeerWire Sockets DequeModule NIOCore NIOPosix NIOSSL
@@ -99,12 +99,12 @@ let table = """
     UserInput           Model
 
     [Client]
-    AdminClient         Backup ClientCore ObjectStorage Resources Sockets AsyncHTTPClient NIOCore
-                        NIOHTTP1 NIOPosix NIOSSL |
-    Backup              Bytes ClientCore Controller Digests EtcdWire KafkaWire KeyspaceModel
+    AdminClient         Backup ClientCore JSON ObjectStorage Resources Sockets AsyncHTTPClient
+                        NIOCore NIOHTTP1 NIOPosix NIOSSL |
+    Backup              Bytes ClientCore Controller Digests EtcdWire JSON KafkaWire KeyspaceModel
                         KeyspaceWire Model ObjectStorage Streams Crypto |
     CSQLite
-    Client              Bytes ClientCore Compression EtcdWire FlagModel KafkaWire KeyspaceModel
+    Client              Bytes ClientCore Compression EtcdWire FlagModel JSON KafkaWire KeyspaceModel
                         Model Records Resilience ServiceModel CoreMetrics DequeModule Logging
                         NIOCore NIOPosix NIOSSL ServiceLifecycle Tracing | Testing InMemoryTracing
     ClientCore          Bytes Compression Credentials EtcdWire HTTP2Wire KafkaWire KeyspaceModel
@@ -112,16 +112,16 @@ let table = """
                         | Streams NIOEmbedded
     Doctor              Bytes ClientCore Compression DiagnosticReports EtcdWire KeyspaceModel Model
                         Streams |
-    FlagModel           JSONSyntax |
+    FlagModel           JSON |
     Kubernetes          JSON Resilience YAML AsyncHTTPClient Logging NIOCore NIOHTTP1 NIOSSL |
-    Mirroring           Bytes Client ClientCore Compression EtcdWire KafkaWire KeyspaceModel Model
-                        Resilience Streams | Groups
+    Mirroring           Bytes Client ClientCore Compression EtcdWire JSON KafkaWire KeyspaceModel
+                        Model Resilience Streams | Groups
     OperatorCore        JSON Kubernetes Resources Crypto |
-    Query               Bytes CSQLite Client ClientCore Compression KafkaWire KeyspaceModel Model
-                        Records SchemaDecoding Schemas NIOPosix |
+    Query               Bytes CSQLite Client ClientCore Compression JSON KafkaWire KeyspaceModel
+                        Model Records SchemaDecoding Schemas NIOPosix |
     Resilience          CoreMetrics Logging |
     Resources           ClientCore Controller KeyspaceModel |
-    SchemaDecoding      Client Schemas
+    SchemaDecoding      Client JSON Schemas
     ServiceModel
     Workloads           Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Model NodeSettings
                         Streams |
@@ -138,19 +138,19 @@ let table = """
                         Groups KafkaFront KafkaWire KeyspaceModel Model NodeClient NodeRuntime
                         ObjectStorage ServiceModel Sessions Streams Telemetry
     CacheFront          APIKit Bytes CacheStore ClientCore Controller Credentials Environment
-                        EtcdWire Groups KeyspaceModel Model NodeClient NodeRuntime RESPWire Sessions
-                        SystemKeyspaces Telemetry HTTPTypes Hummingbird
-    Discovery           APIKit Bytes ClientCore Controller DNSWire EtcdWire KeyspaceModel NodeClient
-                        ServiceModel Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird
-                        NIOCore NIOPosix |
+                        EtcdWire Groups JSON KeyspaceModel Model NodeClient NodeRuntime RESPWire
+                        Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird
+    Discovery           APIKit Bytes ClientCore Controller DNSWire EtcdWire JSON KeyspaceModel
+                        NodeClient ServiceModel Sessions SystemKeyspaces Telemetry HTTPTypes
+                        Hummingbird NIOCore NIOPosix |
     EtcdFront           Access Bcrypt Bytes Controller Credentials Digests Environment EtcdWire
                         Groups HTTP2Wire Keyspace KeyspaceModel Model RaftCore Sessions Telemetry
                         TraceWire DequeModule | EtcdHTTP NodeRuntime NIOCore NIOEmbedded
-    EtcdHTTP            EtcdFront HTTP2Wire SessionsNIO Transport NIOCore NIOHTTP1
+    EtcdHTTP            Bytes EtcdFront HTTP2Wire SessionsNIO Transport NIOCore NIOHTTP1
     FeatureFlags        APIKit Bytes ClientCore Controller Digests EtcdWire FlagModel KeyspaceModel
                         Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
-    HTTPFront           Transport HTTPTypes Hummingbird HummingbirdCore Logging NIOCore NIOHTTP1 |
-                        NIOPosix
+    HTTPFront           Bytes Transport HTTPTypes Hummingbird HummingbirdCore Logging NIOCore
+                        NIOHTTP1 | NIOPosix
     KafkaFront          Bytes Compression Controller CoordinatorService Coordinators Credentials
                         Environment Groups KafkaWire Model SASLWire Sessions Streams Telemetry
                         Tiering TraceWire DequeModule | Checkers NodeRuntime SystemEnvironment
@@ -161,8 +161,8 @@ let table = """
     SchemaRegistry      APIKit Bytes Client ClientCore Controller Digests EtcdWire JSON
                         KeyspaceModel NodeClient Schemas Sessions SystemKeyspaces DequeModule
                         HTTPTypes Hummingbird |
-    SystemKeyspaces     APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel Model NodeClient
-                        Sessions
+    SystemKeyspaces     APIKit Bytes ClientCore Controller EtcdWire JSON KeyspaceModel Model
+                        NodeClient Sessions
     WebAssets
     XDSFront            APIKit Bytes ClientCore Controller Discovery EtcdWire GRPCServer Groups
                         HTTP2Wire HTTPFront KeyspaceModel Model PKI Sessions SystemKeyspaces
@@ -172,7 +172,7 @@ let table = """
     [Server]
     Node                APIKit AdminAPI Backup BackupService Bytes CacheFront CacheStore ClientCore
                         ClusterMetrics Controller DiagnosticReports Diagnostics Discovery Encryption
-                        Environment EtcdFront EtcdHTTP EtcdWire FeatureFlags Groups HTTPFront
+                        Environment EtcdFront EtcdHTTP EtcdWire FeatureFlags Groups HTTPFront JSON
                         Journal KafkaFront Keyspace KeyspaceModel Metering Model NodeClient
                         NodeRuntime NodeSettings OIDC OTLP ObjectStorage PeerWire QueryAPI RaftCore
                         S3Storage SchemaRegistry Segments Sessions SessionsNIO Sockets
@@ -189,21 +189,21 @@ let table = """
                         Streams Tiering DequeModule HeapModule |
 
     [Programs]
-    HistoryCheck        Bytes Checkers EtcdWire KeyspaceModel ArgumentParser |
-    Martlet             AdminClient Backup BackupService Bcrypt Bytes Client ClientCore Controller
-                        Credentials DiagnosticReports Diagnostics Digests Doctor Encryption
-                        Environment EtcdFront EtcdSnapshot EtcdWire FlagModel Groups JSON Journal
-                        KafkaWire Keyspace KeyspaceModel Metering Mirroring Model Node NodeSettings
-                        ObjectStorage PKI Query RaftCore Resilience Resources SchemaDecoding Schemas
-                        ServiceModel Sockets Streams SystemEnvironment Telemetry Transport Workloads
-                        XDSProtocol YAML ArgumentParser AsyncHTTPClient HTTPTypes Hummingbird
-                        NIOCore NIOHTTP1 NIOPosix NIOSSL |
+    HistoryCheck        Bytes Checkers EtcdWire JSON KeyspaceModel ArgumentParser |
+    Martlet             AdminClient Backup BackupService Bcrypt Bytes CCrash Client ClientCore
+                        Controller Credentials DiagnosticReports Diagnostics Digests Doctor
+                        Encryption Environment EtcdFront EtcdSnapshot EtcdWire FlagModel Groups JSON
+                        Journal KafkaWire Keyspace KeyspaceModel Metering Mirroring Model Node
+                        NodeSettings ObjectStorage PKI Query RaftCore Resilience Resources
+                        SchemaDecoding Schemas ServiceModel Sockets Streams SystemEnvironment
+                        Telemetry Transport Workloads XDSProtocol YAML ArgumentParser
+                        AsyncHTTPClient HTTPTypes Hummingbird NIOCore NIOHTTP1 NIOPosix NIOSSL |
     Operator            AdminClient Backup ClientCore JSON Kubernetes OperatorCore PKI Resources
                         ArgumentParser HTTPTypes Hummingbird Logging NIOSSL
     SDKBenchmark        Client Resilience ArgumentParser
     Simulator           Controller Model Simulation ArgumentParser
-    TerraformProvider   AdminClient Bytes ClientCore Controller EtcdWire GRPCServer HTTP2Wire PKI
-                        Resources Sockets NIOCore NIOPosix NIOSSL |
+    TerraformProvider   AdminClient Bytes ClientCore Controller EtcdWire GRPCServer HTTP2Wire JSON
+                        PKI Resources Sockets NIOCore NIOPosix NIOSSL |
     """
 
 /// What the fuzz targets use, with everything below it.
@@ -388,10 +388,12 @@ for module in modules where used.contains(module.name) {
 
 if !isDependency {
     let client = ["Client", "Logging", "ServiceLifecycle"]
+    let live = ["Testing", "Crypto", "NIOCore", "NIOPosix"]
     targets += [
         .executableTarget(name: "GenerateEtcdWire").at("Tools/GenerateEtcdWire"),
         .executableTarget(name: "GenerateKafkaWire").at("Tools/GenerateKafkaWire"),
         .target(name: "MartletFuzzTargets").at("Tests/Fuzz/Targets", uses: words(fuzzed)),
+        .target(name: "MartletLiveFuzzTargets").at("Tests/Fuzz/LiveTargets", uses: live),
         .target(name: "ExampleSupport").at("Examples/ExampleSupport", uses: client, isPlain: true),
     ]
     targets += ["LeaderElectedJob", "LiveConfiguration", "OrderPipeline"].map {
@@ -404,6 +406,9 @@ if !isDependency {
     tests["FuzzTargets"] =
         Target.testTarget(name: "FuzzReplay", dependencies: ["MartletFuzzTargets"])
         .at("Tests/Fuzz/Replay", uses: words(fuzzed))
+    tests["LiveFuzzTargets"] =
+        Target.testTarget(name: "LiveFuzzTests", dependencies: ["MartletLiveFuzzTargets"])
+        .at("Tests/Fuzz/LiveTests", uses: live)
 
     let selected = words(
         Context.environment["MARTLET_MODULES"]?.replacingOccurrences(of: ",", with: " ")
@@ -417,8 +422,9 @@ if !isDependency {
 
     // Only `Tools/build address` can link libFuzzer, and it names the library.
     if let libFuzzer = Context.environment["MARTLET_FUZZ"] {
-        let fuzz = Target.executableTarget(name: "Fuzz", dependencies: ["MartletFuzzTargets"])
+        let fuzz = Target.executableTarget(name: "Fuzz")
             .at("Tests/Fuzz/Program", uses: ["Bytes"]).linking([libFuzzer, "stdc++"])
+        fuzz.dependencies += ["MartletFuzzTargets", "MartletLiveFuzzTargets"]
         fuzz.swiftSettings?.append(.enableExperimentalFeature("Extern"))
         targets.append(fuzz)
     }
