@@ -1,6 +1,6 @@
 /// The integers that a column's constraints leave.
 struct IntegerBounds: Equatable {
-    /// Far beyond any offset or time, and small enough to add to.
+    /// The end of all offsets, and small enough to add to; timestamps can lie beyond it.
     private static let extreme: Int64 = 1 << 61
 
     private(set) var lower = -extreme
@@ -35,12 +35,18 @@ struct IntegerBounds: Equatable {
     mutating func narrow(_ comparison: Constraint.Operator, firstNotBelow: Int64, firstAbove: Int64)
     {
         switch comparison {
-        case .equal: (lower, upper) = (max(lower, firstNotBelow), min(upper, firstAbove))
-        case .less: upper = min(upper, firstNotBelow)
-        case .lessOrEqual: upper = min(upper, firstAbove)
-        case .greater: lower = max(lower, firstAbove)
-        case .greaterOrEqual: lower = max(lower, firstNotBelow)
+        case .equal: keep(from: firstNotBelow, before: firstAbove)
+        case .less: keep(before: firstNotBelow)
+        case .lessOrEqual: keep(before: firstAbove)
+        case .greater: keep(from: firstAbove)
+        case .greaterOrEqual: keep(from: firstNotBelow)
         case .like, .glob: break
         }
+    }
+
+    /// The first and the last integer stand for all beyond them, which SQLite then compares exactly.
+    private mutating func keep(from first: Int64 = .min, before end: Int64 = .max) {
+        lower = max(lower, min(first, Self.extreme - 1))
+        upper = min(upper, max(end, 1 - Self.extreme))
     }
 }
