@@ -13,6 +13,7 @@ struct InternalCaller: Sendable, Equatable {
 
     func kafkaSession(on front: KafkaFront, listener: KafkaListener) -> KafkaSession {
         let session = KafkaSession(front, listener: listener)
+        session.isInternal = true
         if !identity.isAnonymous { session.authenticate(as: identity) }
         return session
     }

@@ -18,6 +18,9 @@ public struct KafkaReader: Sendable {
     /// Whether lengths are compact and structures end in tags; messages set it as they begin.
     public var isFlexible = false
 
+    /// Whether long runs of combining marks are rejected; stored names and metadata may have them.
+    public var screensText = true
+
     /// `elementsMax` bounds what all lists of the message hold together.
     public init(_ bytes: ByteSlice, elementsMax: Int = Limits.elementsMax) {
         whole = bytes
@@ -115,7 +118,7 @@ extension KafkaReader {
         guard length <= Limits.textBytesMax else { throw .tooLarge("string of \(length) bytes") }
         elementWeight = 1 + length / 256
         let text = try slice(length)
-        guard !text.hasLongCombiningRun else { throw .tooLarge("run of combining marks") }
+        if screensText, text.hasLongCombiningRun { throw .tooLarge("run of combining marks") }
         return text
     }
 

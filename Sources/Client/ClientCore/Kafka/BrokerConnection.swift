@@ -212,6 +212,7 @@ public struct BrokerConnection: Sendable {
         _ version: Int16
     ) throws(KafkaClientError) -> Response {
         var reader = KafkaReader(frame)
+        reader.screensText = false
         do throws(DecodeError) {
             _ = try reader.responseHeader(of: Response.api, version: version)
             return try Response(decoding: &reader, version: version)

@@ -46,6 +46,7 @@ struct RequestDispatcher {
         context.counters.requests &+= 1
         if session.login.isRaw { return dispatchToken(bytes) }
         var reader = KafkaReader(bytes, elementsMax: Limits.elementsOfRequestMax)
+        reader.screensText = !session.isInternal
         guard let header = try? KafkaRequestHeader(decoding: &reader), let api = header.api else {
             return session.rejectRequest()
         }

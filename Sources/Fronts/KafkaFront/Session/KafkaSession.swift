@@ -25,6 +25,9 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     private let context: HandlerContext
     let listener: KafkaListener
 
+    /// Whether the client is a node's own, whose names are stored ones or were screened by another front.
+    public var isInternal = false
+
     /// Non-nil while the session is in the ``SessionRegistry``.
     private(set) var client: ClientConnection?
 
