@@ -115,13 +115,21 @@ public struct YAMLField {
             throw invalid("expected fields", fix: "write each as 'name: value' on its own line")
         }
         try expectFields(entries.map(\.key))
+        for entry in entries { try child(entry).requireUnaltered(entry.key) }
         return entries.map { ($0.key, child($0)) }
+    }
+
+    /// Decoding the file has replaced invalid bytes with U+FFFD, which is harmless only in comments.
+    private func requireUnaltered(_ text: String) throws(CLIError) {
+        guard text.unicodeScalars.contains("\u{fffd}") else { return }
+        throw invalid("it is not valid UTF-8", fix: "save the file as UTF-8")
     }
 
     public func text() throws(CLIError) -> String {
         guard case .scalar(let text) = node.content else {
             throw invalid("expected a single value")
         }
+        try requireUnaltered(text)
         return text
     }
 

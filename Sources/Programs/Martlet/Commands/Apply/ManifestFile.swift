@@ -132,6 +132,9 @@ struct ManifestFile {
                     fix: "export it"
                 )
             }
+            guard !password.unicodeScalars.contains("\u{fffd}") else {
+                throw variable.invalid("its value is not valid UTF-8", fix: "convert it with iconv")
+            }
             user.password = password
         }
         try field.check(user.validate)

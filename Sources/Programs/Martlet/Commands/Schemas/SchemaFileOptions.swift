@@ -31,7 +31,16 @@ struct SchemaFileOptions: ParsableArguments {
         let format = try format()
         var references: [SchemaDefinition.Reference] = []
         for text in reference { references.append(try Self.reference(text)) }
-        let text = try TextFile.read(file == "-" ? "/dev/stdin" : file)
+        let bytes = try TextFile.bytes(file == "-" ? "/dev/stdin" : file)
+        let text = TextFile.decode(bytes)
+        if text.unicodeScalars.contains("\u{fffd}"), String(validating: bytes, as: UTF8.self) == nil
+        {
+            throw CLIError(
+                failure: "\(file) is not valid UTF-8",
+                cause: "the schema would be stored with other characters",
+                fix: "save the file as UTF-8"
+            )
+        }
         // Any Avro record is also a JSON Schema with an invalid type, which would be a confusing error.
         if type == nil, format == .json, Self.looksLikeAvro(text) {
             throw CLIError(
