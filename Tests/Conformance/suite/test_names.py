@@ -56,7 +56,7 @@ def test_an_accepted_rule_matches(tenants, name):
 
     create_topic(tenants.root, name)
     bob = tenants.certificate("bob")
-    add("CN=bob", "0:0:0:0:0:FFFF:7f00:1", "ALLOW")
+    add("bob", "0:0:0:0:0:FFFF:7f00:1", "ALLOW")
     bob.cli("produce", name, "one")
     add("CN=bob, O=Acme", "*", "DENY")
     assert "authoriz" in bob.cli("produce", name, "two", check=False).stderr.lower()

@@ -29,11 +29,11 @@ struct NameMatchingTests {
     @Test func principalsMatchByTheirMeaning() {
         let cases: [(principal: String, user: String, allows: Bool, denies: Bool)] = [
             ("Kim", kelvin, false, false), ("\u{e9}", "e\u{301}", false, false),
-            ("\u{301}a", "\u{301}a", true, true), ("acme/\u{301}a", "\u{301}a", true, true),
-            ("CN=bob", "bob", true, true), ("cn = acme/bob ", "bob", true, true),
+            ("\u{301}a", "\u{301}a", true, true), ("acme/\u{301}a", "\u{301}a", false, true),
+            ("CN=bob", "bob", false, true), ("cn = acme/bob ", "bob", false, true),
             ("CN=Bob", "bob", false, false), ("CN=other/bob", "bob", false, false),
             ("O=x, CN=bob+UID=1", "bob", false, true), ("CN=a,CN=bob", "bob", false, true),
-            (#"CN=a\,\c3\a9\ "#, "a,\u{e9} ", true, true), (#"CN="a, b""#, "a, b", true, true),
+            (#"CN=a\,\c3\a9\ "#, "a,\u{e9} ", false, true), (#"CN="a, b""#, "a, b", false, true),
             (#"O=x\,CN=bob"#, "bob", false, false), ("CN=*", "bob", false, false),
             ("CN=a,O=b", "CN=a,O=b", true, true), (#"CN=\ff"#, "\u{fffd}", false, false),
         ]
@@ -87,7 +87,8 @@ struct NameMatchingTests {
         invalid += hosts.map { rule("User:a", host: $0) }
         invalid += users.map { rule("User:" + $0) }
         let valid = [
-            rule("User:YQ=="), rule("User:CN=a"), rule("User:CN=a,O=b", allows: false),
+            rule("User:YQ=="), rule("User:CN=a", allows: false),
+            rule("User:CN=a,O=b", allows: false),
             on(.keyspace, "a-", .prefixed), on(.topic, ".", .prefixed), on(.group, "a*", .literal),
         ]
         var controller = Controller()

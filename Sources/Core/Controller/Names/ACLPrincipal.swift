@@ -33,14 +33,13 @@ public struct ACLPrincipal: Sendable, Hashable {
 
     /// The common name that a distinguished name stands for.
     ///
-    /// Nodes do not check a certificate's other attributes. Ignoring them is safe in a rule that restricts,
-    /// but would make a rule that grants access apply to more clients than it names.
-    func commonName(isGrant: Bool) -> ExactName? {
-        isGrant && subject?.attributeCount != 1 ? nil : subject?.commonName
-    }
+    /// A grant has none: it may have been stored for a user whose name is the whole text, and must not
+    /// reach a second one.
+    func commonName(isGrant: Bool) -> ExactName? { isGrant ? nil : subject?.commonName }
 
     /// Whether the principal names a user that has these ``TenantRecord/names(ofUser:)``.
     func matches(_ names: [ExactName], isGrant: Bool) -> Bool {
-        names.contains { $0 == user || $0 == commonName(isGrant: isGrant) }
+        if isGrant { return user != nil && names.first == user }
+        return names.contains { $0 == user || $0 == subject?.commonName }
     }
 }

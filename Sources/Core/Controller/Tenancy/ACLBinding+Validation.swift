@@ -53,12 +53,23 @@ extension ACLBinding {
         {
             return "the user belongs to tenant '\(owner.name)': add the ACL in that tenant"
         }
-        guard parsedPrincipal.subject != nil, commonName == nil, !acceptsTokens,
-            image.users[tenant.qualify(user)] == nil
-        else { return nil }
+        guard image.users[tenant.qualify(user)] == nil else { return nil }
+        let named = parsedPrincipal.subject?.commonName ?? ExactName(user)
+        let plain = named.removing(prefix: tenant.name + "/") ?? named.text
+        if plain == "*", principal.utf8.count > Self.everyUser.utf8.count {
+            return "* stands for every user only in User:*"
+        }
+        guard !acceptsTokens else { return nil }
+        if let subject = parsedPrincipal.subject,
+            subject.commonName == nil || isAllowed && subject.attributeCount > 1
+        {
+            return
+                "a certificate is identified by its common name alone, and no user is named '\(user)': "
+                + "use User:NAME"
+        }
+        guard isAllowed, ExactName(plain) != ExactName(user) else { return nil }
         return
-            "a certificate is identified by its common name alone, and no user is named '\(user)': "
-            + "use User:NAME or User:CN=NAME"
+            "no user is named '\(user)', and an allow rule needs the plain name: use User:\(plain)"
     }
 }
 

@@ -72,14 +72,14 @@ public struct TenantRecord: Sendable, Equatable, KeyedRecord {
     public func usersWithoutAccess(among users: [String]) -> [String] {
         let allowed = acls.filter(\.isAllowed).map(\.parsedPrincipal)
         guard !allowed.contains(ACLPrincipal(ACLBinding.everyUser)) else { return [] }
-        let named = Set(allowed.flatMap { [$0.user, $0.commonName(isGrant: true)] })
-        return users.filter { user in
-            !isAdmin(user) && !names(ofUser: user).contains { named.contains($0) }
-        }
+        let named = Set(allowed.compactMap(\.user))
+        return users.filter { !isAdmin($0) && !named.contains(ExactName($0)) }
     }
 
-    /// The names that rules may use for a user: without the tenant's prefix, and with it.
-    func names(ofUser user: String) -> [ExactName] { [ExactName(user), ExactName(qualify(user))] }
+    /// A user's plain name, and the one with the tenant's prefix, which only restrictions may use.
+    func names(ofUser user: String) -> [ExactName] {
+        [ExactName(user), ExactName("\(name)/\(user)")]
+    }
 
     /// A user's limits: its own, and for the other kinds the default for the tenant's users.
     ///

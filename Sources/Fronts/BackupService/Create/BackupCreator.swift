@@ -139,9 +139,9 @@ extension TenantRecord {
     /// The quotas as `BackupCatalog.Tenant` has them.
     var quotasByUser: [String: [String: UInt64]] {
         var all: [String: [String: UInt64]] = [:]
-        let ofUsers = userQuotas.map {
-            ($0.user == UserQuotas.everyUser ? "*" : $0.user, $0.quotas)
-        }
+        // The names are those of the Tenants service. In reverse, the entry that applies is written last.
+        let listedNames = [UserQuotas.everyUser: "*", "*": "CN=*"]
+        let ofUsers = userQuotas.reversed().map { (listedNames[$0.user] ?? $0.user, $0.quotas) }
         for (user, quotas) in ofUsers + [("", quotas)] {
             for kind in quotas.kinds { all[user, default: [:]][kind.name] = quotas[kind] }
         }

@@ -40,7 +40,11 @@ struct AccessRestorer {
                 try await restoreUsers(of: tenant, image, client)
                 for start in stride(from: 0, to: tenant.acls.count, by: Self.aclsPerRequest) {
                     let acls = tenant.acls[start...].prefix(Self.aclsPerRequest)
-                    try await add(acls.map(\.message), to: tenant.name, client)
+                    try await add(
+                        acls.map { tenant.qualified($0.message) },
+                        to: tenant.name,
+                        client
+                    )
                 }
             }
         }
@@ -75,7 +79,8 @@ struct AccessRestorer {
                     )
                     .map { QuotaLimit(name: $0.key, value: $0.value) }
                     guard !limits.isEmpty else { continue }
-                    _ = try await client.setQuotas(limits, tenant: tenant.name, user: user)
+                    let name = user.isEmpty ? user : tenant.qualify(user)
+                    _ = try await client.setQuotas(limits, tenant: tenant.name, user: name)
                 }
                 if tenant.isSuspended, !record.isSuspended {
                     _ = try await client.setSuspended(true, tenant: tenant.name)
@@ -112,7 +117,7 @@ struct AccessRestorer {
         guard let existing else {
             _ = try await client.createTenant(
                 tenant.name,
-                admins: tenant.admins,
+                admins: tenant.admins.map(tenant.qualify),
                 regions: tenant.regions
             )
             return
@@ -122,7 +127,7 @@ struct AccessRestorer {
         guard admins != existing.admins || regions != existing.regions else { return }
         _ = try await client.updateTenant(
             tenant.name,
-            admins: admins == existing.admins ? nil : admins,
+            admins: admins == existing.admins ? nil : admins.map(tenant.qualify),
             regions: regions == existing.regions ? nil : regions
         )
     }
@@ -158,5 +163,17 @@ struct AccessRestorer {
             job.note("\(subject) \(name) stays \(kept); the backup has \(value)")
         }
         return wanted.filter { current[$0.key] == nil }
+    }
+}
+
+extension BackupCatalog.Tenant {
+    /// Adds the prefix that the cluster removes, so that a stored `acme/*` does not become `*`.
+    fileprivate func qualified(_ stored: TenantACL) -> TenantACL {
+        var acl = stored
+        acl.user = ACLBinding.principal(of: qualify(ACLPrincipal.userName(in: stored.user)))
+        if [ACLResourceType.topic.name, ACLResourceType.keyspace.name].contains(acl.resourceType) {
+            acl.resourceName = qualify(stored.resourceName)
+        }
+        return acl
     }
 }

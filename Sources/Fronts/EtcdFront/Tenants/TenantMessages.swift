@@ -10,7 +10,7 @@ extension TenantSummary {
         self.init(tenant, in: image, userCount: image.users(of: tenant).count)
         userQuotas = tenant.userQuotas.map {
             UserQuotaLimits(
-                user: $0.user == UserQuotas.everyUser ? UserQuotaLimits.everyUser : $0.user,
+                user: UserQuotaLimits.listedNames[$0.user] ?? $0.user,
                 limits: $0.quotas.limits
             )
         }
@@ -48,7 +48,17 @@ extension TenantSummary {
 }
 
 extension UserQuotaLimits {
-    static let everyUser = "*"
+    /// By stored name: `*` stands for every user here, so the user of that name needs another spelling.
+    static let listedNames = [UserQuotas.everyUser: "*", "*": "CN=*"]
+
+    static func storedName(of listed: String, in tenant: TenantRecord) -> String {
+        if listed != "*",
+            tenant.userQuotas.contains(where: { ExactName($0.user) == ExactName(listed) })
+        {
+            return listed
+        }
+        return listedNames.first { $0.value == listed }?.key ?? listed
+    }
 }
 
 extension QuotaLimit {

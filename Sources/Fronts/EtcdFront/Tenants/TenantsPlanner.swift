@@ -238,7 +238,7 @@ struct TenantsPlanner {
             try QuotaKind(named: name)
         }
         let removed = QuotaKind.allCases.filter(named.contains)
-        let stored = name == UserQuotaLimits.everyUser ? UserQuotas.everyUser : name
+        let stored = name.map { UserQuotaLimits.storedName(of: $0, in: tenant) }
         return propose(
             .quotasSet(tenant.id, user: stored, quotas, removed: removed),
             of: tenant,
