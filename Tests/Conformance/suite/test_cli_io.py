@@ -53,6 +53,8 @@ def assert_unwritten(cluster, redirection, code, *words):
 def test_unwritten_records_stay_in_their_group_and_queue(cluster, name, redirection, code):
     create_topic(cluster, name, 1)
     produce(cluster, name, [b"record"] * 20)
+    for words in ["consume", name], ["query", "SELECT 1", "-o", "csv"]:
+        assert_unwritten(cluster, redirection, code if redirection else 0, *words)
     assert_unwritten(cluster, redirection, code, "consume", name, "--group", name)
     assert output(cluster, "consume", name, "--group", name) == b"record\n" * 20
 
@@ -74,7 +76,6 @@ def test_unwritten_output_fails_any_command(cluster, redirection, code):
         ["kv", "watch", "large", "--rev", "1"],
         ["service", "watch", "web"],
         ["flag", "watch"],
-        ["query", "SELECT 1", "-o", "csv"],
     ):
         assert_unwritten(cluster, redirection, code, *words)
 

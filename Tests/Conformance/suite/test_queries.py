@@ -221,7 +221,7 @@ def test_a_query_stops_on_ctrl_c_and_on_a_closed_pipe(acme):
     with started(acme, ENDLESS + "SELECT i FROM n") as process:
         process.stdout.readline()
         process.stdout.close()
-        assert (process.wait(), process.stderr.read()) == (141, b"")
+        assert (process.wait(), process.stderr.read()) == (0, b"")
 
 
 def test_the_route_limits_rows_and_memory(acme):

@@ -12,6 +12,11 @@ enum StandardStreams {
     /// The `errno` of the first failed write.
     private static let failure = Mutex<Int32?>(nil)
 
+    private static let needsReader = Mutex(true)
+
+    /// Lets a command that only reads succeed if its pipe is closed early, as by `head`.
+    static func allowClosedPipe() { needsReader.withLock { $0 = false } }
+
     /// Occupies closed standard descriptors, which would otherwise be reused for sockets and files.
     static func reserveClosed() {
         for descriptor in [STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO]
@@ -47,7 +52,7 @@ enum StandardStreams {
         flush()
         // A service manager must still learn that a restart is pointless.
         guard let reason = failure.withLock({ $0 }), code != .removed else { return code }
-        guard reason != EPIPE else { return .brokenPipe }
+        guard reason != EPIPE else { return needsReader.withLock { $0 } ? .brokenPipe : .success }
         Output.printError(
             CLIError(
                 failure: "cannot write to standard output",

@@ -44,6 +44,7 @@ struct QueryCommand: AsyncParsableCommand {
     @OptionGroup(title: "Connection") var connection: QueryConnectionOptions
 
     func run() async throws {
+        StandardStreams.allowClosedPipe()
         let query = try Query(sql == "-" ? Self.readInput() : sql, maxLateness: lateness())
         let (connection, format) = (connection, output)
         let start = ContinuousClock.now

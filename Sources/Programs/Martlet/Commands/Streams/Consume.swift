@@ -86,6 +86,7 @@ struct Consume: AsyncParsableCommand {
 
     func run() async throws {
         let format = try RecordFormat(template: format?.escaped, output: output)
+        if group == nil { StandardStreams.allowClosedPipe() }
         let stop = StopRequest()
         // Leaving the group spares its other members the wait for the session timeout.
         let trap = SignalTrap { isFirst in if isFirst { stop.request() } else { Output.endAtOnce() }
