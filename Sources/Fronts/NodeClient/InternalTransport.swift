@@ -39,9 +39,9 @@ final class InternalTransport: ClientTransport {
 
     func endpoint(ofBroker id: Int32) -> Endpoint { Endpoint(host: "broker", port: Int(id)) }
 
-    func connect(to endpoint: Endpoint) async throws(MartletClientCore.ConnectionFailure) -> CInt {
+    func connect(to endpoint: Endpoint) async throws(ConnectionFailure) -> CInt {
         guard let (clientEnd, sessionEnd) = try? SocketPair.open() else {
-            throw MartletClientCore.ConnectionFailure(endpoint, .network("too many open files"))
+            throw ConnectionFailure(endpoint, .network("too many open files"))
         }
         do {
             let channel = try await ClientBootstrap(group: node.loop).channelInitializer {
@@ -50,16 +50,13 @@ final class InternalTransport: ClientTransport {
             }.withConnectedSocket(sessionEnd).get()
             guard channels.withLock({ $0?.append(channel) }) != nil else {
                 channel.close(promise: nil)
-                throw MartletClientCore.ConnectionFailure.Reason.closed
+                throw ConnectionFailure.Reason.closed
             }
             return clientEnd
         } catch {
             SocketPair.close(clientEnd)
-            let reason = error as? MartletClientCore.ConnectionFailure.Reason
-            throw MartletClientCore.ConnectionFailure(
-                endpoint,
-                reason ?? .network("too many connections")
-            )
+            let reason = error as? ConnectionFailure.Reason
+            throw ConnectionFailure(endpoint, reason ?? .network("too many connections"))
         }
     }
 
@@ -92,7 +89,7 @@ final class InternalTransport: ClientTransport {
         }
         let header = TunnelHeader(caller: caller, listener: listener)
         guard let target, let tunnel = home.front(TunnelFront.self).open(to: target, header) else {
-            throw MartletClientCore.ConnectionFailure.Reason.network("the node is unreachable")
+            throw ConnectionFailure.Reason.network("the node is unreachable")
         }
         return tunnel
     }

@@ -60,7 +60,7 @@ struct KeySetSource: Sendable {
         } catch is ResponseAccumulator.ResponseTooBigError {
             throw Self.tooLarge
         } catch {
-            throw KeySetError(ConnectionFailure.sentence(of: error))
+            throw KeySetError(NetworkErrorText.sentence(of: error))
         }
         guard response.status == .ok else {
             let redirect = response.status.code / 100 == 3 ? "; redirects are not followed" : ""

@@ -96,7 +96,7 @@ struct HTTPCollector: Collector {
                 return decoded?.rejectedSpanCount ?? 0
             }
         } catch {
-            return .retryable(reason: ConnectionFailure.sentence(of: error), retryAfter: nil)
+            return .retryable(reason: NetworkErrorText.sentence(of: error), retryAfter: nil)
         }
     }
 

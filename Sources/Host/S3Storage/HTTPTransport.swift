@@ -104,7 +104,7 @@ final class HTTPTransport: Sendable {
         if error as? HTTPClientError == .remoteConnectionClosed || error is HTTPParserError {
             return ObjectStoreError(.unavailable, "the response is missing or incomplete", fix: fix)
         }
-        let sentence = ConnectionFailure.sentence(of: error)
+        let sentence = NetworkErrorText.sentence(of: error)
         if error is NIOSSLExtraError || sentence.contains("CERTIFICATE_VERIFY_FAILED") {
             return ObjectStoreError(
                 .misconfigured,

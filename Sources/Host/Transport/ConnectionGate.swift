@@ -80,7 +80,7 @@ private final class HandshakeFailureHandler: ChannelInboundHandler {
         if case NIOSSLError.handshakeFailed(let cause) = error,
             cause != .sslError([.eofDuringHandshake])
         {
-            report(ConnectionFailure.sentence(of: error))
+            report(NetworkErrorText.sentence(of: error))
         }
         context.fireErrorCaught(error)
     }

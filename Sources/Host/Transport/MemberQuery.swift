@@ -64,7 +64,7 @@ public enum MemberQuery {
         do {
             return .success(try await answer.futureResult.get())
         } catch {
-            return .failure(error as? Failure ?? .failed(ConnectionFailure.sentence(of: error)))
+            return .failure(error as? Failure ?? .failed(NetworkErrorText.sentence(of: error)))
         }
     }
 }

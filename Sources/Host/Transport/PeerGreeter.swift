@@ -81,7 +81,7 @@ final class PeerGreeter: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        close(context, ConnectionFailure.sentence(of: error))
+        close(context, NetworkErrorText.sentence(of: error))
     }
 
     func channelInactive(context: ChannelHandlerContext) {

@@ -76,7 +76,7 @@ final class PeerLink: Sendable {
         let lookup = HostLookup(host: peer.host, port: peer.port, on: loop)
         lookup.addresses.flatMap { _ in self.connect(lookup) }
             .whenFailure { error in
-                self.complain("cannot be reached: \(ConnectionFailure.sentence(of: error))")
+                self.complain("cannot be reached: \(NetworkErrorText.sentence(of: error))")
                 self.redial()
             }
     }

@@ -60,7 +60,7 @@ final class PeerReceiver: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        close(context, ConnectionFailure.sentence(of: error))
+        close(context, NetworkErrorText.sentence(of: error))
     }
 
     private func receiveHello(in bytes: inout ByteBufferView, _ context: ChannelHandlerContext) {

@@ -16,7 +16,7 @@ extension CLIError {
             }
         return CLIError(
             failure: "cannot listen on \(address)",
-            cause: ConnectionFailure.sentence(of: error),
+            cause: NetworkErrorText.sentence(of: error),
             fix: fix,
             kind: .addressInUse
         )

@@ -120,7 +120,7 @@ final class CertificateStore: Sendable {
         error as? CLIError
             ?? CLIError(
                 failure: "cannot set up TLS",
-                cause: ConnectionFailure.sentence(of: error),
+                cause: NetworkErrorText.sentence(of: error),
                 fix: "see docs/operations/certificates.md"
             )
     }

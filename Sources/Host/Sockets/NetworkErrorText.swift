@@ -9,7 +9,7 @@ internal import Darwin
 #endif
 
 /// Describes a failure to connect or listen, using the system's error text.
-public enum ConnectionFailure {
+public enum NetworkErrorText {
     public static func sentence(of error: any Error) -> String {
         switch error {
         case let error as IOError: String(cString: strerror(error.errnoCode))
