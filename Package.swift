@@ -188,16 +188,32 @@ let table = """
                         Keyspace KeyspaceModel Model NodeRuntime PeerWire RaftCore Segments Sessions
                         Streams Tiering DequeModule HeapModule |
 
+    [CLI]
+    BenchCommands       Bytes CLISupport ClientCore EtcdWire KeyspaceModel Node NodeSettings Streams
+                        Workloads ArgumentParser AsyncHTTPClient NIOCore NIOHTTP1 NIOPosix NIOSSL
+    CLISupport          AdminClient Bytes Client ClientCore Controller EtcdFront JSON KafkaWire
+                        KeyspaceModel Node PKI Resilience Sockets UserInput YAML ArgumentParser
+                        NIOSSL
+    ClusterCommands     AdminClient Bytes CLISupport Client ClientCore Controller Credentials
+                        DiagnosticReports Diagnostics Doctor EtcdWire JSON KafkaWire KeyspaceModel
+                        Metering Model Node NodeSettings PKI Resources Streams SystemEnvironment
+                        Telemetry Transport UserInput ArgumentParser NIOCore NIOSSL
+    ServerCommands      CCrash CLISupport ClientCore Groups Node NodeSettings SystemEnvironment
+                        Telemetry Workloads ArgumentParser NIOCore
+    ServiceCommands     Bytes CLISupport Client ClientCore FlagModel JSON NodeSettings ServiceModel
+                        UserInput XDSProtocol YAML ArgumentParser NIOCore NIOPosix
+    StorageCommands     AdminClient Backup BackupService Bcrypt Bytes CLISupport ClientCore
+                        Controller Digests Encryption Environment EtcdSnapshot EtcdWire Groups
+                        Journal Keyspace KeyspaceModel Model Node NodeSettings ObjectStorage
+                        RaftCore SystemEnvironment ArgumentParser
+    StreamCommands      Bytes CLISupport Client ClientCore EtcdFront EtcdWire JSON KafkaWire
+                        KeyspaceModel Mirroring Model NodeSettings Query SchemaDecoding Schemas
+                        Streams UserInput ArgumentParser HTTPTypes Hummingbird NIOCore
+
     [Programs]
     HistoryCheck        Bytes Checkers EtcdWire JSON KeyspaceModel ArgumentParser |
-    Martlet             AdminClient Backup BackupService Bcrypt Bytes CCrash Client ClientCore
-                        Controller Credentials DiagnosticReports Diagnostics Digests Doctor
-                        Encryption Environment EtcdFront EtcdSnapshot EtcdWire FlagModel Groups JSON
-                        Journal KafkaWire Keyspace KeyspaceModel Metering Mirroring Model Node
-                        NodeSettings ObjectStorage PKI Query RaftCore Resilience Resources
-                        SchemaDecoding Schemas ServiceModel Sockets Streams SystemEnvironment
-                        Telemetry Transport Workloads XDSProtocol YAML ArgumentParser
-                        AsyncHTTPClient HTTPTypes Hummingbird NIOCore NIOHTTP1 NIOPosix NIOSSL |
+    Martlet             BenchCommands CLISupport ClusterCommands EtcdFront JSON Node ServerCommands
+                        ServiceCommands StorageCommands StreamCommands UserInput ArgumentParser |
     Operator            AdminClient Backup ClientCore JSON Kubernetes OperatorCore PKI Resources
                         ArgumentParser HTTPTypes Hummingbird Logging NIOSSL
     SDKBenchmark        Client Resilience ArgumentParser

@@ -24,6 +24,7 @@ struct Tidy {
         "Client": ["Darwin", "Dispatch", "Glibc", "Synchronization"],
         "Server": ["Dispatch", "Glibc", "Synchronization"],
         "Verification": ["Synchronization"],
+        "CLI": ["Dispatch", "Glibc", "Synchronization"],
         "Programs": ["Dispatch", "Glibc", "Synchronization"],
     ]
 

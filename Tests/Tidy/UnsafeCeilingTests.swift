@@ -7,7 +7,7 @@ import Testing
 struct UnsafeCeilingTests {
     private static let ceilings: [(layer: String, lines: Int)] = [
         ("Base", 37), ("Core", 19), ("Wire", 168), ("Host", 55), ("Fronts", 29), ("Client", 19),
-        ("Server", 1), ("Verification", 11), ("Programs", 2),
+        ("Server", 1), ("Verification", 11), ("CLI", 2), ("Programs", 0),
     ]
 
     @Test(arguments: ceilings)

@@ -1,6 +1,13 @@
+import MartletBenchCommands
+import MartletCLISupport
+import MartletClusterCommands
 import MartletNode
 import ArgumentParser
-import MartletNodeSettings
+import MartletUserInput
+import MartletServerCommands
+import MartletServiceCommands
+import MartletStorageCommands
+import MartletStreamCommands
 
 #if canImport(Glibc)
 import Glibc
@@ -14,7 +21,7 @@ enum Program {
         var code = ExitCode.success
         do {
             let words = MisplacedOptions.reordered(ByteArgument.commandLine)
-            try await run(SettingsArguments.forward(words))
+            try await run(ServerCommands.forwardingSettings(in: words))
         } catch {
             code = report(error)
         }
@@ -83,16 +90,18 @@ struct Martlet: AsyncParsableCommand {
             """,
         version: Version.text,
         subcommands: [
-            Start.self, Config.self, Demo.self, Contexts.self, KV.self, Keyspaces.self, Topics.self,
-            Produce.self, Consume.self, ConsumerGroups.self,
-            Queues.self, QueryCommand.self,
-            Users.self, Tenants.self, ACLs.self,
-            QuotaCommand.self, Apply.self, Diff.self, Cluster.self, DoctorCommand.self, Top.self,
-            DebugCommand.self, Certs.self, Audit.self, BackupCommand.self, Snapshot.self,
-            MirrorCommand.self, FlagCommand.self, ServiceCommand.self,
-            SchemaCommand.self, CacheCommand.self,
-            EncryptionCommand.self, ObjectStoreCommand.self, Bench.self, Plan.self,
-            VersionCommand.self,
+            ServerCommands.start, ServerCommands.config, ServerCommands.demo,
+            ClusterCommands.contexts, StorageCommands.kv, StorageCommands.keyspaces,
+            StreamCommands.topics, StreamCommands.produce, StreamCommands.consume,
+            StreamCommands.consumerGroups, StreamCommands.queues, StreamCommands.query,
+            ClusterCommands.users, ClusterCommands.tenants, ClusterCommands.acls,
+            ClusterCommands.quota, ClusterCommands.apply, ClusterCommands.diff,
+            ClusterCommands.cluster, ClusterCommands.doctor, ClusterCommands.top,
+            ClusterCommands.debug, ClusterCommands.certs, ClusterCommands.audit,
+            StorageCommands.backup, StorageCommands.snapshot, StreamCommands.mirror,
+            ServiceCommands.flag, ServiceCommands.service, StreamCommands.schema,
+            ServiceCommands.cache, StorageCommands.encryption, StorageCommands.objectStore,
+            BenchCommands.bench, BenchCommands.plan, VersionCommand.self,
         ]
     )
 }

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
 
 struct BenchReportTests {
     @Test(
@@ -10,6 +11,6 @@ struct BenchReportTests {
         ]
     )
     func numbersHaveTheirDigits(number: Double, places: Int, text: String) {
-        #expect(BenchReport.decimal(number, places) == text)
+        #expect(NumberText.decimal(number, places) == text)
     }
 }

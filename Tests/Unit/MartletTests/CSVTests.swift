@@ -1,6 +1,7 @@
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
 
 @Suite struct CSVTests {
     @Test func textStaysTextInASpreadsheet() {

@@ -3,6 +3,10 @@ import MartletKeyspaceModel
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
+@testable import MartletClusterCommands
+@testable import MartletStorageCommands
+@testable import MartletStreamCommands
 
 struct ClusterCommandTests {
     private func words(_ line: String) -> [String] { line.split(separator: " ").map(String.init) }

@@ -3,6 +3,10 @@ import MartletNodeSettings
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
+@testable import MartletServerCommands
+@testable import MartletStorageCommands
+@testable import MartletStreamCommands
 
 struct CommandLineTests {
     @Test(arguments: [

@@ -5,6 +5,7 @@ import Foundation
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
 
 final class ConnectionOptionsTests {
     private let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)

@@ -3,6 +3,8 @@ import MartletResources
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
+@testable import MartletClusterCommands
 
 @Suite struct ManifestFileTests {
     private func parse(_ text: String) throws(CLIError) -> [TenantResource] {

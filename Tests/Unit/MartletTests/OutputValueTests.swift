@@ -1,6 +1,7 @@
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
 
 struct OutputValueTests {
     private let sample: OutputValue = [

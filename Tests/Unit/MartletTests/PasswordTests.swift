@@ -3,6 +3,7 @@ import Foundation
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
 
 @Suite struct PasswordTests {
     private func password(in text: String) throws -> String {

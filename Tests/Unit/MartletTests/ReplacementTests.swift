@@ -3,6 +3,8 @@ import MartletKeyspaceModel
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
+@testable import MartletClusterCommands
 
 /// Where `cluster replace` goes on, wherever it was interrupted.
 @Suite struct ReplacementTests {

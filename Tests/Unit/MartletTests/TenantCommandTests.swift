@@ -4,6 +4,8 @@ import MartletNodeSettings
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
+@testable import MartletClusterCommands
 
 struct TenantCommandTests {
     private static func options(_ line: String) throws -> ACLOptions {

@@ -6,6 +6,8 @@ import MartletStreams
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
+@testable import MartletStreamCommands
 
 struct RecordFormatTests {
     @Test(arguments: [

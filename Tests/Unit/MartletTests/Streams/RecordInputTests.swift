@@ -4,6 +4,8 @@ import MartletNodeSettings
 import Testing
 
 @testable import Martlet
+@testable import MartletCLISupport
+@testable import MartletStreamCommands
 
 struct RecordInputTests {
     private static func split(_ bytes: [UInt8], chunk: Int, isRaw: Bool = false) throws -> [[UInt8]]

@@ -1,0 +1,121 @@
+import ArgumentParser
+package import MartletClientCore
+package import MartletUserInput
+
+/// Connection settings with their files loaded, and the errors that both protocols share.
+package struct Connection {
+    package let settings: ConnectionSettings
+    package let addresses: [Endpoint]
+    package let access: ClientAccess
+
+    package init(_ settings: ConnectionSettings) throws(CLIError) {
+        if let note = settings.note { Output.note(note) }
+        self.settings = settings
+        addresses = try settings.addresses()
+        access = try settings.access()
+    }
+
+    /// A connection with a login that has been loaded already.
+    package init(_ settings: ConnectionSettings, access: ClientAccess) throws(CLIError) {
+        self.settings = settings
+        addresses = try settings.addresses()
+        self.access = access
+    }
+
+    /// The command that shows the cluster's state.
+    package var statusCommand: String {
+        let isOtherPort = settings.service != .etcd && settings.origin == .flag
+        return "martlet cluster status" + (isOtherPort ? " --endpoints HOST:2379" : settings.flags)
+    }
+
+    package var timedOut: CommandFailure {
+        CommandFailure(
+            .timedOut,
+            failure: "no response within \(settings.timeoutSeconds) s",
+            cause: "the cluster may have no leader or be overloaded; a write may still be applied",
+            fix: "raise --timeout, or check the cluster: \(statusCommand)"
+        )
+    }
+
+    var connectionLost: CommandFailure {
+        CommandFailure(
+            .timedOut,
+            failure: "the connection was closed before the response arrived",
+            cause: "the node stopped, or the network failed; a write may still be applied",
+            fix: "try again, or check the cluster: \(statusCommand)"
+        )
+    }
+
+    var loginRequired: CommandFailure {
+        CommandFailure(
+            .denied,
+            failure: "the \(settings.service.rawValue) port requires a login",
+            cause: "authentication is enabled, and no user was given",
+            fix: settings.advice(adding: "--user NAME --password-file FILE")
+        )
+    }
+
+    var loginFailed: CommandFailure {
+        if access.token != nil {
+            return CommandFailure(
+                .denied,
+                failure: "the token in \(settings.tokenFile ?? "--token-file") was rejected",
+                cause: "it has expired, is not for this cluster, or its tenant is suspended",
+                fix: "get a new token, and compare its issuer and audience with the nodes' settings"
+            )
+        }
+        let password = access.user?.password ?? ""
+        let hasSpace = [password.first, password.last].contains { $0?.isWhitespace == true }
+        let source =
+            switch settings.password {
+            case .file(let path): "the first line of \(path)"
+            case .text: "MARTLET_PASSWORD"
+            case .prompt: "the password"
+            }
+        let isInTenant = settings.user?.contains("/") == true
+        let hasOwnUsers = settings.service == .etcd && !isInTenant
+        return CommandFailure(
+            .denied,
+            failure: "authentication failed for user \(settings.user ?? "")",
+            cause: "the user name or password is wrong"
+                + (isInTenant ? ", or the tenant is suspended" : "")
+                + (hasSpace ? "; the password starts or ends with whitespace" : ""),
+            fix: "check \(source); a tenant's user logs in as TENANT/USER; see 'martlet user list'"
+                + (hasOwnUsers ? " and 'etcdctl user list'" : "")
+        )
+    }
+
+    /// The command that lists the ACLs that apply to the caller.
+    var aclListCommand: String {
+        let tenant = settings.user?.split(separator: "/").dropLast().first
+        return "martlet acl list" + (tenant.map { " --tenant \($0)" } ?? "")
+    }
+
+    package func throttled(_ message: String) -> CommandFailure {
+        CommandFailure(
+            failure: message,
+            cause: "the tenant or the user has exceeded a quota, or the node is overloaded",
+            fix: "try again later, or ask an admin to check the limits: martlet quota list"
+        )
+    }
+
+    package func unreachable(_ reason: String) -> CommandFailure {
+        CommandFailure(
+            .unavailable,
+            failure: "cannot connect to \(settings.endpoints)",
+            cause: reason,
+            fix: settings.origin == .builtIn
+                ? "start a node (martlet start --dev), or name yours with --endpoints or a context"
+                : "check that the nodes are running, and check \(settings.endpointsOption)"
+        )
+    }
+
+    package func invalidResponse(_ reason: String) -> CommandFailure {
+        CommandFailure(
+            failure: "invalid response: \(reason)",
+            cause:
+                "the server at \(settings.endpoints) violated the \(settings.service.rawValue) protocol",
+            fix: "check \(settings.endpointsOption) and the server's log"
+        )
+    }
+}

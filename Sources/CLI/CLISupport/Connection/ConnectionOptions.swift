@@ -1,0 +1,112 @@
+package import ArgumentParser
+import MartletClientCore
+package import MartletUserInput
+
+/// The options that all client commands share, and how they combine with a context.
+package struct ConnectionOptions: ParsableArguments {
+    package init() {}
+
+    /// Keeps the timeout within the 32-bit milliseconds of Kafka requests.
+    private static let timeoutMax = 1_000_000
+
+    @Option(
+        help: ArgumentHelp("Use this context; see 'martlet context --help'.", valueName: "name")
+    )
+    package var context: String?
+
+    @Option(help: ArgumentHelp("How long to wait for a response.", valueName: "seconds"))
+    package var timeout = 5
+
+    @OptionGroup package var tls: TLSOptions
+    @OptionGroup package var login: LoginOptions
+
+    /// Combines the selected context with the flags, which take precedence.
+    ///
+    /// A context's user and certificate go only to its own endpoints. If `--endpoints` names others, a
+    /// context named by `--context` still provides its CA and keyspace, and any other is ignored.
+    package func settings(
+        for service: Service,
+        endpoints flags: [String],
+        store: ContextStore = ContextStore()
+    ) throws(CLIError) -> ConnectionSettings {
+        guard (1...Self.timeoutMax).contains(timeout) else {
+            throw CLIError(
+                failure: "invalid --timeout \(timeout)",
+                cause: "expected a number of seconds from 1 to \(Self.timeoutMax)",
+                fix: "--timeout 5"
+            )
+        }
+        var settings = ConnectionSettings(service: service, timeoutSeconds: timeout)
+        var saved = try store.select(context)
+        if !flags.isEmpty {
+            settings.endpoints = flags.joined(separator: ",")
+            settings.origin = .flag
+            if let context = saved, !Self.contains(context, settings) {
+                (saved, settings.note) = restricted(context)
+            }
+        } else if let saved {
+            settings.endpoints = try Self.endpoints(of: saved, service)
+            settings.origin = .context(saved.name)
+        }
+        settings.keyspace = saved?[.keyspace]
+        settings.tls = ClientTLS(
+            cacert: tls.cacert ?? saved?[.cacert],
+            cert: tls.cert ?? saved?[.cert],
+            key: tls.key ?? saved?[.key]
+        )
+        // A flag for one kind of login replaces the context's login of the other kind.
+        settings.user = login.name ?? (login.tokenFile?.isEmpty == false ? nil : saved?[.user])
+        if settings.user?.isEmpty != false {
+            settings.tokenFile = login.tokenFile ?? saved?[.tokenFile]
+        }
+        if let file = login.passwordFile {
+            settings.password = .file(file)
+        } else if let password = store.environment["MARTLET_PASSWORD"] {
+            settings.password = .text(password)
+        } else if let file = saved?[.passwordFile], [nil, settings.user].contains(saved?[.user]) {
+            settings.password = .file(file)
+        }
+        return settings
+    }
+
+    private static func endpoints(
+        of context: Context,
+        _ service: Service
+    ) throws(CLIError) -> String {
+        if let text = context[service.contextField] { return text }
+        throw CLIError(
+            failure: "context '\(context.name)' has no \(service.rawValue) endpoints",
+            cause: "this command connects to the \(service.rawValue) port",
+            fix: "martlet context set \(context.name) --\(service.contextField.rawValue) "
+                + "HOST:\(service.defaultPort)"
+        )
+    }
+
+    /// Whether all the endpoints of `settings` are the context's own.
+    private static func contains(_ context: Context, _ settings: ConnectionSettings) -> Bool {
+        func addresses(_ text: String) -> Set<String> {
+            Set(EndpointList.split(text).map { Address.authority($0.lowercased()[...]) })
+        }
+        let own = addresses(context[settings.service.contextField] ?? "")
+        return addresses(settings.endpoints).isSubset(of: own)
+    }
+
+    /// What remains of a context for other endpoints, and a note if that omits something.
+    private func restricted(_ full: Context) -> (Context, note: String?) {
+        var kept = Context(name: full.name)
+        if context != nil {
+            kept[.cacert] = full[.cacert]
+            kept[.keyspace] = full[.keyspace]
+        }
+        let overridden: [Context.Field: String?] = [
+            .cacert: tls.cacert, .cert: tls.cert, .user: login.name,
+            .tokenFile: login.tokenFile ?? login.name, .keyspace: nil,
+        ]
+        let omitted = Context.Field.allCases.filter { field in
+            overridden[field] == .some(nil) && full[field] != nil && kept[field] == nil
+        }
+        guard !omitted.isEmpty else { return (kept, nil) }
+        let names = omitted.map(\.rawValue).joined(separator: ", ")
+        return (kept, "--endpoints are not those of context '\(full.name)'; ignoring its \(names)")
+    }
+}

@@ -1,0 +1,123 @@
+package import MartletClientCore
+package import MartletUserInput
+
+/// Where and how a command connects, after flags and context are combined.
+///
+/// No file has been read yet.
+package struct ConnectionSettings {
+    /// Where the endpoints came from.
+    package enum Origin: Equatable {
+        case builtIn
+        case flag
+        case context(String)
+    }
+
+    package enum PasswordSource: Equatable {
+        case file(String)
+        case text(String)
+        case prompt
+    }
+
+    package let service: Service
+    package let timeoutSeconds: Int
+
+    /// Comma-separated, as the user wrote them.
+    package var endpoints: String
+    package var origin = Origin.builtIn
+    package var tls = ClientTLS()
+    package var user: String?
+    package var password = PasswordSource.prompt
+    package var tokenFile: String?
+
+    /// The context's keyspace.
+    package var keyspace: String?
+
+    /// Explains which of the context's fields were ignored.
+    package var note: String?
+
+    package init(service: Service, timeoutSeconds: Int) {
+        self.service = service
+        self.timeoutSeconds = timeoutSeconds
+        endpoints = "127.0.0.1:\(service.defaultPort)"
+    }
+
+    /// The flags with which a suggested command reaches the same cluster.
+    package var flags: String {
+        switch origin {
+        case .builtIn: ""
+        case .flag: " --endpoints \(endpoints)"
+        case .context(let name): " --context \(name)"
+        }
+    }
+
+    /// How to apply `options`: to the context if the endpoints came from one, or else to the command.
+    func advice(adding options: String) -> String {
+        guard case .context(let name) = origin else { return "add \(options)" }
+        return "martlet context set \(name) \(options)"
+    }
+
+    /// The option that sets the endpoints.
+    var endpointsOption: String {
+        guard case .context = origin else { return "--endpoints" }
+        return "--\(service.contextField.rawValue)"
+    }
+
+    package func addresses() throws(CLIError) -> [Endpoint] {
+        try EndpointList.parse(
+            endpoints,
+            of: service,
+            option: endpointsOption,
+            hasTLS: tls.isEnabled
+        )
+    }
+
+    /// Reads the TLS files and the password, which may prompt.
+    package func access() throws(CLIError) -> ClientAccess {
+        ClientAccess(
+            timeoutSeconds: Int64(timeoutSeconds),
+            tls: try tls.context(protocols: service == .etcd ? ["h2"] : []),
+            user: try credentials(),
+            token: try token()
+        )
+    }
+
+    package func token() throws(CLIError) -> ClientAccess.BearerToken? {
+        guard let tokenFile, !tokenFile.isEmpty else { return nil }
+        var words = try TextFile.read(tokenFile).split(whereSeparator: \.isWhitespace)
+        if words.first?.lowercased() == "bearer" { words.removeFirst() }
+        // The characters of RFC 6750, section 2.1.
+        guard words.count == 1,
+            words[0].allSatisfy({
+                $0.isASCII && ($0.isLetter || $0.isNumber || "-._~+/=".contains($0))
+            })
+        else {
+            throw CLIError(
+                failure: "\(tokenFile) does not contain a token",
+                cause: "expected only the token, on one line and without quotes",
+                fix: "from a JSON response, extract it with: jq -r .access_token"
+            )
+        }
+        return ClientAccess.BearerToken(String(words[0]))
+    }
+
+    private func credentials() throws(CLIError) -> ClientAccess.User? {
+        guard let user, !user.isEmpty else { return nil }
+        let text: String? =
+            switch password {
+            case .file(let path): try Password.read(from: path)
+            case .text(let text): text
+            case .prompt: try Password.prompt(for: user)
+            }
+        guard let text else {
+            let hasPassword = user.contains(":")
+            throw CLIError(
+                failure: "no password for user \(user.prefix { $0 != ":" })",
+                cause: hasPassword
+                    ? "--user NAME:PASSWORD is not supported, because other local users can read arguments"
+                    : "neither --password-file nor MARTLET_PASSWORD is set, and there is no terminal",
+                fix: advice(adding: "--password-file FILE") + ", or set MARTLET_PASSWORD"
+            )
+        }
+        return ClientAccess.User(name: user, password: text)
+    }
+}

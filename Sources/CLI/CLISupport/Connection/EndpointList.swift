@@ -1,0 +1,57 @@
+package import MartletClientCore
+package import MartletUserInput
+
+/// The ports that commands connect to.
+package enum Service: String, CaseIterable {
+    case etcd
+    case kafka = "Kafka"
+    case http = "HTTP"
+
+    package var defaultPort: Int {
+        switch self {
+        case .etcd: 2379
+        case .kafka: 9092
+        case .http: 8080
+        }
+    }
+
+    package var contextField: Context.Field {
+        switch self {
+        case .etcd: .etcdEndpoints
+        case .kafka: .kafkaEndpoints
+        case .http: .httpEndpoints
+        }
+    }
+}
+
+/// Comma-separated `HOST:PORT` addresses.
+///
+/// Those of etcd and HTTP may be URLs.
+package enum EndpointList {
+    package static func split(_ text: String) -> [String] {
+        text.split { $0 == "," || $0.isWhitespace }.map(String.init)
+    }
+
+    package static func parse(
+        _ text: String,
+        of service: Service,
+        option: String,
+        hasTLS: Bool
+    ) throws(CLIError) -> [Endpoint] {
+        var endpoints: [Endpoint] = []
+        for part in split(text).isEmpty ? [text] : split(text) {
+            let plain = service != .kafka ? try Address.hostAndPort(part[...], byTLS: hasTLS) : part
+            guard !plain.contains("/"), let address = Address(plain) else {
+                let rest = part.firstRange(of: "://").map { String(part[$0.upperBound...]) } ?? part
+                let example = [rest, "\(rest):\(service.defaultPort)"].compactMap { Address($0) }
+                throw CLIError(
+                    failure: "'\(plain)' is not an address",
+                    cause: "\(option) takes HOST:PORT,... with ports from 1 to 65535",
+                    fix: "\(option) \(example.first?.description ?? "HOST:\(service.defaultPort)")"
+                )
+            }
+            endpoints.append(Endpoint(host: address.host, port: address.port))
+        }
+        return endpoints
+    }
+}

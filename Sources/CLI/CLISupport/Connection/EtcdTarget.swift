@@ -1,0 +1,140 @@
+import ArgumentParser
+package import MartletClientCore
+import MartletController
+import MartletUserInput
+
+/// A cluster's etcd port and a keyspace.
+package struct EtcdTarget {
+    package let connection: Connection
+
+    /// Always sent as a header, so it also applies when a command connects to other members.
+    package let keyspace: String?
+
+    package init(connection: Connection, keyspace: String?) {
+        self.connection = connection
+        self.keyspace = keyspace
+    }
+
+    /// Connects to the first of `endpoints` that responds, with the same credentials and keyspace.
+    package func withClient<Value>(
+        at endpoints: [Endpoint],
+        _ body: (EtcdClient) async throws -> Value
+    ) async throws -> Value {
+        try await EtcdClient.withConnection(
+            to: endpoints,
+            keyspace: keyspace,
+            connection.access,
+            body
+        )
+    }
+
+    /// Connects and runs `body`, converting client errors to messages and exit codes.
+    package func run(_ body: (EtcdClient, EtcdTarget) async throws -> Void) async throws {
+        do {
+            try await withClient(at: connection.addresses) { try await body($0, self) }
+        } catch let error as ClientError {
+            throw await explain(error)
+        }
+    }
+
+    package func explain(_ error: ClientError) async -> CommandFailure {
+        switch error {
+        case .connectionFailed(let failures):
+            await ConnectionDiagnosis(connection: connection).explain(failures)
+        case .unreachable(let reason): connection.unreachable(reason)
+        case .refused(let code, let message): rejection(code, message)
+        case .timedOut: connection.timedOut
+        case .connectionLost, .cancelled: connection.connectionLost
+        case .invalidResponse(let reason): connection.invalidResponse(reason)
+        }
+    }
+
+    private func rejection(_ code: Int, _ message: String) -> CommandFailure {
+        let error = ClientError.refused(code: code, message)
+        let user = connection.access.user?.name
+        if error.isRejection("user name is empty"), user == nil { return connection.loginRequired }
+        if error.isRejection("invalid user ID or password") { return connection.loginFailed }
+        if error.isRejection("invalid auth token"), connection.access.token != nil {
+            return connection.loginFailed
+        }
+        if error.isRejection("too many requests") { return connection.throttled(message) }
+        if let (tenant, local) = keyspace.flatMap(TenantName.split),
+            message.hasPrefix("martlet: invalid keyspace name")
+        {
+            return CommandFailure(
+                failure: "cannot select keyspace '\(tenant)/\(local)'",
+                cause: "the login decides the tenant, and --keyspace selects a keyspace within it",
+                fix: "log in as \(tenant)/USER, and use --keyspace \(local)"
+            )
+        }
+        let isOwn = message.hasPrefix("martlet: ")
+        guard !error.isDenial || isOwn else {
+            return CommandFailure(
+                .denied,
+                failure: message,
+                cause: "the request needs an admin, no ACL or role permits it, or the login "
+                    + "has expired",
+                fix:
+                    "use another --user, or ask an admin to check '\(connection.aclListCommand)' or "
+                    + "'etcdctl user get \(user ?? "NAME") --detail'"
+            )
+        }
+        guard !error.isUnimplemented else {
+            return CommandFailure(
+                failure: "the server does not support this command",
+                cause: "it runs an older version of Martlet, or is not Martlet: \(message)",
+                fix: "upgrade the nodes; to see their versions: \(connection.statusCommand)"
+            )
+        }
+        // Martlet's own messages may end with advice.
+        let parts =
+            isOwn ? message.split(separator: "; ", maxSplits: 1).map(String.init) : [message]
+        let fix =
+            if parts.count == 2 {
+                parts[1]
+            } else if error.isDenial {
+                "use another --user, or ask a cluster admin"
+            } else if isOwn, message.contains("keyspace") {
+                "martlet keyspace list\(connection.settings.flags)"
+            } else if message.hasSuffix("database space exceeded") {
+                "delete keys and compact; check 'etcdctl alarm list' and the storage quota in 'martlet quota list'"
+            } else if message.hasSuffix("create the watch again") {
+                "run the command again, which shows the reason if it is now denied"
+            } else if message.hasSuffix("requested lease not found") {
+                "list the leases: etcdctl lease list"
+            } else if Self.permanentCodes.contains(code) {
+                "correct the request; retrying it will not help"
+            } else {
+                connection.statusCommand
+            }
+        let isTimeout = message.hasPrefix("etcdserver: request timed out")
+        return CommandFailure(
+            error.isDenial ? .denied : isTimeout ? .timedOut : .failure,
+            failure: parts[0],
+            cause: "the server rejected the request (gRPC status \(code))",
+            fix: fix
+        )
+    }
+
+    /// InvalidArgument, NotFound, AlreadyExists, FailedPrecondition and OutOfRange.
+    private static let permanentCodes: Set = [3, 5, 6, 9, 11]
+}
+
+extension ClientError {
+    /// Whether the server's message ends with `text`, which is how etcd's clients match errors too.
+    package func isRejection(_ text: String) -> Bool {
+        guard case .refused(_, let message) = self else { return false }
+        return message.hasSuffix(text)
+    }
+
+    /// Whether the request failed for lack of a login or a permission.
+    package var isDenial: Bool {
+        // PermissionDenied and Unauthenticated.
+        if case .refused(let code, _) = self, code == 7 || code == 16 { return true }
+        let messages = [
+            "user name is empty", "invalid user ID or password", "permission denied",
+            "invalid auth token",
+        ]
+        return messages.contains(where: isRejection)
+    }
+}

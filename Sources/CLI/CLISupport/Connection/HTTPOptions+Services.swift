@@ -1,0 +1,81 @@
+import MartletAdminClient
+package import MartletClient
+import MartletClientCore
+import MartletUserInput
+import MartletResilience
+import NIOSSL
+import Synchronization
+
+extension HTTPOptions {
+    /// Runs `body` with the SDK's client of the services, and converts its errors like `withClient`.
+    package func withServices<Value>(
+        _ body: (ServicesClient) async throws -> Value
+    ) async throws -> Value {
+        let connection = try Connection(shared.settings(for: .http, endpoints: endpoints))
+        let client = try ServicesClient(configuration: connection.services(), firstEndpoint: 0)
+        defer { client.shutdown() }
+        do {
+            return try await body(client)
+        } catch {
+            guard let failure = error as? MartletError else { throw error }
+            throw await connection.explain(services: failure)
+        }
+    }
+}
+
+extension Connection {
+    private static let servicesRequestTimeoutMin = Duration.seconds(30)
+
+    /// The SDK's configuration for these HTTP endpoints.
+    package func services() throws -> ClientConfiguration {
+        var configuration = ClientConfiguration(endpoints: addresses.map(\.description))
+        if let tls = try settings.tls.configuration(protocols: []) {
+            configuration.tls = .configuration(tls)
+        }
+        if let user = access.user {
+            configuration.credentials = .password(user: user.name, password: user.password)
+        } else if let first = access.token?.text {
+            // The SDK asks again after a rejection. Only then is the file, which may be a pipe, read again.
+            let wasAsked = Atomic(false)
+            configuration.credentials = .oauth { [settings] in
+                guard wasAsked.exchange(true, ordering: .relaxed) else { return OAuthToken(first) }
+                return OAuthToken((try? settings.token())?.text ?? first)
+            }
+        }
+        let timeout = Duration.seconds(min(access.timeoutSeconds, 86_400))
+        configuration.timeouts.connect = timeout
+        configuration.timeouts.request = max(timeout, Self.servicesRequestTimeoutMin)
+        // A command reports a failure after one attempt per node.
+        let attempts = addresses.count
+        configuration.resilience = Resilience { Retry(maxAttempts: attempts) }
+        return configuration
+    }
+
+    package func explain(services error: MartletError) async -> any Error {
+        switch error.cause as? ServiceFailure {
+        case .unreachable(let failures): return await explain(AdminError.unreachable(failures))
+        case .connectionLost: return error.code == .timedOut ? timedOut : connectionLost
+        case .credentialsNeedTLS(let node):
+            return await explain(AdminError.credentialsNeedTLS(node))
+        case .loginRequired(let node): return await explain(AdminError.loginRequired(node))
+        case .notServed(let node, let status):
+            return await explain(AdminError.notAdminAPI(node, status: UInt(status)))
+        case .rejected(_, _, let message):
+            return await explain(AdminError.rejected(Self.code(of: error), message: message))
+        case nil:
+            if error.code == .invalidResponse { return invalidResponse(error.message) }
+            return await explain(AdminError.rejected(Self.code(of: error), message: error.message))
+        }
+    }
+
+    private static func code(of error: MartletError) -> AdminError.Code {
+        switch error.code {
+        case .unauthenticated: .unauthenticated
+        case .permissionDenied: .forbidden
+        case .resourceExhausted: .throttled
+        case .unavailable: .unavailable
+        case .timedOut: .timeout
+        default: .other
+        }
+    }
+}

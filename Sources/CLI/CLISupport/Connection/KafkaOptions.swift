@@ -1,0 +1,158 @@
+package import ArgumentParser
+import MartletBytes
+package import MartletClientCore
+import MartletUserInput
+import MartletKafkaWire
+
+/// The connection options of commands that use the Kafka port.
+package struct KafkaOptions: ParsableArguments {
+    package init() {}
+
+    @Option(
+        name: [.long, .customLong("brokers")],
+        help: ArgumentHelp(
+            "The Kafka endpoints, tried in order. Repeatable. (default: 127.0.0.1:9092)",
+            valueName: "host:port,..."
+        )
+    )
+    package var endpoints: [String] = []
+
+    @OptionGroup package var shared: ConnectionOptions
+
+    /// Connects and runs `body`, converting client errors to messages and exit codes.
+    package func withClient(_ body: (KafkaClient) async throws -> Void) async throws {
+        try await withConnection { client, _ in try await body(client) }
+    }
+
+    /// Like `withClient`, for commands that open connections of their own.
+    package func withConnection(_ body: (KafkaClient, Connection) async throws -> Void) async throws
+    {
+        let connection = try Connection(shared.settings(for: .kafka, endpoints: endpoints))
+        do {
+            try await KafkaClient.withConnection(to: connection.addresses, connection.access) {
+                client in
+                do {
+                    try await body(client, connection)
+                } catch KafkaClientError.refused(.unknownTopicOrPartition, let message) {
+                    throw await Self.unknownTopic(message, client)
+                }
+            }
+        } catch let error as KafkaClientError {
+            throw await Self.explain(error, connection)
+        }
+    }
+
+    /// Suggests a similar topic name.
+    package static func unknownTopic(
+        _ message: String,
+        _ client: KafkaClient
+    ) async -> CommandFailure {
+        let topics = try? await client.metadata(of: nil).topics.compactMap(\.name?.text)
+        let named = message.split(separator: "'").dropFirst().first.map(String.init) ?? ""
+        guard topics?.contains(named) != true else {
+            return CommandFailure(
+                failure: message,
+                cause: "the topic exists, but the partition does not",
+                fix: "martlet topic describe \(named)"
+            )
+        }
+        let similar = Suggestion.nearest(to: named, among: topics ?? [])
+        return CommandFailure(
+            failure: "there is no topic '\(named)'",
+            cause: similar.map { "did you mean '\($0)'?" }
+                ?? "the cluster has \(Count.of(topics?.count ?? 0, "topic")), none with that name",
+            fix: similar.map { "martlet topic describe \($0)" }
+                ?? "see 'martlet topic list'; to create it: martlet topic create \(named)"
+        )
+    }
+
+    package static func explain(
+        _ error: KafkaClientError,
+        _ connection: Connection
+    ) async -> CommandFailure {
+        switch error {
+        case .connectionFailed(let failures):
+            await ConnectionDiagnosis(connection: connection).explain(failures)
+        case .loginRequired where connection.settings.tls.cert != nil:
+            CommandFailure(
+                .denied,
+                failure: "the Kafka port requires a login, and closed the certificate's connection",
+                cause:
+                    "the certificate's tenant is unknown, suspended or over its connections quota, or "
+                    + "the listener accepts only passwords",
+                fix: "ask a cluster admin to check 'martlet tenant describe', or add --user"
+            )
+        case .loginRequired: connection.loginRequired
+        case .unreachable(let reason): connection.unreachable(reason)
+        case .refused(.saslAuthenticationFailed, _): connection.loginFailed
+        case .refused(.throttlingQuotaExceeded, let message): connection.throttled(message)
+        case .refused(let code, let message) where deniedResource(code) != nil:
+            CommandFailure(
+                .denied,
+                failure: message,
+                cause:
+                    "no ACL allows this user the operation on the \(deniedResource(code) ?? ""), "
+                    + "or one denies it",
+                fix: "use another --user, or ask an admin to check: \(connection.aclListCommand)"
+            )
+        case .refused(let code, let message):
+            CommandFailure(
+                code == .requestTimedOut ? .timedOut : .failure,
+                failure: message,
+                cause: "the server rejected the request (\(code))",
+                fix: fix(code, message, connection)
+            )
+        case .timedOut: connection.timedOut
+        case .connectionLost:
+            CommandFailure(
+                .timedOut,
+                failure: connection.connectionLost.error.failure,
+                cause: "the node stopped, the network failed, or a 'connections' quota is used up; "
+                    + "a write may still be applied",
+                fix: connection.connectionLost.error.fix
+            )
+        case .invalidResponse(let reason): connection.invalidResponse(reason)
+        }
+    }
+
+    /// The kind of resource that an authorization error is about; nil for any other error.
+    private static func deniedResource(_ code: KafkaErrorCode) -> String? {
+        switch code {
+        case .topicAuthorizationFailed: "topic"
+        case .groupAuthorizationFailed: "consumer group"
+        case .transactionalIDAuthorizationFailed: "transactional ID"
+        case .clusterAuthorizationFailed: "cluster"
+        default: nil
+        }
+    }
+
+    private static func fix(
+        _ code: KafkaErrorCode,
+        _ message: String,
+        _ connection: Connection
+    ) -> String {
+        switch code {
+        case .topicAlreadyExists: "martlet topic list"
+        case .policyViolation where message.contains("quota"): "martlet quota list"
+        case .invalidConfig:
+            similarSetting(in: message).map { "\($0)=VALUE" } ?? "correct the value"
+        case .nonEmptyGroup, .unknownMemberID: "stop its members first: martlet group describe NAME"
+        case .groupIDNotFound: "martlet group list"
+        case .listenerNotFound:
+            "a partition's leader lacks this listener: give every node Kafka listeners of the same names"
+        case _ where code.isRetriable:
+            "try again, or check the cluster: \(connection.statusCommand)"
+        default: "correct the request; retrying it will not help"
+        }
+    }
+
+    /// The message for an unknown setting lists the valid ones.
+    private static func similarSetting(in message: String) -> String? {
+        guard let named = message.split(separator: "'").first else { return nil }
+        let known = message.dropFirst(named.count).split { " ,:".contains($0) }
+        return Suggestion.nearest(
+            to: String(named),
+            among: known.map(String.init).filter { $0.contains(".") }
+        )
+    }
+}

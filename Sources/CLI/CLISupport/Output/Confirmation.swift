@@ -1,0 +1,49 @@
+package import ArgumentParser
+
+#if canImport(Glibc)
+import Glibc
+#endif
+
+/// The options of a destructive command.
+///
+/// Without a terminal, the command proceeds without asking.
+package struct Confirmation: ParsableArguments {
+    package init() {}
+
+    @Flag(name: .shortAndLong, help: "Do not ask for confirmation.")
+    package var yes = false
+
+    @Flag(help: "Show what would change, and change nothing.")
+    package var dryRun = false
+
+    /// Whether `ask` prompts.
+    ///
+    /// With standard error redirected, nobody would see the question.
+    package var isInteractive: Bool {
+        !yes && isatty(STDIN_FILENO) == 1 && isatty(STDERR_FILENO) == 1
+    }
+
+    /// Asks a yes-or-no question, and throws unless the answer is yes.
+    package func ask(_ question: String) throws(ExitCode) {
+        guard isInteractive else { return }
+        let answer = Self.prompt("\(question) [y/N] ")
+        guard ["y", "yes"].contains(answer?.lowercased()) else { throw Self.cancel() }
+    }
+
+    /// Asks the user to type the name of a whole topic, group or keyspace before it is deleted.
+    package func askForName(_ kind: String, _ name: String) throws(ExitCode) {
+        guard !yes, isatty(STDIN_FILENO) == 1 else { return }
+        let question = "This permanently deletes \(kind) \(name). Type its name to confirm: "
+        guard Self.prompt(question) == name else { throw Self.cancel() }
+    }
+
+    private static func prompt(_ text: String) -> String? {
+        Output.writeError(TerminalText.escape(text))
+        return readLine()
+    }
+
+    private static func cancel() -> ExitCode {
+        Output.writeError("cancelled; nothing was changed\n")
+        return .failure
+    }
+}

@@ -1,0 +1,103 @@
+package import ArgumentParser
+package import MartletBytes
+package import MartletUserInput
+
+#if canImport(Glibc)
+import Glibc
+#endif
+
+/// Standard output and standard error.
+///
+/// Messages have their control characters escaped; data does not.
+package enum Output {
+    /// Whether standard output is redirected to a regular file.
+    package static var isFile: Bool {
+        var status = stat()
+        return fstat(STDOUT_FILENO, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+    }
+
+    /// Prints one line of text on standard output.
+    package static func message(_ text: String) {
+        Progress.erase()
+        print(TerminalText.escape(text))
+        flush()
+    }
+
+    package static func warn(_ text: String) {
+        writeError("warning: \(TerminalText.escape(text))\n")
+    }
+
+    package static func note(_ text: String) { writeError("note: \(TerminalText.escape(text))\n") }
+
+    package static func printError(_ error: CLIError) {
+        let escaped = CLIError(
+            failure: TerminalText.escape(error.failure),
+            cause: TerminalText.escape(error.cause),
+            fix: TerminalText.escape(error.fix)
+        )
+        writeError("\(escaped)\n")
+    }
+
+    /// Runs `body`, and reports its error as a usage error.
+    package static func usage<Value>(
+        _ body: () throws(CLIError) -> Value
+    ) throws(ExitCode) -> Value {
+        do throws(CLIError) {
+            return try body()
+        } catch {
+            printError(error)
+            throw .usage
+        }
+    }
+
+    /// Prints the bytes unchanged, followed by a line feed.
+    package static func line(_ bytes: ByteSlice) {
+        StandardStreams.buffer(bytes.array + [0x0a])
+    }
+
+    /// Writes data to standard output at once, and throws as `check` does.
+    package static func send(_ bytes: [UInt8]) throws(ExitCode) {
+        try check()
+        guard !write(bytes, to: STDOUT_FILENO) else { return }
+        StandardStreams.noteFailure(errno)
+        throw .failure
+    }
+
+    package static func send(line: String) throws(ExitCode) { try send(Array(line.utf8) + [0x0a]) }
+
+    /// Flushes standard output, and throws if any of it was lost; the reason is printed at the exit.
+    package static func check() throws(ExitCode) {
+        guard StandardStreams.flush() else { throw .failure }
+    }
+
+    /// Writes the bytes unbuffered.
+    ///
+    /// Returns false, with the reason in `errno`, unless all were written.
+    package static func write(_ bytes: [UInt8], to descriptor: Int32) -> Bool {
+        var rest = bytes[...]
+        while !rest.isEmpty {
+            let count = Glibc.write(descriptor, [UInt8](rest), rest.count)
+            if count < 0, errno == EAGAIN {
+                // Another process has made the pipe non-blocking.
+                var output = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
+                _ = poll(&output, 1, -1)
+                continue
+            }
+            guard count > 0 || errno == EINTR else { return false }
+            rest = rest.dropFirst(max(0, count))
+        }
+        return true
+    }
+
+    /// Exits without cleaning up, as after a second Ctrl-C.
+    package static func endAtOnce() -> Never { _exit(130) }
+
+    package static func flush() { StandardStreams.flush() }
+
+    /// Writes unescaped text to standard error, after any buffered output.
+    package static func writeError(_ text: String) {
+        Progress.erase()
+        flush()
+        _ = write(Array(text.utf8), to: STDERR_FILENO)
+    }
+}

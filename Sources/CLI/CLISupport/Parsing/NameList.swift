@@ -1,0 +1,41 @@
+import MartletController
+package import ArgumentParser
+
+/// The values of a repeatable option, each of which may be a comma-separated list.
+package enum NameList {
+    /// Returns the names in order and without repetitions.
+    ///
+    /// An empty name is an error, so that an unset shell variable cannot widen or clear a rule.
+    package static func parse(
+        _ values: [String],
+        option: String
+    ) throws(ValidationError) -> [String] {
+        let names = values.flatMap(RegionOptions.split)
+        guard !names.contains("") else {
+            throw ValidationError("Invalid \(option): expected names separated by commas.")
+        }
+        var seen: Set<ExactName> = []
+        return names.filter { seen.insert(ExactName($0)).inserted }
+    }
+
+    /// Returns user names, without Kafka's prefix `User:`.
+    ///
+    /// They are not split, because a user's name may contain commas.
+    package static func users(
+        _ values: [String],
+        option: String
+    ) throws(ValidationError) -> [String] {
+        let names = values.map(ACLPrincipal.shortened)
+        guard !names.contains("") else { throw ValidationError("\(option) must not be empty.") }
+        if let list = names.first(where: { $0.contains(",") && !$0.contains("=") }) {
+            Output.warn("'\(list)' is one user; repeat \(option) to name several")
+        }
+        var seen: Set<ExactName> = []
+        return names.filter { seen.insert(ExactName($0)).inserted }
+    }
+
+    /// Joins names for a table cell.
+    package static func text(_ names: [String], ifEmpty placeholder: String = "-") -> String {
+        names.isEmpty ? placeholder : names.joined(separator: ",")
+    }
+}

@@ -1,0 +1,93 @@
+import ArgumentParser
+import MartletAdminClient
+import MartletCLISupport
+import MartletUserInput
+import MartletResources
+
+/// The options that `apply` and `diff` share.
+struct ManifestOptions: ParsableArguments {
+    @Option(
+        name: [.customShort("f"), .customLong("file")],
+        help: ArgumentHelp("A YAML file, or - for standard input. Repeatable.", valueName: "file"),
+        completion: .file()
+    )
+    var files: [String]
+
+    @Flag(help: "Delete the keyspaces, topics, users and ACLs that a list in the file lacks.")
+    var prune = false
+
+    func request() throws(CLIError) -> ApplyRequest {
+        ApplyRequest(
+            Manifest(tenants: try files.map(ManifestFile.read).flatMap(\.self)),
+            prune: prune
+        )
+    }
+}
+
+struct Apply: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Make tenants, keyspaces, topics, users, ACLs and quotas match a YAML file.",
+        discussion: """
+            This command uses the admin API on the HTTP port. Without --prune it deletes nothing.
+
+            A file:
+              topics:
+                - name: orders
+                  partitions: 6
+                  settings: {retention.ms: 604800000}
+              acls:
+                - {allow: billing, operations: [read], topic: orders}
+            """
+    )
+
+    @OptionGroup var manifest: ManifestOptions
+    @OptionGroup var confirmation: Confirmation
+    @OptionGroup var output: OutputOptions
+    @OptionGroup(title: "Connection") var http: HTTPOptions
+
+    func run() async throws {
+        var request = try manifest.request()
+        try await http.withClient { client in
+            if confirmation.dryRun || manifest.prune && confirmation.isInteractive {
+                request.dryRun = true
+                let plan = try await client.apply(request)
+                guard !confirmation.dryRun else {
+                    return ChangeReport(plan.changes, isApplied: false).show(output)
+                }
+                if case let count = plan.changes.count(where: { $0.action == .delete }), count > 0 {
+                    for line in ChangeReport(plan.changes, isApplied: false).lines {
+                        Output.note(line)
+                    }
+                    try confirmation.ask(
+                        "Permanently delete \(Count.of(count, "resource")), with all their data?"
+                    )
+                }
+                // Nothing that the user has not seen may be deleted.
+                (request.dryRun, request.planId) = (false, plan.planId)
+            }
+            let result = try await client.apply(request)
+            ChangeReport(result.changes, isApplied: true).show(output)
+        }
+    }
+}
+
+struct Diff: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Show what 'martlet apply' would change.",
+        discussion: "Exits with 2 if the cluster differs from the file."
+    )
+
+    @OptionGroup var manifest: ManifestOptions
+    @OptionGroup var output: OutputOptions
+    @OptionGroup(title: "Connection") var http: HTTPOptions
+
+    func run() async throws {
+        var request = try manifest.request()
+        request.dryRun = true
+        try await http.withClient { client in
+            let plan = try await client.apply(request)
+            ChangeReport(plan.changes, isApplied: false).show(output)
+            if !plan.changes.isEmpty { throw ExitCode.differs }
+        }
+    }
+}

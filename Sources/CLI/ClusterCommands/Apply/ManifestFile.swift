@@ -1,0 +1,205 @@
+import FoundationEssentials
+import MartletCLISupport
+import MartletKeyspaceModel
+import MartletNodeSettings
+import MartletResources
+
+/// Reads the YAML files of `martlet apply`; docs/operations/apply.md describes them.
+struct ManifestFile {
+    private static let tenantFields = [
+        "admins", "regions", "quotas", "user-quotas", "keyspaces", "topics", "users", "acls",
+    ]
+
+    /// The fields that name an ACL's resource; each also has a form that ends in `-prefix`.
+    private static let resourceTypes: [ACLRule.ResourceType] = [
+        .topic, .group, .keyspace, .transactionalID, .subject, .flagSet, .service, .cacheKey,
+    ]
+
+    /// What a relative `password-file` is relative to; empty for the working directory.
+    private let directory: String
+    private let environment: [String: String]
+
+    /// Reads a file, or standard input for `-`.
+    static func read(_ path: String) throws(CLIError) -> [TenantResource] {
+        let text = try TextFile.read(path == "-" ? "/dev/stdin" : path)
+        return try parse(text, file: path == "-" ? "standard input" : path)
+    }
+
+    static func parse(
+        _ text: String,
+        file: String,
+        environment: [String: String] = ProcessInfo.processInfo.environment
+    ) throws(CLIError) -> [TenantResource] {
+        let directory = file.lastIndex(of: "/").map { String(file[...$0]) } ?? ""
+        let reader = ManifestFile(directory: directory, environment: environment)
+        let root = try YAMLField.document(text, file: file)
+        try root.expectFields(["tenants"] + tenantFields)
+        var tenants: [TenantResource] = []
+        if tenantFields.contains(where: { root[$0] != nil }) {
+            tenants.append(try reader.tenant(root, name: nil))
+        }
+        for field in try root["tenants"]?.items() ?? [] {
+            try field.expectFields(["name"] + tenantFields)
+            tenants.append(
+                try reader.tenant(field, name: field.required("name", example: "acme").text())
+            )
+        }
+        return tenants
+    }
+
+    private func tenant(_ field: YAMLField, name: String?) throws(CLIError) -> TenantResource {
+        var tenant = TenantResource(name: name)
+        tenant.admins = try field["admins"]?.texts()
+        tenant.regions = try field["regions"]?.texts()
+        tenant.quotas = try field["quotas"].map(quotas)
+        if let users = try field["user-quotas"]?.entries() {
+            tenant.userQuotas = [:]
+            for (user, limits) in users { tenant.userQuotas?[user] = try quotas(limits) }
+        }
+        tenant.keyspaces = try field["keyspaces"]?.items().map(keyspace)
+        tenant.topics = try field["topics"]?.items().map(topic)
+        tenant.users = try field["users"]?.items().map(user)
+        tenant.acls = try field["acls"]?.items().map(acls).flatMap(\.self)
+        try field.check(tenant.validate)
+        return tenant
+    }
+
+    private func quotas(_ field: YAMLField) throws(CLIError) -> QuotaLimits {
+        var limits: QuotaLimits = [:]
+        for (name, value) in try field.entries() {
+            let text = try value.text()
+            let limit: QuotaLimit
+            do throws(CLIError) {
+                limit = try QuotaArgument.limit("\(name)=\(text)")
+            } catch {
+                throw value.invalid(
+                    error.cause.replacing("NAME=VALUE with ", with: ""),
+                    fix: error.fix.replacing("=", with: ": ")
+                )
+            }
+            guard limits.updateValue(limit.value, forKey: limit.name) == nil else {
+                throw value.invalid(
+                    "the \(limit.name) quota is given twice",
+                    fix: "remove one of them"
+                )
+            }
+        }
+        return limits
+    }
+
+    private func keyspace(_ field: YAMLField) throws(CLIError) -> KeyspaceResource {
+        try field.expectFields(["name", "replicas", "regions", "leader-region"])
+        let keyspace = try KeyspaceResource(
+            name: field.required("name", example: "orders").text(),
+            replicas: (field["replicas"]?.integer(in: 3...5)).map(Int64.init),
+            regions: field["regions"]?.texts(),
+            leaderRegion: field["leader-region"]?.text()
+        )
+        try field.check(keyspace.validate)
+        return keyspace
+    }
+
+    private func topic(_ field: YAMLField) throws(CLIError) -> TopicResource {
+        try field.expectFields(["name", "partitions", "replicas", "settings"])
+        var topic = try TopicResource(
+            name: field.required("name", example: "orders").text(),
+            partitions: (field["partitions"]?.integer(in: 1...Int(Int32.max))).map(Int32.init),
+            replicas: (field["replicas"]?.integer(in: 1...Int(Int16.max))).map(Int16.init)
+        )
+        if let settings = try field["settings"]?.entries() {
+            topic.settings = [:]
+            for (name, value) in settings { topic.settings?[name] = try value.text() }
+        }
+        try field.check(topic.validate)
+        return topic
+    }
+
+    /// A password is never in the file itself, which is meant for version control.
+    private func user(_ field: YAMLField) throws(CLIError) -> UserResource {
+        try field.expectFields(["name", "password-file", "password-env"])
+        var user = UserResource(name: try field.required("name", example: "alice").text())
+        if let path = try field["password-file"]?.text() {
+            guard field["password-env"] == nil else {
+                throw field.invalid(
+                    "it has both password-file and password-env",
+                    fix: "remove one of them"
+                )
+            }
+            user.password = try Password.read(from: path.hasPrefix("/") ? path : directory + path)
+        } else if let variable = field["password-env"] {
+            guard let password = environment[try variable.text()], !password.isEmpty else {
+                throw variable.invalid(
+                    "this environment variable is empty or not set",
+                    fix: "export it"
+                )
+            }
+            guard !password.unicodeScalars.contains("\u{fffd}") else {
+                throw variable.invalid("its value is not valid UTF-8", fix: "convert it with iconv")
+            }
+            user.password = password
+        }
+        try field.check(user.validate)
+        return user
+    }
+
+    /// One entry stands for a rule for each of its operations.
+    private func acls(_ field: YAMLField) throws(CLIError) -> [ACLRule] {
+        let names =
+            Self.resourceTypes.flatMap { [$0.rawValue, $0.rawValue + "-prefix"] } + ["cluster"]
+        try field.expectFields(["allow", "deny", "operations", "host"] + names)
+        guard let subject = field["allow"] ?? field["deny"],
+            field["allow"] == nil || field["deny"] == nil
+        else {
+            throw field.invalid(
+                "an ACL needs either allow or deny",
+                fix: "write 'allow: USER' or 'deny: USER'"
+            )
+        }
+        let given = names.filter { field[$0] != nil }
+        guard given.count == 1, let resource = field[given[0]],
+            try field["cluster"]?.flag() != false
+        else {
+            throw field.invalid(
+                "an ACL needs exactly one of \(names.joined(separator: ", "))",
+                fix: "write, for example, 'topic: orders' or 'cluster: true'"
+            )
+        }
+        let type = Self.resourceTypes.first { given[0].hasPrefix($0.rawValue) } ?? .cluster
+        var rule = try ACLRule(
+            user: subject.text(),
+            operation: .all,
+            resourceType: type,
+            resourceName: type == .cluster ? nil : resource.text()
+        )
+        (rule.deny, rule.prefix) = (field["deny"] != nil, given[0].hasSuffix("-prefix"))
+        rule.host = try field["host"]?.text()
+        try field.check(rule.validate)
+        let operations = try field.required("operations", example: "[read, describe]")
+        var rules: [ACLRule] = []
+        for item in try operations.items() {
+            let name = try item.choice(among: ACLRule.Operation.allCases.map(\.rawValue))
+            guard let operation = ACLRule.Operation(rawValue: name) else { continue }
+            rule.operation = operation
+            rules.append(rule)
+        }
+        guard !rules.isEmpty else {
+            throw operations.invalid("the list is empty", fix: "name an operation")
+        }
+        return rules
+    }
+}
+
+extension YAMLField {
+    fileprivate func texts() throws(CLIError) -> [String] {
+        try items().map { (item) throws(CLIError) in try item.text() }
+    }
+
+    /// Gives a resource's error this field's place in the file.
+    fileprivate func check(_ validate: () throws(ManifestError) -> Void) throws(CLIError) {
+        do {
+            try validate()
+        } catch {
+            throw invalid(error.message, fix: "correct it")
+        }
+    }
+}

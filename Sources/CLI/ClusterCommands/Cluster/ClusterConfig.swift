@@ -1,0 +1,213 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletClientCore
+import MartletUserInput
+import MartletKafkaWire
+
+struct ClusterConfig: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "config",
+        abstract: "Show and change cluster settings, such as topic defaults.",
+        discussion: """
+            These commands connect to the Kafka port. A changed default applies at once to every topic \
+            that does not override it, including existing topics.
+
+            Examples:
+              martlet cluster config list
+              martlet cluster config get num.partitions
+              martlet cluster config set num.partitions=6 log.retention.hours=720
+              martlet cluster config unset num.partitions
+            """,
+        subcommands: [List.self, Get.self, Change.self, Unset.self]
+    )
+
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the cluster settings with their values and sources."
+        )
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+        func run() async throws {
+            try await kafka.withClient { client in
+                let settings = try await client.clusterSettings()
+                OutputValue.list(settings.map(\.summary)).show(as: output.format) {
+                    Table.show(
+                        [["SETTING", "VALUE", "SOURCE"]]
+                            + settings.map { [$0.name, $0.value ?? "-", $0.sourceName] }
+                    )
+                }
+            }
+        }
+    }
+
+    struct Get: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(abstract: "Print a setting's value.")
+
+        @Argument(help: "The setting's name.")
+        var name: String
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+        func run() async throws {
+            try await kafka.withClient { client in
+                let setting = try await client.clusterSettings().setting(named: name)
+                setting.summary.show(as: output.format) { Output.message(setting.value ?? "") }
+            }
+        }
+    }
+
+    struct Change: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "set",
+            abstract: "Change one or more settings atomically.",
+            discussion: "Lowering a retention default deletes records from existing topics."
+        )
+
+        @Argument(
+            parsing: .allUnrecognized,
+            help: ArgumentHelp("NAME=VALUE pairs, or one NAME VALUE.", valueName: "settings")
+        )
+        var words: [String]
+
+        @OptionGroup var options: ChangeOptions
+
+        func validate() throws { _ = try assignments() }
+
+        func run() async throws { try await options.apply(try assignments()) }
+
+        private func assignments() throws -> [(name: String, value: String?)] {
+            // Unrecognized words are collected so that a value can be negative.
+            if let flag = words.first(where: { $0.hasPrefix("-") && Int64($0) == nil }) {
+                throw ValidationError("Unknown option '\(flag)'")
+            }
+            if words.count == 2, !words.contains(where: { $0.contains("=") }) {
+                return [(words[0], words[1])]
+            }
+            return try words.map { word in
+                guard let setting = SettingAssignment(argument: word) else {
+                    throw ValidationError("Invalid setting '\(word)': expected NAME=VALUE.")
+                }
+                // An empty shell variable must not silently reset a retention default.
+                return (setting.name, setting.value ?? "")
+            }
+        }
+    }
+
+    struct Unset: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Restore the defaults of one or more settings."
+        )
+
+        @Argument(help: "The settings' names.")
+        var names: [String]
+
+        @OptionGroup var options: ChangeOptions
+
+        func run() async throws { try await options.apply(names.map { ($0, nil) }) }
+    }
+
+    /// The options and the request that `set` and `unset` share.
+    struct ChangeOptions: ParsableArguments {
+        @OptionGroup var confirmation: Confirmation
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+        private var dryRun: Bool { confirmation.dryRun }
+
+        func apply(_ changes: [(name: String, value: String?)]) async throws {
+            try await kafka.withClient { client in
+                let before = try await client.clusterSettings()
+                let previous = try changes.map { try before.setting(named: $0.name).value }
+                if !dryRun, let name = changes.map(\.name).first(where: Self.mayDeleteRecords) {
+                    try confirmation.ask(
+                        "Changing \(name) can delete records of every topic. Continue?"
+                    )
+                }
+                try await client.changeClusterSettings(changes, isDryRun: dryRun)
+                let rows = zip(changes, previous).map { change, previous -> OutputValue in
+                    [
+                        "name": .text(change.name), "value": text(change.value),
+                        "previous": text(previous),
+                    ]
+                }
+                let result: OutputValue = ["changed": .flag(!dryRun), "settings": .list(rows)]
+                result.show(as: output.format) {
+                    for (change, previous) in zip(changes, previous) {
+                        let action =
+                            change.value.map { "set \(change.name) to \($0)" }
+                            ?? "unset \(change.name)"
+                        let old = previous.map { " (\(dryRun ? "currently" : "was") \($0))" } ?? ""
+                        Output.message((dryRun ? "would " : "") + action + old)
+                    }
+                }
+                guard !dryRun else { return }
+                warnOfOverridden(changes.map(\.name), in: try await client.clusterSettings())
+            }
+        }
+
+        private static func mayDeleteRecords(_ name: String) -> Bool {
+            name.hasPrefix("log.retention.") || name == "log.cleanup.policy"
+        }
+
+        /// Warns if a setting is stored but a synonym, such as one in a finer unit, takes precedence.
+        private func warnOfOverridden(
+            _ names: [String],
+            in settings: [DescribeConfigsResponse.Config]
+        ) {
+            for setting in settings {
+                guard let winner = setting.synonyms.first else { continue }
+                for synonym in setting.synonyms.dropFirst()
+                where synonym.source == DescribeConfigsResponse.Config.clusterSource
+                    && names.contains(synonym.name)
+                    && synonym.name != winner.name
+                {
+                    Output.warn(
+                        "\(synonym.name) has no effect while \(winner.name) is set; "
+                            + "run: martlet cluster config unset \(winner.name)"
+                    )
+                }
+            }
+        }
+    }
+}
+
+/// Kafka's config source DYNAMIC_BROKER_CONFIG.
+private let brokerSource: Int8 = 2
+
+private func text(_ value: String?) -> OutputValue { value.map { .text($0) } ?? .null }
+
+extension DescribeConfigsResponse.Config {
+    fileprivate var sourceName: String {
+        switch configSource {
+        case brokerSource: "broker"
+        case Self.clusterSource: "cluster"
+        default: "default"
+        }
+    }
+
+    fileprivate var summary: OutputValue {
+        [
+            "name": .text(name), "value": text(value), "source": .text(sourceName),
+            "description": text(documentation),
+        ]
+    }
+}
+
+extension [DescribeConfigsResponse.Config] {
+    /// Throws an error that suggests a similar name if there is no such setting.
+    fileprivate func setting(named name: String) throws(CLIError) -> Element {
+        if let setting = first(where: { $0.name == name }) { return setting }
+        let names = map(\.name)
+        let similar =
+            names.first { $0 == "log.\(name)" } ?? Suggestion.nearest(to: name, among: names)
+        throw CLIError(
+            failure: "unknown cluster setting '\(name)'",
+            cause: similar.map { "did you mean '\($0)'?" } ?? "the cluster has no such setting",
+            fix: "martlet cluster config list"
+        )
+    }
+}

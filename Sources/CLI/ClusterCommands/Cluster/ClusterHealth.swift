@@ -1,0 +1,126 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletClientCore
+import MartletEtcdWire
+import MartletKeyspaceModel
+
+extension Cluster {
+    struct Health: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Check every group's leader and replicas, and which nodes are safe to stop.",
+            discussion: """
+                Exits with 2 if a group is leaderless or under-replicated. It needs no quorum, and \
+                shows the view of the first endpoint that responds.
+
+                Example:
+                  martlet cluster health --node n2 && ssh n2 systemctl restart martlet
+                """
+        )
+
+        @Option(
+            help: ArgumentHelp(
+                "Only check whether this member is safe to stop, and exit with 2 if it is not.",
+                valueName: "member"
+            )
+        )
+        var node: String?
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            let target = try etcd.target(.cluster)
+            let report: HealthReport
+            do {
+                report = try await Self.fetch(from: target)
+            } catch let error as ClientError {
+                throw await target.explain(error)
+            }
+            if !report.isComplete {
+                Output.note(
+                    "a password login needs a quorum, so only the control group is shown; "
+                        + "a client certificate shows all groups"
+                )
+            }
+            guard let node else {
+                report.value.show(as: output.format) { report.showText() }
+                if !report.isHealthy { throw ExitCode.degraded }
+                return
+            }
+            let member = try report.members.named(node)
+            guard let safety = report.health.nodes.first(where: { $0.id == member.id }) else {
+                throw CommandFailure(
+                    failure: "cannot tell whether \(member.label) is safe to stop",
+                    cause: "the members changed during the check",
+                    fix: "run this command again"
+                )
+            }
+            output.show(report.value(of: safety), message: report.verdict(on: safety))
+            if safety.groupsAtRisk > 0 { throw ExitCode.degraded }
+        }
+
+        /// A password login needs a quorum, so this checks for one before it logs in.
+        private static func fetch(from target: EtcdTarget) async throws -> HealthReport {
+            var anonymous = target.connection.access
+            anonymous.user = nil
+            let addresses = target.connection.addresses
+            return try await EtcdClient.withConnection(
+                to: addresses,
+                keyspace: target.keyspace,
+                anonymous
+            ) { client in
+                let list: MemberListResponse = try await client.call(
+                    .memberList,
+                    MemberListRequest()
+                )
+                guard target.connection.access.user != nil else {
+                    return HealthReport(try await client.health(), list.members)
+                }
+                if try await hasQuorum(client) {
+                    let health = try await target.withClient(at: addresses) {
+                        try await $0.health()
+                    }
+                    return HealthReport(health, list.members)
+                }
+                do throws(ClientError) {
+                    return HealthReport(try await client.health(), list.members)
+                } catch {
+                    guard error.isDenial else { throw error }
+                }
+                let down = await unreachable(list.members, anonymous)
+                return HealthReport(withoutQuorum: list, down: down)
+            }
+        }
+
+        private static func hasQuorum(_ client: EtcdClient) async throws(ClientError) -> Bool {
+            do throws(ClientError) {
+                _ = try await client.memberList()
+                return true
+            } catch {
+                guard error.isTransient else { throw error }
+                return false
+            }
+        }
+
+        /// The members that accept no connection.
+        static func unreachable(
+            _ members: [Member],
+            _ access: ClientAccess
+        ) async -> [UInt64] {
+            await withTaskGroup(of: UInt64?.self) { probes in
+                for member in members {
+                    probes.addTask {
+                        guard let endpoint = member.endpoint,
+                            let client = try? await EtcdClient.connect(to: [endpoint], access)
+                        else { return member.id }
+                        await client.close()
+                        return nil
+                    }
+                }
+                var down: [UInt64] = []
+                for await case let id? in probes { down.append(id) }
+                return down.sorted()
+            }
+        }
+    }
+}

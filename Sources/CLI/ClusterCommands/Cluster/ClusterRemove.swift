@@ -1,0 +1,95 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletClientCore
+import MartletUserInput
+import MartletEtcdWire
+import MartletKeyspaceModel
+
+extension Cluster {
+    struct Remove: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Move a member's replicas to other nodes, then remove it; its node stops.",
+            discussion: """
+                Waits and shows progress. The removal continues in the cluster if this command is \
+                interrupted. A removal that would lose a partition is rejected.
+                """
+        )
+
+        @Argument(help: "The member's name, or its ID from 'cluster status'.")
+        var member: String
+
+        @Flag(help: "Remove the member even if partitions without a live majority are lost.")
+        var force = false
+
+        @Flag(help: "Cancel a removal that is still moving replicas, and keep the member.")
+        var cancel = false
+
+        @Option(
+            help: ArgumentHelp(
+                "How long to wait for the replicas to move. (default: no limit)",
+                valueName: "seconds"
+            )
+        )
+        var wait: Int?
+
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func validate() throws {
+            if force, cancel { throw ValidationError("--force and --cancel cannot be combined.") }
+        }
+
+        func run() async throws {
+            try await etcd.withClient(.cluster) { client, target in
+                let found = try await client.member(member)
+                if cancel { return try await cancelRemoval(of: found, client) }
+                if confirmation.dryRun { return try await preview(found, client) }
+                let loss = force ? ", losing partitions that have no live majority" : ""
+                try confirmation.ask("Permanently remove \(found.label) from the cluster\(loss)?")
+                let removal = NodeRemoval(
+                    member: found,
+                    force: force,
+                    waitSeconds: wait,
+                    target: target,
+                    output: output
+                )
+                try await removal.run(client)
+                output.show(found.result("removed", true), message: "removed \(found.label)")
+            }
+        }
+
+        private func cancelRemoval(of member: Member, _ client: EtcdClient) async throws {
+            guard !confirmation.dryRun else {
+                let message = "would cancel the removal of \(member.label)"
+                return output.show(member.result("cancelled", false), message: message)
+            }
+            let _: CancelRemovalResponse = try await client.call(
+                .cancelRemoval,
+                CancelRemovalRequest(id: member.id)
+            )
+            output.show(member.result("cancelled", true), message: "\(member.label) stays a member")
+        }
+
+        private func preview(_ member: Member, _ client: EtcdClient) async throws {
+            var node: NodeSummary?
+            do throws(ClientError) {
+                node = try await client.listNodes().first { $0.id == member.id }
+            } catch {
+                guard error.isUnimplemented else { throw error }
+                Output.warn(NodeRemoval.legacyWarning)
+            }
+            var message = "would remove \(member.label)"
+            if let node { message += " and move \(Count.of(Int(node.replicas), "replica"))" }
+            if let node, node.offline > 0 {
+                message += "; \(node.offline) without a live majority would "
+                message += force ? "stay offline" : "block the removal without --force"
+            }
+            let value = member.result("removed", false).appending([
+                OutputValue.Field(name: "replicas", value: .integer(node?.replicas)),
+                OutputValue.Field(name: "offline_replicas", value: .integer(node?.offline)),
+            ])
+            output.show(value, message: message)
+        }
+    }
+}

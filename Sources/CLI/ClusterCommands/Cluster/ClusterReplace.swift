@@ -1,0 +1,176 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletClientCore
+import MartletUserInput
+import MartletController
+import MartletEtcdWire
+import MartletKeyspaceModel
+
+extension Cluster {
+    /// Each step checks whether it is already done, so an interrupted command can be run again.
+    ///
+    /// The old member stays until the new one votes, so the cluster never has fewer members than before.
+    struct Replace: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Replace a member with a new node, and wait until that is done.",
+            discussion: """
+                Adds a learner at <peer>, waits until it has started and caught up, promotes it, moves \
+                the replicas of <member>, and removes <member>, which may be up or down. Run the \
+                command again if it was interrupted.
+                """
+        )
+
+        @Argument(help: "The old member's name, or its ID from 'cluster status'.")
+        var member: String
+
+        @Argument(help: "The new node's peer address: HOST:PORT or a URL.")
+        var peer: String
+
+        @Option(
+            help: ArgumentHelp(
+                "How long to wait for the new node to vote (default: 600), and then for the replicas to move (default: no limit).",
+                valueName: "seconds"
+            )
+        )
+        var wait: Int?
+
+        @Flag(help: "Remove the member even if partitions without a live majority are lost.")
+        var force = false
+
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        private var catchUpSeconds: Int { wait ?? 600 }
+
+        func run() async throws {
+            _ = try NewMember(at: peer)
+            try await etcd.withClient(.cluster) { client, target in
+                let members = try await client.memberList().members
+                let newMember = try NewMember(at: peer, among: members)
+                let url = newMember.url
+                let plan = try Replacement(of: member, at: url, among: members)
+                let successor = plan.new.map { "the existing \($0.label)" } ?? "the node"
+                let action = "replace \(plan.old?.label ?? member) with \(successor) at \(url)"
+                guard !confirmation.dryRun else {
+                    return output.show(result(plan.old, plan.new, url), message: "would \(action)")
+                }
+                try confirmation.ask("Permanently \(action)?")
+                let new =
+                    if let present = plan.new { present } else {
+                        try await add(newMember, client, target)
+                    }
+                try await Progress.during("waiting for \(url) to start and catch up") {
+                    try await promote(new, client)
+                }
+                guard let old = plan.old else {
+                    return output.show(
+                        result(nil, new, url),
+                        message: "'\(member)' was already removed"
+                    )
+                }
+                let removal = NodeRemoval(
+                    member: old,
+                    force: force,
+                    waitSeconds: wait,
+                    target: target,
+                    output: output
+                )
+                try await removal.run(client)
+                output.show(result(old, new, url), message: "removed \(old.label)")
+            }
+        }
+
+        private func result(_ old: Member?, _ new: Member?, _ url: String) -> OutputValue {
+            [
+                "old_id": .optional(old?.hex), "new_id": .optional(new?.hex),
+                "peer_url": .text(url),
+                "replaced": .flag(!confirmation.dryRun),
+            ]
+        }
+
+        private func add(
+            _ new: NewMember,
+            _ client: EtcdClient,
+            _ target: EtcdTarget
+        ) async throws(ClientError) -> Member {
+            let added = try await client.addMember(new.url, learner: true, isReplacement: true)
+            output.step("added learner \(added.hex) at \(new.url)")
+            output.step("start it:  \(new.startCommand(joining: target))")
+            Output.note(NewMember.reminder)
+            return added
+        }
+
+        /// Returns false while the learner has not caught up.
+        private func tryToPromote(
+            _ member: Member,
+            _ client: EtcdClient,
+            until deadline: ContinuousClock.Instant
+        ) async throws -> Bool {
+            do throws(ClientError) {
+                // A member promoted by an interrupted run may still lack votes in some groups.
+                try await client.promote(
+                    member,
+                    isResuming: !member.isLearner,
+                    until: deadline,
+                    output: output
+                )
+                return true
+            } catch {
+                guard error.isRejection("which is in sync with leader") else { throw error }
+                return false
+            }
+        }
+
+        private func promote(_ member: Member, _ client: EtcdClient) async throws {
+            let deadline = ContinuousClock.now + .seconds(catchUpSeconds)
+            while try await !tryToPromote(member, client, until: deadline) {
+                guard .now < deadline else {
+                    throw CommandFailure(
+                        .timedOut,
+                        failure: "the new node has not caught up within \(catchUpSeconds) s; "
+                            + "no member was removed",
+                        cause:
+                            "it has not started, it needs more time, or a keyspace has no leader",
+                        fix: "start it with --join and run this command again; to give up: "
+                            + "martlet cluster remove \(member.hex)"
+                    )
+                }
+                try await Task.sleep(for: .milliseconds(250))
+            }
+            output.step("promoted \(member.hex); it votes in every group")
+        }
+    }
+}
+
+/// The state of a replacement, which may have been interrupted at any step.
+struct Replacement {
+    /// The member to remove.
+    ///
+    /// Nil if it is already gone.
+    let old: Member?
+
+    /// Its replacement.
+    ///
+    /// Nil if it has not been added yet.
+    let new: Member?
+
+    /// The new node is identified by its address, and may have the same name as the old one.
+    init(of name: String, at url: String, among members: [Member]) throws(CLIError) {
+        new = members.first { $0.peerURLs.contains { PeerURL($0) == PeerURL(url) } }
+        guard let new else {
+            // A mistyped name must fail before a member is added.
+            old = try members.named(name)
+            return
+        }
+        old = members.filter { $0.id != new.id }.first(named: name)
+        guard old != nil || new.isLearner || [new].first(named: name) == nil else {
+            throw CLIError(
+                failure: "\(new.label) is already a voting member at \(url)",
+                cause: "the new node needs its own peer address while the old one is a member",
+                fix: "use another address; or run martlet cluster remove \(new.hex), then martlet "
+                    + "cluster add --learner, start the node, and martlet cluster promote"
+            )
+        }
+    }
+}

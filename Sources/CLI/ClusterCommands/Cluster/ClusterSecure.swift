@@ -1,0 +1,150 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletClientCore
+import MartletEtcdWire
+import MartletKeyspaceModel
+import MartletUserInput
+
+struct ClusterSecure: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "secure",
+        abstract: "Require authentication on every node, listener and keyspace.",
+        discussion: """
+            Afterwards, anonymous clients are rejected, and a user needs an ACL unless it is an \
+            admin. You must connect as one of the admins, so that you cannot lock yourself out:
+              martlet user create root
+              martlet cluster secure --admin root --user root
+            """
+    )
+
+    /// How many names a warning lists.
+    private static let namesShownMax = 10
+
+    @Option(
+        help: ArgumentHelp(
+            "A user that administers the cluster. Repeatable; added to the current admins.",
+            valueName: "user"
+        )
+    )
+    var admin: [String] = []
+
+    @Flag(help: "Show the setting and what is open, and change nothing.")
+    var status = false
+
+    @Flag(help: "Stop requiring authentication. All tenants must be deleted first.")
+    var disable = false
+
+    @OptionGroup var confirmation: Confirmation
+    @OptionGroup var output: OutputOptions
+    @OptionGroup(title: "Connection") var etcd: AdminOptions
+
+    func validate() throws {
+        guard [!admin.isEmpty, status, disable].count(where: { $0 }) == 1 else {
+            throw ValidationError("Give exactly one of --admin, --status and --disable.")
+        }
+    }
+
+    func run() async throws {
+        let admins = try NameList.users(admin, option: "--admin")
+        try await etcd.withClient { client, target in
+            guard !status else { return try await showStatus(client, target) }
+            func apply(isDryRun: Bool) async throws -> DescribeSecurityResponse {
+                try await client.setAuthenticationRequired(
+                    !disable,
+                    admins: admins,
+                    login: disable ? nil : target.connection.access.user,
+                    isDryRun: isDryRun
+                )
+            }
+            var state = try await apply(isDryRun: true)
+            if !disable { warn(of: state.usersWithoutAcls) }
+            if !confirmation.dryRun {
+                try confirmation.ask(
+                    disable
+                        ? "Stop requiring authentication, and allow whatever no ACL covers?"
+                        : "Require authentication, and reject all anonymous clients?"
+                )
+                state = try await apply(isDryRun: false)
+            }
+            let verb = confirmation.dryRun ? "would be" : "is"
+            output.show(
+                state.value.appending([
+                    OutputValue.Field(name: "dry_run", value: .flag(confirmation.dryRun))
+                ]),
+                message: disable
+                    ? "authentication \(verb) optional"
+                    : "authentication \(verb) required; admins: \(NameList.text(state.admins))"
+            )
+        }
+    }
+
+    private func warn(of users: [String]) {
+        guard !users.isEmpty else { return }
+        let names = Excerpt.text(Array(users.prefix(Self.namesShownMax)), of: Int64(users.count))
+        Output.warn(
+            "these users have no ACLs, so all their requests are denied once authentication is "
+                + "required: \(names); see 'martlet acl --help'"
+        )
+    }
+
+    private func showStatus(_ client: EtcdClient, _ target: EtcdTarget) async throws {
+        let state = try await client.securityStatus()
+        let open = state.requiresAuthentication ? [] : try await openKeyspaces(client, target)
+        let field = OutputValue.Field(name: "open_keyspaces", value: .texts(open))
+        state.value.appending([field]).show(as: output.format) {
+            var rows = [
+                ["authentication:", state.requiresAuthentication ? "required" : "optional"],
+                ["admins:", state.adminsText],
+                ["users without ACLs:", NameList.text(state.usersWithoutAcls)],
+            ]
+            if !state.requiresAuthentication {
+                rows.append(["open keyspaces:", NameList.text(open)])
+                rows.append(["open Kafka listeners:", "those without --kafka-auth"])
+            }
+            Table.show(rows)
+        }
+    }
+
+    /// Returns the keyspaces that serve a client without a login.
+    private func openKeyspaces(_ client: EtcdClient, _ target: EtcdTarget) async throws -> [String]
+    {
+        let list: ListKeyspacesResponse = try await client.call(
+            .listKeyspaces,
+            ListKeyspacesRequest()
+        )
+        var access = target.connection.access
+        access.user = nil
+        access.token = nil
+        var open: [String] = []
+        for keyspace in list.keyspaces.map(\.name) {
+            do {
+                let status: AuthStatusResponse = try await EtcdClient.withConnection(
+                    to: target.connection.addresses,
+                    keyspace: keyspace,
+                    access
+                ) { try await $0.call(.authStatus, AuthStatusRequest()) }
+                if !status.enabled { open.append(keyspace) }
+            } catch let error as ClientError where error.isDenial {
+                continue
+            }
+        }
+        return open
+    }
+}
+
+extension DescribeSecurityResponse {
+    fileprivate var adminsText: String {
+        let named = admins.isEmpty ? [] : [NameList.text(admins)]
+        if hasRootRole {
+            return (named + ["the root role of the default keyspace"]).joined(separator: "; ")
+        }
+        return requiresAuthentication ? NameList.text(admins) : "every client of the etcd port"
+    }
+
+    fileprivate var value: OutputValue {
+        [
+            "authentication_required": .flag(requiresAuthentication), "admins": .texts(admins),
+            "root_role": .flag(hasRootRole), "users_without_acls": .texts(usersWithoutAcls),
+        ]
+    }
+}

@@ -1,0 +1,130 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletClientCore
+import MartletEtcdWire
+import MartletKeyspaceModel
+
+extension Cluster {
+    struct Status: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show each node's role, Raft progress, broker ID, replicas and location.",
+            discussion: "Exits with 2 if a node is unreachable or down."
+        )
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            try await etcd.withClient(.keyspace) { client, target in
+                let list: MemberListResponse = try await client.call(
+                    .memberList,
+                    MemberListRequest()
+                )
+                // Older servers and learners do not serve this call.
+                let nodes = (try? await client.listNodes()) ?? []
+                // Concurrent, so that the timeouts of unresponsive nodes do not add up.
+                let queries = list.members.map { member in
+                    Task { await NodeStatus(member, nodes.first { $0.id == member.id }, target) }
+                }
+                var rows: [NodeStatus] = []
+                for query in queries { rows.append(await query.value) }
+                output.show(.list(rows.map(\.value)), table: NodeStatus.table(rows))
+                for node in nodes where node.isRemoved && node.replicas > 0 {
+                    Output.note(
+                        "removed member \(String(node.id, radix: 16)): \(node.replicas - node.offline) "
+                            + "replicas are being rebuilt, \(node.offline) are offline"
+                    )
+                }
+                if let denial = rows.compactMap(\.error).first(where: \.isDenial) { throw denial }
+                for row in rows {
+                    if let error = row.error { Output.note("\(row.member.label): \(error)") }
+                }
+                if !rows.allSatisfy(\.isHealthy) { throw ExitCode.degraded }
+            }
+        }
+    }
+}
+
+/// One row of `cluster status`.
+private struct NodeStatus {
+    private static let header = [
+        "NODE", "ID", "ENDPOINT", "ROLE", "TERM", "APPLIED", "REVISION", "VERSION", "BROKER",
+        "STATE",
+        "IN-SYNC",
+    ]
+
+    /// The table has the columns REGION and RACK only if some node has a location.
+    static func table(_ rows: [NodeStatus]) -> [[String]] {
+        guard rows.contains(where: { $0.region != nil || $0.rack != nil }) else {
+            return [header] + rows.map(\.cells)
+        }
+        return [header + ["REGION", "RACK"]]
+            + rows.map { $0.cells + [$0.region ?? "-", $0.rack ?? "-"] }
+    }
+
+    let member: Member
+
+    /// The connected node's view of this member.
+    let summary: NodeSummary?
+
+    /// The member's own response, or why there is none.
+    ///
+    /// Both are nil if it has never started.
+    private(set) var status: StatusResponse?
+    private(set) var error: ClientError?
+
+    init(_ member: Member, _ summary: NodeSummary?, _ target: EtcdTarget) async {
+        self.member = member
+        self.summary = summary
+        guard let endpoint = member.endpoint else { return }
+        do {
+            status = try await target.withClient(at: [endpoint]) { client -> StatusResponse in
+                try await client.call(.status, StatusRequest())
+            }
+        } catch {
+            self.error = error as? ClientError
+        }
+    }
+
+    var isHealthy: Bool { status != nil && summary?.isDown != true }
+
+    private var role: String {
+        guard let status else {
+            if error?.isDenial == true { return "unknown" }
+            return member.name.isEmpty ? "not started" : "unreachable"
+        }
+        if status.isLearner { return "learner" }
+        return status.leader == member.id ? "leader" : status.leader == 0 ? "no leader" : "follower"
+    }
+
+    private var broker: Int64? { summary.flatMap { $0.broker > 0 ? $0.broker : nil } }
+    private var state: String? { summary.map { $0.isDown ? "down" : "up" } }
+    private var region: String? { summary.flatMap { $0.region.isEmpty ? nil : $0.region } }
+    private var rack: String? { summary.flatMap { $0.rack.isEmpty ? nil : $0.rack } }
+
+    private var cells: [String] {
+        let leaving = summary?.isLeaving == true ? ",leaving" : ""
+        let drained = summary?.isDrained == true ? ",drained" : ""
+        let cells: [String?] = [
+            member.name.isEmpty ? nil : member.name, member.hex, member.endpoint?.description, role,
+            status?.raftTerm.description, status?.raftAppliedIndex.description,
+            status?.header?.revision.description, status?.version, broker?.description,
+            state.map { $0 + leaving + drained }, summary.map { "\($0.inSync)/\($0.replicas)" },
+        ]
+        return cells.map { $0 ?? "-" }
+    }
+
+    var value: OutputValue {
+        [
+            "name": .text(member.name), "id": .text(member.hex),
+            "endpoint": .optional(member.endpoint?.description), "role": .text(role),
+            "term": .integer(status?.raftTerm), "applied": .integer(status?.raftAppliedIndex),
+            "revision": .integer(status?.header?.revision), "version": .optional(status?.version),
+            "broker_id": .integer(broker), "state": .optional(state),
+            "leaving": .flag(summary?.isLeaving == true), "replicas": .integer(summary?.replicas),
+            "in_sync_replicas": .integer(summary?.inSync), "error": .optional(error?.description),
+            "region": .optional(region), "rack": .optional(rack),
+            "drained": .flag(summary?.isDrained == true),
+        ]
+    }
+}

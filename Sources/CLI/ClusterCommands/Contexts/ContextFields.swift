@@ -1,0 +1,83 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletUserInput
+import FoundationEssentials
+
+/// The options of `context create` and `context set`, one per field.
+struct ContextFields: ParsableArguments {
+    @Option(help: ArgumentHelp("The etcd endpoints. Repeatable.", valueName: "host:port,..."))
+    var etcdEndpoints: [String] = []
+
+    @Option(help: ArgumentHelp("The Kafka endpoints. Repeatable.", valueName: "host:port,..."))
+    var kafkaEndpoints: [String] = []
+
+    @Option(
+        help: ArgumentHelp(
+            "The HTTP endpoints, for apply and diff. Repeatable.",
+            valueName: "host:port,..."
+        )
+    )
+    var httpEndpoints: [String] = []
+
+    @Option(help: "The keyspace for kv, snapshot and bench commands.")
+    var keyspace: String?
+
+    @OptionGroup var tls: TLSOptions
+    @OptionGroup var login: LoginOptions
+
+    /// The fields that were given.
+    ///
+    /// Empty text removes a field.
+    var given: [Context.Field: String] {
+        func list(_ values: [String]) -> String? {
+            values.isEmpty ? nil : values.joined(separator: ",")
+        }
+        let all: [Context.Field: String?] = [
+            .etcdEndpoints: list(etcdEndpoints), .kafkaEndpoints: list(kafkaEndpoints),
+            .httpEndpoints: list(httpEndpoints),
+            .cacert: tls.cacert, .cert: tls.cert, .key: tls.key, .user: login.name,
+            .passwordFile: login.passwordFile, .tokenFile: login.tokenFile, .keyspace: keyspace,
+        ]
+        return all.compactMapValues { $0 }
+    }
+
+    /// Sets the given fields, with absolute paths, and checks the result.
+    func apply(to context: inout Context, in store: ContextStore) throws(CLIError) {
+        let directory = FileManager.default.currentDirectoryPath
+        for field in Context.Field.allCases {
+            guard var text = given[field] else { continue }
+            if field.isPath, !text.isEmpty {
+                text = store.absolute(text, from: directory)
+                if !FileManager.default.isReadableFile(atPath: text) {
+                    Output.warn("--\(field.rawValue) \(text) does not exist or is not readable")
+                }
+            }
+            context[field] = text
+        }
+        try Self.check(context)
+    }
+
+    private static func check(_ context: Context) throws(CLIError) {
+        guard Service.allCases.contains(where: { context[$0.contextField] != nil }) else {
+            throw CLIError(
+                failure: "context '\(context.name)' would have no endpoints",
+                cause: "a context needs etcd, Kafka or HTTP endpoints",
+                fix: "add --etcd-endpoints HOST:2379 --kafka-endpoints HOST:9092"
+            )
+        }
+        guard context[.user] == nil || context[.tokenFile] == nil else {
+            throw CLIError(
+                failure: "context '\(context.name)' would have both a user and a token file",
+                cause: "a connection logs in with only one of them",
+                fix: "remove the other: add --user '' or --token-file ''"
+            )
+        }
+        let tls = ClientTLS(cacert: context[.cacert], cert: context[.cert], key: context[.key])
+        try tls.checkCombination()
+        for service in Service.allCases {
+            guard let text = context[service.contextField] else { continue }
+            let option = "--\(service.contextField.rawValue)"
+            _ = try EndpointList.parse(text, of: service, option: option, hasTLS: tls.isEnabled)
+        }
+    }
+}

@@ -1,0 +1,86 @@
+import ArgumentParser
+import Glibc
+import MartletBytes
+import MartletCLISupport
+import MartletClientCore
+import MartletDoctor
+import MartletUserInput
+
+struct DebugCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "debug",
+        abstract: "Collect a cluster's state for a postmortem.",
+        subcommands: [Bundle.self]
+    )
+
+    struct Bundle: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Save every node's state and a timeline of events to a new tar.gz file.",
+            discussion: """
+                The archive has names and addresses, but no keys, values or credentials. It needs \
+                no quorum, and lists what it could not collect. Nodes keep their events in memory, \
+                so run it before you restart them.
+
+                Example:
+                  martlet debug bundle incident.tar.gz
+                """
+        )
+
+        @Argument(help: "The file to create. (default: martlet-bundle-TIME.tar.gz)")
+        var file: String?
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var admin: AdminOptions
+
+        func run() async throws {
+            var status = stat()
+            if let file, lstat(file, &status) == 0 { throw Self.unwritable(file, EEXIST) }
+            let target = try admin.target()
+            let bundle: DebugBundle
+            do {
+                bundle = try await Progress.during("collecting") {
+                    try await ClusterExaminer(target: target, timeoutSecondsMin: 30).examine {
+                        var bundle = DebugBundle($0)
+                        if let client = $1 { await bundle.complete(from: client) }
+                        return bundle
+                    }
+                }
+            } catch let error as ClientError {
+                throw await target.explain(error)
+            }
+            let path = file ?? "\(bundle.name).tar.gz"
+            guard let archive = bundle.archive else { throw Self.unwritable(path, ENOMEM) }
+            try Self.create(path, archive)
+            let missing: [OutputValue] = bundle.omissions.map {
+                ["what": .text($0.what), "reason": .text($0.reason)]
+            }
+            output.show(
+                ["file": .text(path), "bytes": .integer(archive.count), "missing": .list(missing)],
+                message: "saved \(path) (\(Format.bytes(Double(archive.count))))"
+            )
+            guard output.format == .table else { return }
+            for omission in bundle.omissions {
+                Output.note("missing \(omission.what): \(omission.reason)")
+            }
+        }
+
+        private static func create(_ path: String, _ contents: ByteSlice) throws(CommandFailure) {
+            let file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+            guard file >= 0 else { throw unwritable(path, errno) }
+            defer { close(file) }
+            guard Output.write(contents.array, to: file), fsync(file) == 0 else {
+                let failure = unwritable(path, errno)
+                unlink(path)
+                throw failure
+            }
+        }
+
+        private static func unwritable(_ path: String, _ code: Int32) -> CommandFailure {
+            CommandFailure(
+                failure: "cannot create \(path)",
+                cause: String(cString: strerror(code)),
+                fix: "name a new file in a writable directory"
+            )
+        }
+    }
+}

@@ -1,0 +1,93 @@
+import MartletCLISupport
+import MartletNode
+import Glibc
+import MartletDiagnosticReports
+import MartletDiagnostics
+import MartletDoctor
+import MartletModel
+import MartletUserInput
+import MartletSystemEnvironment
+import MartletTelemetry
+
+/// Measures this machine as a node with a given data directory would find it.
+struct LocalHostProbe {
+    private static let syncCount = 100
+    private static let writeBytes = 4_096
+
+    /// On a slow disk the probe stops early.
+    private static let nanosecondsMax: UInt64 = 2_000_000_000
+
+    /// The data directory, or its nearest ancestor if a node has yet to create it.
+    private let directory: String
+
+    init(_ path: String) throws(CLIError) {
+        var (existing, status) = (path, stat())
+        while !path.isEmpty, stat(existing, &status) != 0, errno == ENOENT, existing != "." {
+            while existing.count > 1, existing.hasSuffix("/") { existing.removeLast() }
+            existing = FilePath(existing).directory
+        }
+        guard status.st_mode & S_IFMT == S_IFDIR else {
+            throw CLIError(
+                failure: "cannot use '\(path)' as --data-dir",
+                cause: "it is not a directory, or a directory above it is not accessible",
+                fix: "give a node's data directory, and run this command as the node's user"
+            )
+        }
+        if existing != path { Output.note("\(path) does not exist; checking \(existing) instead") }
+        directory = existing
+    }
+
+    func checks(_ thresholds: Thresholds) -> [CheckResult] {
+        // A node does the same.
+        Descriptors.raiseLimit()
+        var host = HostReport()
+        host.disk = DiskReport(of: directory, reserveBytes: 0)
+        host.openFiles = ProcessStatistics.openFileCount
+        host.openFilesLimit = ProcessStatistics.openFilesMax
+        let syncs = SyncLatencyTracker()
+        let failure = probeSyncs(into: syncs)
+        host.fsync = SyncLatencyTracker.report(of: [syncs], at: SystemClock().now)
+        return Checks.run(onLocalHost: host, thresholds, syncProblem: failure ?? fileSystemProblem)
+    }
+
+    private var fileSystemProblem: Verdict? {
+        let fix = "use a local ext4 or XFS file system; see docs/operations/system-requirements.md"
+        return switch RiskyFileSystem(of: directory) {
+        case .memory(let name):
+            Verdict(
+                .warning,
+                "\(directory) is on \(name), which does not survive a reboot",
+                fix: fix
+            )
+        case .unreliableSync(let name):
+            Verdict(.warning, "\(directory) is on \(name), which can lose synced writes", fix: fix)
+        case nil: nil
+        }
+    }
+
+    /// Appends to a file that is unlinked at once, so that even an interrupted probe leaves nothing.
+    private func probeSyncs(into syncs: SyncLatencyTracker) -> Verdict? {
+        func failure() -> Verdict {
+            Verdict(
+                .critical,
+                "cannot write to \(directory): \(String(cString: strerror(errno)))",
+                fix: "run this command as the node's user, and check the mount and its free space"
+            )
+        }
+        var path = Array("\(directory)/.martlet-doctor-XXXXXX".utf8CString)
+        let file = mkstemp(&path)
+        guard file >= 0 else { return failure() }
+        defer { close(file) }
+        unlink(path)
+        let (clock, block) = (SystemClock(), [UInt8](repeating: 0x5a, count: Self.writeBytes))
+        let deadline = clock.now + Self.nanosecondsMax
+        for _ in 0..<Self.syncCount where clock.now < deadline {
+            guard Output.write(block, to: file) else { return failure() }
+            let start = clock.now
+            guard fdatasync(file) == 0 else { return failure() }
+            let end = clock.now
+            syncs.endWrite(syncNanoseconds: end.number - start.number, at: end)
+        }
+        return nil
+    }
+}

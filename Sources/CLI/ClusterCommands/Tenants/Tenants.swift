@@ -1,0 +1,315 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletClientCore
+import MartletKeyspaceModel
+import MartletUserInput
+
+struct Tenants: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "tenant",
+        abstract: "Manage tenants: isolated sets of keyspaces, topics and users.",
+        discussion: """
+            Tenants need a cluster that requires authentication; see 'martlet cluster secure'. A \
+            client's login or certificate, such as acme/alice, decides its tenant:
+              martlet tenant create acme --admin alice
+              martlet user create acme/alice
+            """,
+        subcommands: [
+            Create.self, List.self, Describe.self, Update.self, Suspend.self, Resume.self,
+            Delete.self, TenantUsage.self,
+        ]
+    )
+
+    /// A tenant's name as an argument.
+    ///
+    /// It must not be empty, which the server would read as the caller's own tenant.
+    struct Name: ExpressibleByArgument {
+        let text: String
+
+        init?(argument: String) {
+            guard !argument.isEmpty else { return nil }
+            text = argument
+        }
+    }
+
+    /// The lists that `create` sets and `update` replaces.
+    struct Lists: ParsableArguments {
+        @Option(
+            help: ArgumentHelp(
+                "A user that may do everything within the tenant. Repeatable.",
+                valueName: "user"
+            )
+        )
+        var admin: [String] = []
+
+        @Option(
+            help: ArgumentHelp(
+                "The only regions that may hold the tenant's replicas.",
+                valueName: "region,..."
+            )
+        )
+        var regions: [String] = []
+    }
+
+    struct Create: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Create a tenant with an empty default keyspace."
+        )
+
+        @Argument(help: "The tenant's name: 1 to 63 characters of a-z, 0-9 and -.")
+        var name: Name
+
+        @OptionGroup var lists: Lists
+
+        @Option(
+            help: ArgumentHelp(
+                "A limit of the whole tenant; see 'martlet quota --help'. Repeatable.",
+                valueName: "name=value"
+            )
+        )
+        var quota: [String] = []
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: AdminOptions
+
+        func run() async throws {
+            let admins = try NameList.users(lists.admin, option: "--admin")
+            let regions = try NameList.parse(lists.regions, option: "--regions")
+            let quotas = try QuotaArgument.limits(quota)
+            try await etcd.withClient { client, _ in
+                let tenant = try await client.createTenant(
+                    name.text,
+                    admins: admins,
+                    regions: regions,
+                    quotas: quotas
+                )
+                output.show(tenant.value, message: "created tenant \(tenant.name)")
+                guard let admin = tenant.admins.first else {
+                    return Output.note(
+                        "it has no admin yet: martlet tenant update \(tenant.name) --admin USER"
+                    )
+                }
+                let login = "\(tenant.name)/\(admin)"
+                Output.note(
+                    "its admin needs a password (martlet user create \(login)), or a client "
+                        + "certificate with the common name \(login)"
+                )
+            }
+        }
+    }
+
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(abstract: "List the tenants.")
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: AdminOptions
+
+        func run() async throws {
+            try await etcd.withClient { client, _ in
+                let tenants = try await client.tenants()
+                output.show(
+                    .list(tenants.map(\.value)),
+                    table: [TenantSummary.header] + tenants.map(\.cells)
+                )
+            }
+        }
+    }
+
+    struct Describe: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show a tenant's state, admins, regions, resources and quotas."
+        )
+
+        @Argument(help: "The tenant's name. (default: your own)")
+        var name: Name?
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: AdminOptions
+
+        func run() async throws {
+            try await etcd.withClient { client, _ in
+                let tenant = try await client.describeTenant(name?.text)
+                tenant.detailedValue.show(as: output.format) {
+                    Table.show([TenantSummary.header, tenant.cells])
+                    Table.showSection(QuotaRow.header, QuotaRow.all(of: tenant).map(\.cells))
+                }
+            }
+        }
+    }
+
+    struct Update: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Replace a tenant's admins or regions.",
+            discussion: "Each option replaces the whole list. 'martlet quota set' changes quotas."
+        )
+
+        @Argument(help: "The tenant's name.")
+        var name: Name
+
+        @OptionGroup var lists: Lists
+
+        @Flag(help: "Remove all admins.")
+        var noAdmins = false
+
+        @Flag(help: "Allow all regions.")
+        var allRegions = false
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: AdminOptions
+
+        func validate() throws {
+            if noAdmins, !lists.admin.isEmpty {
+                throw ValidationError("--no-admins cannot be combined with --admin.")
+            }
+            if allRegions, !lists.regions.isEmpty {
+                throw ValidationError("--all-regions cannot be combined with --regions.")
+            }
+            guard noAdmins || allRegions || !lists.admin.isEmpty || !lists.regions.isEmpty else {
+                throw ValidationError("Give --admin, --no-admins, --regions or --all-regions.")
+            }
+        }
+
+        func run() async throws {
+            let admins = try NameList.users(lists.admin, option: "--admin")
+            let regions = try NameList.parse(lists.regions, option: "--regions")
+            try await etcd.withClient { client, _ in
+                let tenant = try await client.updateTenant(
+                    name.text,
+                    admins: admins.isEmpty && !noAdmins ? nil : admins,
+                    regions: regions.isEmpty && !allRegions ? nil : regions
+                )
+                output.show(
+                    tenant.value,
+                    message: "updated tenant \(tenant.name): "
+                        + "admins \(NameList.text(tenant.admins, ifEmpty: "none")); "
+                        + "regions \(NameList.text(tenant.regions, ifEmpty: "all"))"
+                )
+            }
+        }
+    }
+
+    struct Suspend: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Reject all clients of a tenant, and keep its data."
+        )
+
+        @Argument(help: "The tenant's name.")
+        var name: Name
+
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: AdminOptions
+
+        func run() async throws {
+            try await etcd.withClient { client, _ in
+                var tenant = try await client.describeTenant(name.text)
+                try tenant.requireNotDefault(to: "suspend")
+                if !confirmation.dryRun {
+                    try confirmation.ask("Suspend tenant \(tenant.name) and reject its clients?")
+                    tenant = try await client.setSuspended(true, tenant: name.text)
+                }
+                let verb = confirmation.dryRun ? "would suspend" : "suspended"
+                output.show(tenant.value, message: "\(verb) tenant \(tenant.name)")
+            }
+        }
+    }
+
+    struct Resume: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(abstract: "End a tenant's suspension.")
+
+        @Argument(help: "The tenant's name.")
+        var name: Name
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: AdminOptions
+
+        func run() async throws {
+            try await etcd.withClient { client, _ in
+                let tenant = try await client.setSuspended(false, tenant: name.text)
+                output.show(tenant.value, message: "resumed tenant \(tenant.name)")
+            }
+        }
+    }
+
+    struct Delete: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Permanently delete a tenant with its keyspaces, topics and users."
+        )
+
+        @Argument(help: "The tenant's name.")
+        var name: Name
+
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: AdminOptions
+
+        func run() async throws {
+            try await etcd.withClient { client, _ in
+                var tenant = try await client.describeTenant(name.text)
+                try tenant.requireNotDefault(to: "delete")
+                if !confirmation.dryRun {
+                    try confirmation.askForName("tenant", tenant.name)
+                    tenant = try await client.deleteTenant(name.text)
+                }
+                let verb = confirmation.dryRun ? "would delete" : "deleted"
+                output.show(
+                    tenant.value.appending([
+                        OutputValue.Field(name: "deleted", value: .flag(!confirmation.dryRun))
+                    ]),
+                    message: "\(verb) tenant \(tenant.name) with \(tenant.contents)"
+                )
+            }
+        }
+    }
+}
+
+extension TenantSummary {
+    fileprivate static let header = [
+        "TENANT", "STATE", "ADMINS", "REGIONS", "KEYSPACES", "TOPICS", "PARTITIONS", "USERS",
+        "ACLS",
+    ]
+
+    private var state: String { isSuspended ? "suspended" : "active" }
+
+    fileprivate var cells: [String] {
+        [name, state, NameList.text(admins), NameList.text(regions, ifEmpty: "all")]
+            + [keyspaceCount, topicCount, partitionCount, userCount, aclCount].map { "\($0)" }
+    }
+
+    fileprivate var contents: String {
+        "\(Count.of(Int(keyspaceCount), "keyspace")), \(Count.of(Int(topicCount), "topic")) and "
+            + Count.of(Int(userCount), "user")
+    }
+
+    fileprivate var value: OutputValue {
+        [
+            "name": .text(name), "id": .integer(id), "state": .text(state),
+            "admins": .texts(admins),
+            "regions": .texts(regions), "keyspaces": .number(keyspaceCount),
+            "topics": .number(topicCount), "partitions": .number(partitionCount),
+            "users": .number(userCount), "acls": .number(aclCount),
+            "quotas": Self.value(of: quotas),
+        ]
+    }
+
+    fileprivate var detailedValue: OutputValue {
+        let users = userQuotas.map {
+            OutputValue.Field(name: $0.user, value: Self.value(of: $0.limits))
+        }
+        return value.appending([OutputValue.Field(name: "user_quotas", value: .fields(users))])
+    }
+
+    private static func value(of limits: [QuotaLimit]) -> OutputValue {
+        .fields(limits.map { OutputValue.Field(name: $0.name, value: .integer($0.value)) })
+    }
+
+    /// Fails before a prompt or a dry run, as the server would afterwards.
+    fileprivate func requireNotDefault(to verb: String) throws(CommandFailure) {
+        guard id == 0 else { return }
+        throw CommandFailure(
+            failure: "cannot \(verb) tenant '\(name)'",
+            cause: "the default tenant is permanent, and its admins administer the cluster",
+            fix: "name another tenant: martlet tenant list"
+        )
+    }
+}

@@ -1,0 +1,179 @@
+import MartletCLISupport
+import MartletUserInput
+import ArgumentParser
+import MartletBytes
+import MartletClientCore
+import MartletCredentials
+import MartletEtcdWire
+import MartletKeyspaceModel
+
+struct Users: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "user",
+        abstract: "Create, list and delete users.",
+        discussion: """
+            Users log in on the Kafka port with SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN and, after \
+            'martlet cluster secure', on the etcd port too. A cluster admin names a tenant's user as \
+            TENANT/USER. These commands connect to the etcd port. They prompt for the new password, \
+            or read it from standard input:
+              martlet user create alice
+              martlet user create alice < password.txt
+            """,
+        subcommands: [Create.self, SetPassword.self, List.self, Delete.self]
+    )
+
+    struct Create: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(abstract: "Create a user.")
+
+        @Argument(help: "The user's name.")
+        var name: String
+
+        @OptionGroup var hashing: PasswordHashing
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            try await hashing.set(name, isNew: true, with: etcd)
+            output.show(
+                ["user": .text(name), "created": .flag(true)],
+                message: "created user \(name)"
+            )
+        }
+    }
+
+    struct SetPassword: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "password",
+            abstract: "Change a user's password. Existing connections stay open."
+        )
+
+        @Argument(help: "The user's name.")
+        var name: String
+
+        @OptionGroup var hashing: PasswordHashing
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            try await hashing.set(name, isNew: false, with: etcd)
+            output.show(
+                ["user": .text(name), "changed": .flag(true)],
+                message: "changed the password of \(name)"
+            )
+        }
+    }
+
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the users and their SASL mechanisms."
+        )
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            try await etcd.withClient(.cluster) { client, _ in
+                let users = try await client.users()
+                let rows = users.map(Row.init)
+                output.show(.list(rows.map(\.value)), table: [Row.header] + rows.map(\.cells))
+            }
+        }
+    }
+
+    struct Delete: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a user and close its connections."
+        )
+
+        @Argument(help: "The user's name.")
+        var name: String
+
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            try await etcd.withClient(.cluster) { client, _ in
+                if confirmation.dryRun {
+                    try await requireUser(client)
+                } else {
+                    try confirmation.ask("Delete user \(name) and close its connections?")
+                    try await client.deleteUser(name)
+                }
+                output.show(
+                    ["user": .text(name), "deleted": .flag(!confirmation.dryRun)],
+                    message: "\(confirmation.dryRun ? "would delete" : "deleted") user \(name)"
+                )
+            }
+        }
+
+        private func requireUser(_ client: EtcdClient) async throws {
+            let users = try await client.users()
+            guard !users.contains(where: { $0.name == name }) else { return }
+            throw CommandFailure(
+                failure: "cannot delete user '\(name)'",
+                cause: "there is no such user",
+                fix: "martlet user list"
+            )
+        }
+    }
+}
+
+extension Users {
+    /// One row of `user list`.
+    private struct Row {
+        static let header = ["USER", "MECHANISMS", "ITERATIONS"]
+
+        let name: String
+        let mechanisms: [String]
+        let iterations: UInt32
+
+        init(_ user: UserSummary) {
+            name = user.name
+            mechanisms = user.credentials.compactMap {
+                SCRAMMechanism(rawValue: UInt8(truncatingIfNeeded: $0.mechanism))?.name
+            }
+            iterations = user.credentials.map(\.iterations).min() ?? 0
+        }
+
+        var cells: [String] { [name, mechanisms.joined(separator: ","), "\(iterations)"] }
+
+        var value: OutputValue {
+            [
+                "user": .text(name), "mechanisms": .list(mechanisms.map { .text($0) }),
+                "iterations": .number(Int64(iterations)),
+            ]
+        }
+    }
+
+    /// Derives SCRAM credentials from a password and stores them.
+    struct PasswordHashing: ParsableArguments {
+        @Option(help: "The SCRAM iteration count, from 4096 to 16384.")
+        var iterations = SCRAMCredential.iterationsByDefault
+
+        /// The credentials are derived here, so the password never leaves this machine.
+        func set(_ name: String, isNew: Bool, with etcd: EtcdOptions) async throws {
+            let password = try readPassword(for: name)
+            try await etcd.withClient(.cluster) { client, _ in
+                try await client.setUser(
+                    name,
+                    password: password,
+                    iterations: iterations,
+                    isNew: isNew
+                )
+            }
+        }
+
+        private func readPassword(for name: String) throws(CLIError) -> ByteSlice {
+            let allowed = SCRAMCredential.iterationsAllowed
+            guard allowed.contains(iterations) else {
+                throw CLIError(
+                    failure: "invalid --iterations \(iterations)",
+                    cause: "Kafka clients accept \(allowed.lowerBound) to \(allowed.upperBound)",
+                    fix: "--iterations \(SCRAMCredential.iterationsByDefault)"
+                )
+            }
+            return ByteSlice(try Password.readNew(for: name))
+        }
+    }
+}

@@ -1,0 +1,179 @@
+import MartletCLISupport
+import MartletNode
+import MartletNodeSettings
+import ArgumentParser
+import MartletClientCore
+import MartletGroups
+import MartletWorkloads
+
+#if canImport(Glibc)
+import Glibc
+#endif
+
+struct Demo: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Run a temporary cluster on loopback; its data is deleted on exit."
+    )
+
+    @Option(help: "The number of nodes, from 1 to 9.")
+    var nodes = 3
+
+    @Option(help: "The first port; each node uses a range of ten.")
+    var basePort = 23790
+
+    @Flag(help: "Keep writing sample topics, consumer groups and keys.")
+    var load = false
+
+    @OptionGroup var log: LogOptions
+
+    func run() async throws {
+        do {
+            let directory = try TemporaryDirectory.make()
+            defer { directory.remove() }
+            let planned = try Output.usage { () throws(CLIError) -> [NodeConfiguration] in
+                try configurations(in: directory.path)
+            }
+            var loading: Task<Void, Never>?
+            defer { loading?.cancel() }
+            try await Server.run(load ? planned.map(Self.bounded) : planned, stopsOnHangup: true) {
+                running in
+                print(banner(running))
+                guard load else { return }
+                let sample = Self.sampleLoad(for: planned)
+                loading = Task { await sample.run() }
+            }
+        } catch let complaint as CLIError {
+            var complaint = complaint
+            if complaint.kind == .addressInUse { complaint.fix = otherPorts }
+            Output.printError(complaint)
+            throw ExitCode.failure
+        }
+    }
+
+    private func configurations(in directory: String) throws(CLIError) -> [NodeConfiguration] {
+        guard (1...9).contains(nodes) else {
+            throw CLIError(
+                failure: "invalid --nodes \(nodes)",
+                cause: "expected a number from 1 to 9",
+                fix: "martlet demo --nodes 3"
+            )
+        }
+        guard (1...65_535 - nodes * 10).contains(basePort) else {
+            throw CLIError(
+                failure: "invalid --base-port \(basePort)",
+                cause: "each node uses ten ports: expected a port from 1 to \(65_535 - nodes * 10)",
+                fix: "martlet demo --base-port 23790"
+            )
+        }
+        func address(_ node: Int, _ offset: Int) -> Address {
+            Address(host: "127.0.0.1", port: basePort + node * 10 + offset)
+        }
+        // Log only errors by default, so that the banner stays visible.
+        let log = try LogSettings(level: log.logLevel ?? "error", format: log.logFormat)
+        let members = (0..<nodes).map { node in
+            NodeConfiguration.Member(
+                name: "n\(node + 1)",
+                peer: nodes == 1 ? nil : address(node, 1)
+            )
+        }
+        return members.enumerated().map { node, member in
+            var configuration = NodeConfiguration(
+                name: member.name,
+                dataDirectory: "\(directory)/\(member.name)",
+                listeners: [
+                    ListenerConfiguration(.etcd, address: address(node, 0)),
+                    ListenerConfiguration(.kafka, address: address(node, 2)),
+                    ListenerConfiguration(.http, address: address(node, 3)),
+                ],
+                peer: member.peer,
+                members: members,
+                log: log
+            )
+            configuration.adminAPI.mode = .anonymous
+            return configuration
+        }
+    }
+
+    /// Limits key history and record memory, which would otherwise grow for days under `--load`.
+    private static func bounded(_ configuration: NodeConfiguration) -> NodeConfiguration {
+        var configuration = configuration
+        configuration.historyRetention = .revisions(10_000)
+        configuration.memory = MemoryBudget(configuration.memory.limit, recordBytes: 16 << 20)
+        return configuration
+    }
+
+    private static func sampleLoad(for nodes: [NodeConfiguration]) -> SampleLoad {
+        func endpoints(_ service: ListenerConfiguration.Service) -> [Endpoint] {
+            nodes.flatMap { $0.listeners(of: service) }
+                .map { Endpoint(host: $0.address.host, port: $0.address.port) }
+        }
+        return SampleLoad(etcd: endpoints(.etcd), kafka: endpoints(.kafka)) { Output.warn($0) }
+    }
+
+    private var otherPorts: String {
+        let next = basePort + 100 + nodes * 10
+        return "martlet demo --base-port \(next < 65_000 ? next : 23_790)"
+    }
+
+    private func banner(_ running: [Node]) -> String {
+        func addresses(_ service: ListenerConfiguration.Service) -> [String] {
+            running.flatMap { $0.configuration.listeners(of: service) }.map { "\($0.address)" }
+        }
+        let endpoints = addresses(.etcd).joined(separator: ",")
+        let brokers = addresses(.kafka).joined(separator: ",")
+        let first = addresses(.http).first ?? ""
+        return """
+            Martlet \(Version.number): \(Count.of(running.count, "node")) on loopback. Ctrl-C stops the demo and deletes its data. Try:
+
+              martlet kv put --endpoints \(endpoints) hello world
+              etcdctl --endpoints \(endpoints) get hello
+              etcdctl --endpoints \(endpoints) endpoint status -w table
+              martlet topic \(load ? "describe" : "create") --endpoints \(brokers) orders
+              kcat -b \(brokers) -L
+              curl http://\(first)/readyz
+              martlet cluster status --endpoints \(endpoints)
+
+            Web console: http://\(first)/\(load ? "" : " (martlet demo --load fills it with sample data)")
+            """
+    }
+}
+
+/// A directory that is deleted when the command exits.
+struct TemporaryDirectory {
+    let path: String
+
+    static func make() throws(CLIError) -> TemporaryDirectory {
+        let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
+        var template = Array("\(parent)/martlet-demo-XXXXXX".utf8CString)
+        guard mkdtemp(&template) != nil else {
+            let reason = String(cString: strerror(errno))
+            throw CLIError(
+                failure: "cannot create a directory in \(parent)",
+                cause: reason,
+                fix: "TMPDIR=/somewhere/writable martlet demo"
+            )
+        }
+        return TemporaryDirectory(
+            path: String(
+                decoding: template.dropLast().map { UInt8(bitPattern: $0) },
+                as: UTF8.self
+            )
+        )
+    }
+
+    func remove() { Self.remove(path) }
+
+    /// Depth first; entries that cannot be deleted are left behind.
+    private static func remove(_ path: String) {
+        if let stream = opendir(path) {
+            while let entry = readdir(stream) {
+                let name = withUnsafeBytes(of: &entry.pointee.d_name) {
+                    String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
+                }
+                if name != ".", name != ".." { remove("\(path)/\(name)") }
+            }
+            closedir(stream)
+        }
+        _ = Glibc.remove(path)
+    }
+}

@@ -1,0 +1,109 @@
+import MartletCCrash
+import MartletCLISupport
+import MartletNode
+import ArgumentParser
+import MartletTelemetry
+import MartletNodeSettings
+import MartletSystemEnvironment
+
+#if canImport(Glibc)
+import Glibc
+#endif
+
+/// Runs nodes until the process is told to stop.
+enum Server {
+    private enum Event: Sendable {
+        case stop
+        case reload
+        case node(NodeEnding)
+    }
+
+    /// Returns after SIGINT or SIGTERM, and throws if a node stops by itself.
+    ///
+    /// SIGHUP reloads the TLS files, unless `stopsOnHangup`. `announce` is called once all nodes listen.
+    static func run(
+        _ configurations: [NodeConfiguration],
+        stopsOnHangup: Bool = false,
+        announce: ([Node]) -> Void
+    ) async throws {
+        let (events, continuation) = AsyncStream.makeStream(of: Event.self)
+        let hangup = SignalTrap([SIGHUP]) { _ in continuation.yield(stopsOnHangup ? .stop : .reload)
+        }
+        let trap = SignalTrap { isFirst in
+            // A second signal skips the graceful shutdown; recovery does not need one.
+            guard isFirst else { _exit(130) }
+            continuation.yield(.stop)
+        }
+        defer { withExtendedLifetime((trap, hangup)) {} }
+        if let first = configurations.first {
+            first.log.open(node: first.name).bootstrapLoggingSystem()
+            martlet_report_crashes(first.name, Version.number, first.log.format == .json)
+        }
+        Heap.keepFreedMemory()
+        Descriptors.raiseLimit()
+        Descriptors.share(amongNodes: configurations.count)
+        var nodes: [Node] = []
+        for configuration in configurations {
+            let node = try await Node.start(configuration, nodeCount: configurations.count) {
+                continuation.yield(.node($0))
+            }
+            Descriptors.waitWhenExhausted { [log = node.log] reason in
+                let message = "storage is waiting for a file descriptor"
+                log.tell(LogRecord(.error, message, [.text("reason", reason)]))
+            }
+            nodes.append(node)
+        }
+        announce(nodes)
+        Output.flush()
+        ServiceManager.notify(.ready, log: nodes.first?.log)
+        for await event in events {
+            switch event {
+            case .reload:
+                for node in nodes { node.reloadCertificates() }
+            case .stop:
+                // When a whole cluster stops, no node is left to take over leadership.
+                return await stop(nodes, handsOver: nodes.count == 1)
+            case .node(.storageFailed(let reason)):
+                // No graceful shutdown: data that is in memory but not on disk must not be served.
+                Output.printError(NodeEnding.storageFailed(reason).error)
+                exit(1)
+            case .node(let ending):
+                await stop(nodes, handsOver: false)
+                Output.printError(ending.error)
+                throw ending == .outdated ? ExitCode.failure : ExitCode.removed
+            }
+        }
+    }
+
+    private static func stop(_ nodes: [Node], handsOver: Bool) async {
+        ServiceManager.notify(.stopping, log: nodes.first?.log)
+        for node in nodes { await node.stop(handsOver: handsOver) }
+    }
+}
+
+extension NodeEnding {
+    fileprivate var error: CLIError {
+        switch self {
+        case .removed:
+            CLIError(
+                failure: "this node was removed from the cluster",
+                cause: "a removed member's ID and data cannot be used again",
+                fix: "to rejoin as a new member: martlet cluster add HOST:PORT, then "
+                    + "martlet start --join HOST:PORT with an empty --data-dir"
+            )
+        case .diskRefused(let reason): .refusedDisk(reason)
+        case .outdated:
+            CLIError(
+                failure: "version \(Version.number) is too old for its cluster",
+                cause: "the other nodes use features that this version does not support",
+                fix: "start a newer version on the same --data-dir; see docs/design/upgrades.md"
+            )
+        case .storageFailed(let reason):
+            CLIError(
+                failure: "the node stopped because its storage failed",
+                cause: reason,
+                fix: "check the disk (dmesg), then restart the node to recover"
+            )
+        }
+    }
+}

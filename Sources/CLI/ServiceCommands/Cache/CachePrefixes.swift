@@ -1,0 +1,117 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletClient
+
+struct CachePrefixes: AsyncParsableCommand {
+    fileprivate struct Rule: Codable {
+        /// A request has it in the query.
+        var prefix: String?
+        let mode: String
+        let keyspace: String
+        let delayMs: Int64?
+
+        var output: OutputValue {
+            [
+                "prefix": .optional(prefix), "mode": .text(mode), "keyspace": .text(keyspace),
+                "delay_ms": .integer(delayMs),
+            ]
+        }
+    }
+
+    static let configuration = CommandConfiguration(
+        commandName: "prefix",
+        abstract: "Choose which prefixes are backed by a keyspace; all other keys are volatile.",
+        subcommands: [List.self, Put.self]
+    )
+
+    struct List: AsyncParsableCommand {
+        private struct Page: Decodable {
+            let items: [Rule]
+        }
+
+        static let configuration = CommandConfiguration(abstract: "List the backed prefixes.")
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var http: HTTPOptions
+
+        func run() async throws {
+            let page: Page = try await http.withServices {
+                try await $0.call(ServiceRequest("cache.prefixes", .get, ["cache", "prefixes"]))
+            }
+            let rows = page.items.map {
+                [$0.prefix ?? "", $0.mode, $0.keyspace, $0.delayMs.map { "\($0)ms" } ?? "-"]
+            }
+            output.show(
+                ["prefixes": .list(page.items.map(\.output))],
+                table: [["PREFIX", "MODE", "KEYSPACE", "DELAY"]] + rows
+            )
+        }
+    }
+
+    struct Put: AsyncParsableCommand {
+        enum Mode: String, ExpressibleByArgument, CaseIterable {
+            case volatile
+            case writeThrough = "write-through"
+            case writeBack = "write-back"
+        }
+
+        static let configuration = CommandConfiguration(
+            commandName: "set",
+            abstract: "Set a prefix's mode, which drops its cached keys.",
+            discussion: "It needs a tenant admin, and returns once all nodes use the new mode."
+        )
+
+        @Argument(help: "The beginning of the keys, such as 'user:'.") var prefix: String
+        @Option(help: "Where writes go.") var mode: Mode
+
+        @Option(
+            help: ArgumentHelp(
+                "The keyspace that holds the keys. (default: default)",
+                valueName: "name"
+            )
+        )
+        var keyspace: String?
+
+        @Option(
+            help: ArgumentHelp(
+                "For write-back, when a write is flushed. (default: 1s)",
+                valueName: "duration"
+            ),
+            transform: CacheCommand.milliseconds(in:)
+        )
+        var delay: Int64?
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var http: HTTPOptions
+
+        func validate() throws {
+            if mode == .volatile, keyspace != nil {
+                throw ValidationError("a volatile prefix has no --keyspace")
+            }
+            if mode != .writeBack, delay != nil {
+                throw ValidationError("only write-back has a --delay")
+            }
+        }
+
+        func run() async throws {
+            let method: ServiceRequest.Method = mode == .volatile ? .delete : .put
+            let request = ServiceRequest(
+                "cache.prefix",
+                method,
+                ["cache", "prefix"],
+                query: ["prefix": prefix]
+            )
+            guard mode != .volatile else {
+                _ = try await http.withServices { try await $0.send(request) }
+                let result: OutputValue = ["prefix": .text(prefix), "mode": .text(mode.rawValue)]
+                return output.show(result, message: "prefix \(prefix) is volatile")
+            }
+            let wanted = Rule(mode: mode.rawValue, keyspace: keyspace ?? "default", delayMs: delay)
+            let rule: Rule = try await http.withServices { try await $0.call(request.with(wanted)) }
+            output.show(
+                rule.output,
+                message: "prefix \(prefix) is \(rule.mode) to keyspace \(rule.keyspace)"
+            )
+        }
+    }
+}

@@ -1,0 +1,148 @@
+import MartletCLISupport
+import MartletNode
+import ArgumentParser
+import MartletBackup
+import MartletBackupService
+import MartletNodeSettings
+import MartletObjectStorage
+
+// The subcommands that need only the object store.
+extension BackupCommand {
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the finished backups in an object store, oldest first."
+        )
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Object store") var store: ObjectStoreOptions
+
+        func run() async throws {
+            let (summaries, unreadable) = try await store.withBackups {
+                try await $0.summaries(of: $0.ids())
+            }
+            let header = [
+                "ID", "CREATED", "CLUSTER", "KIND", "KEY", "KEYSPACES", "TOPICS", "BYTES", "NEW",
+            ]
+            output.show(.list(summaries.map(\.output)), table: [header] + summaries.map(\.row))
+            for backup in unreadable { Output.warn("\(backup.error)") }
+        }
+    }
+
+    struct Verify: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Download a backup and check every object.",
+            discussion:
+                "With the wrapping key, it also checks that an encrypted backup can be decrypted."
+        )
+
+        @Argument(help: "The backup's ID.")
+        var id: String
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Object store") var store: ObjectStoreOptions
+        @OptionGroup(title: "Encryption") var encryption: WrappingKeyOptions
+
+        func run() async throws {
+            let source = try encryption.source()
+            let (manifest, catalog) = try await store.withBackups { repository in
+                let wrapper = try source.map { try BackupKeyWrapper($0) }
+                let reader = try await BackupReader(id, in: repository, wrapper: wrapper)
+                try await Progress.during("verifying \(id)") { try await reader.verify() }
+                return (reader.manifest, reader.isUnlocked ? try await reader.catalog() : nil)
+            }
+            let resources = catalog?.tenants.flatMap(\.resources)
+            output.show(
+                manifest.summary.output.appending([
+                    .init(name: "objects", value: .integer(manifest.objectCount)),
+                    .init(name: "resources", value: resources.map(OutputValue.texts) ?? .null),
+                ]),
+                message: "backup \(id) is intact: \(Count.of(manifest.objectCount, "object")), "
+                    + "\(manifest.summary.bytes) bytes"
+            )
+            if catalog == nil {
+                Output.note(
+                    "only checksums were verified; add the --encryption-* options to test the key"
+                )
+            }
+        }
+    }
+
+    struct Delete: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a backup, and the data that no other backup shares."
+        )
+
+        @Argument(help: "The backup's ID.")
+        var id: String
+
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Object store") var store: ObjectStoreOptions
+
+        func run() async throws {
+            guard !confirmation.dryRun else {
+                _ = try await store.withBackups { try await $0.manifest(id) }
+                let value: OutputValue = ["id": .text(id), "dry_run": .flag(true)]
+                return output.show(value, message: "would delete backup \(id)")
+            }
+            try confirmation.ask("Permanently delete backup \(id)?")
+            let freed = try await store.withBackups { try await $0.delete([id]) }
+            output.show(
+                ["id": .text(id), "freed_bytes": .integer(freed ?? 0)],
+                message: "deleted backup \(id), and freed \(freed ?? 0) bytes"
+            )
+            if freed == nil {
+                Output.note("a backup or restore is running; the next deletion frees the space")
+            }
+        }
+    }
+}
+
+extension ObjectStoreOptions {
+    /// Runs `body` with the store's backups, converting its errors to messages and exit codes.
+    fileprivate func withBackups<Value>(
+        _ body: (BackupRepository) async throws -> Value
+    ) async throws -> Value {
+        let repository = BackupRepository(try open())
+        do {
+            return try await body(repository)
+        } catch {
+            let kind = (error as? ObjectStoreError)?.kind
+            let code: ExitCode =
+                kind == .unavailable ? .unavailable : kind == .accessDenied ? .denied : .failure
+            let explained = BackupError(error)
+            throw CommandFailure(
+                code,
+                failure: explained.failure,
+                cause: explained.cause,
+                fix: explained.fix
+            )
+        }
+    }
+}
+
+extension BackupCatalog.Tenant {
+    fileprivate var resources: [String] {
+        let keyspaces: [String] = keyspaces.map { "keyspace \(qualify($0.name))" }
+        let topics: [String] = topics.map { "topic \(qualify($0.name))" }
+        return ["tenant \(name)"] + keyspaces + topics
+    }
+}
+
+extension BackupSummary {
+    fileprivate var row: [String] {
+        let kind = isScheduled ? "scheduled" : "manual"
+        let numbers: [String] = [keyspaces, topics, bytes, uploadedBytes].map { "\($0)" }
+        return [id, UTCTime.text(created), cluster, kind, key?.wrappingKey ?? "-"] + numbers
+    }
+
+    fileprivate var output: OutputValue {
+        [
+            "id": .text(id), "created": .text(UTCTime.text(created)), "cluster": .text(cluster),
+            "scheduled": .flag(isScheduled), "wrapping_key": .optional(key?.wrappingKey),
+            "tenants": .integer(tenants), "keyspaces": .integer(keyspaces),
+            "topics": .integer(topics),
+            "bytes": .integer(bytes), "uploaded_bytes": .integer(uploadedBytes),
+        ]
+    }
+}

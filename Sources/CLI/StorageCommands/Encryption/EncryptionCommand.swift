@@ -1,0 +1,203 @@
+import MartletCLISupport
+import MartletNode
+import ArgumentParser
+import MartletEncryption
+import MartletNodeSettings
+import MartletSystemEnvironment
+
+struct EncryptionCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "encryption",
+        abstract: "Inspect and rotate the keys of an encrypted data directory.",
+        discussion: "Run these commands on the node's machine. The node may be running.",
+        subcommands: [Status.self, Rotate.self, Rewrap.self]
+    )
+
+    struct Status: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List a data directory's data keys and their wrapping key.",
+            discussion: "No key is needed. A pending data key is used from the node's next start."
+        )
+
+        @Option(help: "The node's data directory.")
+        var dataDir: String
+
+        @OptionGroup var output: OutputOptions
+
+        func run() async throws {
+            do throws(CLIError) {
+                let used = try EncryptionCommand.usedKey(in: dataDir)
+                show(try KeyringFile.read(in: dataDir), used: used)
+            } catch {
+                throw CommandFailure(error)
+            }
+        }
+
+        private func show(_ file: KeyringFile, used: String) {
+            let keys = file.dataKeys.map { key in
+                let isLast = key.id == file.dataKeys.last?.id
+                return (key: key, state: key.id == used ? "active" : isLast ? "pending" : "retired")
+            }
+            let listed = keys.map { key, state -> OutputValue in
+                ["id": .text(key.id), "created": .text(key.created), "state": .text(state)]
+            }
+            let value: OutputValue = [
+                "wrapper": .text(file.wrapper.rawValue), "wrapping_key": .text(file.wrappingKey),
+                "wrapping_key_version": .integer(file.vaultKeyVersion), "data_keys": .list(listed),
+            ]
+            value.show(as: output.format) {
+                Output.message("wrapped by \(file.wrappingKeyDescription)")
+                let rows = keys.map { [$0.key.id, $0.key.created, $0.state] }
+                Table.show([["DATA KEY", "CREATED", "STATE"]] + rows)
+            }
+        }
+    }
+
+    struct Rotate: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Add a data key, which encrypts everything written after the next start.",
+            discussion: "Existing data stays encrypted with the older keys, which are kept."
+        )
+
+        @Option(help: "The node's data directory.")
+        var dataDir: String
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Wrapping key") var key: WrappingKeyOptions
+
+        func run() async throws {
+            guard let source = try key.source() else { throw EncryptionCommand.noKey }
+            let keys = try await EncryptionCommand.update(dataDir, from: source, addsKey: true)
+            let id = keys.keyring.activeID
+            output.show(
+                ["data_key": .text(id)],
+                message: "added data key \(id); restart the node to use it"
+            )
+        }
+    }
+
+    struct Rewrap: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Wrap the data keys with another key; no data is rewritten.",
+            discussion: """
+                The --encryption-* options name the current key. Without a --new-* option, the data \
+                keys are wrapped with the latest version of the same Vault key.
+                """
+        )
+
+        @Option(help: "The node's data directory.")
+        var dataDir: String
+
+        @Option(help: ArgumentHelp("The file with the new wrapping key.", valueName: "file"))
+        var newKeyFile: String?
+
+        @Option(help: ArgumentHelp("The new Vault transit key.", valueName: "mount/name"))
+        var newVaultKey: String?
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Current wrapping key") var key: WrappingKeyOptions
+
+        func validate() throws {
+            let count = [newKeyFile, newVaultKey].count { $0 != nil }
+            guard count == 2 || count == 0 && key.encryptionKeyFile != nil else { return }
+            throw ValidationError("give either --new-key-file or --new-vault-key")
+        }
+
+        func run() async throws {
+            let old = try key.source(
+                keyFile: key.encryptionKeyFile,
+                vaultKey: key.encryptionVaultKey,
+                usesVault: key.encryptionVaultKey != nil || newVaultKey == nil
+            )
+            guard let old else { throw EncryptionCommand.noKey }
+            let new = try key.source(
+                keyFile: newKeyFile,
+                vaultKey: newVaultKey,
+                usesVault: newVaultKey != nil
+            )
+            let file = try await EncryptionCommand.update(dataDir, from: old, to: new).file
+            output.show(
+                [
+                    "wrapper": .text(file.wrapper.rawValue),
+                    "wrapping_key": .text(file.wrappingKey),
+                    "wrapping_key_version": .integer(file.vaultKeyVersion),
+                ],
+                message: "the data keys are now wrapped by \(file.wrappingKeyDescription)"
+            )
+            if let new, new != old {
+                Output.note("put the new key in the node's settings before it is next started")
+            }
+        }
+    }
+
+    private static let noKey = CLIError(
+        failure: "no wrapping key is given",
+        cause: "the data keys must be unwrapped first",
+        fix: "add the node's --encryption-key-file, or its --encryption-vault-* settings"
+    )
+
+    /// The data key of the node's last start.
+    private static func usedKey(in directory: String) throws(CLIError) -> String {
+        if let id = try UnlockedKeys.recordedKey(in: directory) { return id }
+        throw CLIError(
+            failure: "\(directory) is not a data directory",
+            cause: "it has no node.json",
+            fix: "give the --data-dir of a node that has been started"
+        )
+    }
+
+    /// Replaces the keyring file; any failure leaves the old one in place.
+    private static func update(
+        _ directory: String,
+        from old: WrappingKeySource,
+        to new: WrappingKeySource? = nil,
+        addsKey: Bool = false
+    ) async throws(CommandFailure) -> UnlockedKeys {
+        do throws(CLIError) {
+            let used = try usedKey(in: directory)
+            let lock = try lock(directory)
+            let oldKey = try WrappingKey(old, dataDirectory: directory)
+            var newKey = oldKey
+            if let new { newKey = try WrappingKey(new, dataDirectory: directory) }
+            let current = try await UnlockedKeys.unlock(directory, requiring: used, with: oldKey)
+            var keyring = current.keyring
+            if addsKey, !keyring.rotate(random: SystemRandomSource()) {
+                throw CLIError(
+                    failure: "cannot add a data key to \(directory)",
+                    cause: "a keyring is limited to \(Keyring.keysMax) keys",
+                    fix: "replace the node, which gives it a new keyring"
+                )
+            }
+            let file = try await newKey.wrap(keyring, listed: current.file.dataKeys)
+            do throws(DataDirectoryError) {
+                try lock.replace(with: file.text)
+            } catch {
+                throw error.complaint
+            }
+            return UnlockedKeys(keyring: keyring, file: file)
+        } catch {
+            throw CommandFailure(error)
+        }
+    }
+
+    private static func lock(_ directory: String) throws(CLIError) -> KeyringLock {
+        let lock: KeyringLock
+        do throws(DataDirectoryError) {
+            lock = try KeyringLock(in: directory)
+        } catch .locked(let path) {
+            throw CLIError(
+                failure: "\(path) is in use",
+                cause: "another 'martlet encryption' command is changing it",
+                fix: "wait for that command, then try again"
+            )
+        } catch {
+            throw error.complaint
+        }
+        guard let owner = lock.otherOwner else { return lock }
+        throw CLIError(
+            failure: "the keyring of \(directory) belongs to another user",
+            cause: "the node could not read a keyring that you write",
+            fix: "run the command as that user: sudo -u '#\(owner)' martlet encryption ..."
+        )
+    }
+}

@@ -1,0 +1,264 @@
+import ArgumentParser
+import MartletBytes
+import MartletCLISupport
+import MartletClientCore
+import MartletNodeSettings
+import MartletEtcdWire
+import MartletKeyspaceModel
+
+struct KV: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "kv",
+        abstract: "Read, write and watch keys.",
+        subcommands: [Get.self, Put.self, Delete.self, Watch.self]
+    )
+
+    struct Get: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(abstract: "Print keys and their values.")
+
+        @OptionGroup var keys: KeySelection
+
+        @Flag(help: "Print only the keys.")
+        var keysOnly = false
+
+        @Flag(name: [.long, .customLong("print-value-only")], help: "Print only the values.")
+        var valuesOnly = false
+
+        @Option(name: [.long, .customLong("rev")], help: "Read at this revision; 0 is the latest.")
+        var revision: Int64 = 0
+
+        @Option(help: "The maximum number of keys; 0 is unlimited.")
+        var limit: Int64 = 0
+
+        @Option(name: .shortAndLong, help: "The output format. (default: raw keys and values)")
+        var output: OutputFormat?
+
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            try await etcd.withClient(.keyspace) { client, _ in
+                let request = RangeRequest(
+                    key: keys.start,
+                    rangeEnd: keys.end,
+                    limit: limit,
+                    revision: revision,
+                    keysOnly: keysOnly
+                )
+                show(try await client.call(.range, request))
+            }
+        }
+
+        private func show(_ response: RangeResponse) {
+            guard let output else {
+                for pair in response.kvs { selected(pair.key, pair.value).forEach(Output.line) }
+                return
+            }
+            let value: OutputValue = [
+                "revision": .integer(response.header?.revision), "count": .number(response.count),
+                "more": .flag(response.more),
+                "kvs": .list(response.kvs.map { .fields($0.fields(withValue: !keysOnly)) }),
+            ]
+            value.show(as: output) {
+                let rows = response.kvs.map { pair in
+                    selected(pair.key, pair.value).map { TerminalText.escape(bytes: $0.array) }
+                }
+                Table.show([selected("KEY", "VALUE")] + rows)
+            }
+        }
+
+        private func selected<Cell>(_ key: Cell, _ value: Cell) -> [Cell] {
+            (valuesOnly ? [] : [key]) + (keysOnly ? [] : [value])
+        }
+    }
+
+    struct Put: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(abstract: "Store a value under a key.")
+
+        @Argument(help: "The key.")
+        var key: ByteArgument
+
+        @Argument(help: "The value.")
+        var value: ByteArgument
+
+        @Option(help: "Attach the key to this lease: hexadecimal as etcdctl prints it, or decimal.")
+        var lease: LeaseArgument?
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            try await etcd.withClient(.keyspace) { client, _ in
+                let request = PutRequest(
+                    key: key.slice,
+                    value: value.slice,
+                    lease: try await lease?.resolve(with: client) ?? 0
+                )
+                let response: PutResponse = try await client.call(.put, request)
+                output.show(["revision": .integer(response.header?.revision)], message: "OK")
+            }
+        }
+    }
+
+    struct Delete: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "del",
+            abstract: "Delete keys, and print how many were deleted.",
+            aliases: ["delete"]
+        )
+
+        @OptionGroup var keys: KeySelection
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            // An unset shell variable must not empty a keyspace.
+            if keys.isEverything, !confirmation.dryRun, !confirmation.yes,
+                !confirmation.isInteractive
+            {
+                throw CLIError(
+                    failure: "the empty prefix matches every key",
+                    cause: "deleting all keys requires confirmation, and there is no terminal",
+                    fix: "add --yes, or preview it with --dry-run"
+                )
+            }
+            try await etcd.withClient(.keyspace) { client, target in
+                guard !confirmation.dryRun else {
+                    let count = try await count(client)
+                    return output.show(
+                        ["deleted": .number(0), "matched": .number(count)],
+                        message: "would delete \(Count.of(Int(count), "key"))"
+                    )
+                }
+                if confirmation.isInteractive { try await confirm(client, target) }
+                let request = DeleteRangeRequest(key: keys.start, rangeEnd: keys.end)
+                let response: DeleteRangeResponse = try await client.call(.deleteRange, request)
+                let value: OutputValue = [
+                    "deleted": .number(response.deleted), "matched": .number(response.deleted),
+                    "revision": .integer(response.header?.revision),
+                ]
+                output.show(value, message: "\(response.deleted)")
+            }
+        }
+
+        private func confirm(_ client: EtcdClient, _ target: EtcdTarget) async throws {
+            var subject = "key '\(keys.key)'"
+            if keys.prefix {
+                // A user may have permission to write keys but not to count them.
+                let count = try? await count(client)
+                let matches = count.map { Count.of(Int($0), "key") } ?? "all keys"
+                subject = "\(matches) with prefix '\(keys.key)'"
+            }
+            let keyspace = target.keyspace.map { " from keyspace \($0)" } ?? ""
+            try confirmation.ask("Delete \(subject)\(keyspace)?")
+        }
+
+        private func count(_ client: EtcdClient) async throws(ClientError) -> Int64 {
+            let request = RangeRequest(key: keys.start, rangeEnd: keys.end, countOnly: true)
+            let response: RangeResponse = try await client.call(.range, request)
+            return response.count
+        }
+    }
+
+    struct Watch: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print changes to keys until interrupted."
+        )
+
+        @OptionGroup var keys: KeySelection
+
+        @Option(
+            name: [.long, .customLong("rev")],
+            help: "Start at this revision; 0 is the next change."
+        )
+        var revision: Int64 = 0
+
+        @Option(
+            name: .shortAndLong,
+            help: "The output format; json is one object per line. (default: raw keys and values)"
+        )
+        var output: OutputFormat?
+
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            try await etcd.withClient(.keyspace) { client, _ in
+                let create = WatchCreateRequest(
+                    key: keys.start,
+                    rangeEnd: keys.end,
+                    startRevision: revision
+                )
+                let request = WatchRequest(requestUnion: .createRequest(create))
+                try await client.stream(.watch, request) { (response: WatchResponse) in
+                    guard !response.canceled else {
+                        throw ClientError.refused(code: 11, Self.reason(response))
+                    }
+                    if response.created, output == .table { print("TYPE\tREVISION\tKEY\tVALUE") }
+                    response.events.forEach(show)
+                    try Output.check()
+                }
+            }
+        }
+
+        private static func reason(_ response: WatchResponse) -> String {
+            response.compactRevision > 0
+                ? "the revision was compacted; the oldest available is \(response.compactRevision)"
+                : "the watch was cancelled: \(response.cancelReason)"
+        }
+
+        private func show(_ event: Event) {
+            guard let pair = event.kv else { return }
+            let type =
+                switch event.type {
+                case .put: "PUT"
+                case .delete: "DELETE"
+                case .unrecognized(let number): "event \(number)"
+                }
+            let head: OutputValue = ["type": .text(type)]
+            let value = head.appending(pair.fields(withValue: event.type == .put))
+            switch output {
+            case .json: print(value.json)
+            case .yaml: print(OutputValue.list([value]).yaml)
+            case .table:
+                let data = [pair.key, pair.value].map { TerminalText.escape(bytes: $0.array) }
+                print(([type, "\(pair.modRevision)"] + data).joined(separator: "\t"))
+            case nil:
+                print(type)
+                Output.line(pair.key)
+                if event.type == .put { Output.line(pair.value) }
+            }
+        }
+    }
+}
+
+extension KeyValue {
+    fileprivate func fields(withValue: Bool) -> [OutputValue.Field] {
+        let data =
+            [RecordText.field("key", key)] + (withValue ? [RecordText.field("value", value)] : [])
+        return data + [
+            OutputValue.Field(name: "create_revision", value: .number(createRevision)),
+            OutputValue.Field(name: "mod_revision", value: .number(modRevision)),
+            OutputValue.Field(name: "version", value: .number(version)),
+            OutputValue.Field(
+                name: "lease",
+                value: lease == 0 ? .null : .text(LeaseArgument.text(lease))
+            ),
+        ]
+    }
+}
+
+extension KV.Get: TakesBytes {
+    var data: [ByteArgument?] { [keys.key] }
+}
+
+extension KV.Put: TakesBytes {
+    var data: [ByteArgument?] { [key, value] }
+}
+
+extension KV.Delete: TakesBytes {
+    var data: [ByteArgument?] { [keys.key] }
+}
+
+extension KV.Watch: TakesBytes {
+    var data: [ByteArgument?] { [keys.key] }
+}

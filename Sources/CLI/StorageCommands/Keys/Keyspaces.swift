@@ -1,0 +1,161 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletClientCore
+import MartletNodeSettings
+import MartletController
+import MartletEtcdWire
+import MartletKeyspaceModel
+
+struct Keyspaces: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "keyspace",
+        abstract:
+            "Create, list, place, import and drop keyspaces: isolated key-value stores in one cluster.",
+        discussion: """
+            A client selects a keyspace as follows:
+              martlet       --keyspace orders
+              gRPC          the header martlet-keyspace: orders
+              etcdctl       --endpoints orders.keyspace.HOST:PORT, which must resolve to a node
+            In these commands, a cluster admin names a tenant's keyspace as TENANT/KEYSPACE.
+            """,
+        subcommands: [
+            Create.self, List.self, Change.self, Import.self, AbortImport.self, Drop.self,
+        ]
+    )
+
+    struct Create: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(abstract: "Create an empty keyspace.")
+
+        @Argument(help: "The keyspace's name: 1 to 63 characters of a-z, 0-9 and -.")
+        var name: String
+
+        @OptionGroup(title: "Placement") var placement: PlacementOptions
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            try await etcd.withClient(.cluster) { client, _ in
+                let group = try await client.createKeyspace(name, policy: placement.policy).group
+                output.show(
+                    ["name": .text(name), "group": .number(Int64(group))],
+                    message: "created keyspace \(name), group \(group)"
+                )
+            }
+        }
+    }
+
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the keyspaces with their leaders, revisions, sizes and placement."
+        )
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            try await etcd.withClient(.cluster) { client, _ in
+                let keyspaces = try await client.keyspaces()
+                // A linearizable member list would fail on a node without a quorum.
+                let list: MemberListResponse = try await client.call(
+                    .memberList,
+                    MemberListRequest(linearizable: false)
+                )
+                let members = list.members
+                let names = MemberNames(members)
+                let rows = keyspaces.map { Row($0, members, names) }
+                output.show(.list(rows.map(\.value)), table: [Row.header] + rows.map(\.cells))
+            }
+        }
+    }
+
+    struct Drop: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Permanently delete a keyspace and its keys."
+        )
+
+        @Argument(help: "The keyspace's name.")
+        var name: String
+
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var etcd: EtcdOptions
+
+        func run() async throws {
+            try await etcd.withClient(.cluster) { client, _ in
+                guard !confirmation.dryRun else { return try await preview(client) }
+                try confirmation.askForName("keyspace", name)
+                try await client.dropKeyspace(name)
+                output.show(
+                    ["name": .text(name), "dropped": .flag(true)],
+                    message: "dropped keyspace \(name)"
+                )
+            }
+        }
+
+        private func preview(_ client: EtcdClient) async throws {
+            let keyspaces = try await client.keyspaces()
+            let isDefault = name.split(separator: "/").last == KeyspaceName.ofDefault[...]
+            guard !isDefault, let keyspace = keyspaces.first(where: { $0.name == name })
+            else {
+                throw CommandFailure(
+                    failure: "cannot drop keyspace '\(name)'",
+                    cause: isDefault
+                        ? "the default keyspace is permanent" : "there is no such keyspace",
+                    fix: "martlet keyspace list"
+                )
+            }
+            output.show(
+                [
+                    "name": .text(name), "dropped": .flag(false),
+                    "bytes": .number(Int64(keyspace.bytes)),
+                ],
+                message:
+                    "would drop keyspace \(name): \(keyspace.bytes) bytes at revision \(keyspace.revision)"
+            )
+        }
+    }
+}
+
+extension Keyspaces {
+    /// One row of `keyspace list`.
+    private struct Row {
+        static let header = [
+            "KEYSPACE", "GROUP", "LEADER", "REVISION", "BYTES", "REPLICAS", "POLICY",
+        ]
+
+        let keyspace: KeyspaceSummary
+        let leader: String
+
+        /// The members that hold the keyspace, or nil if all of them do.
+        let replicas: [String]?
+
+        init(_ keyspace: KeyspaceSummary, _ members: [Member], _ names: MemberNames) {
+            self.keyspace = keyspace
+            replicas = keyspace.replicas.isEmpty ? nil : keyspace.replicas.map { names[$0] }
+            let member = members.first { $0.id == keyspace.leader }
+            leader =
+                keyspace.leader == 0
+                ? "-" : member.map { $0.name.isEmpty ? $0.hex : $0.name } ?? "-"
+        }
+
+        var cells: [String] {
+            [
+                keyspace.name, "\(keyspace.group)", leader,
+                keyspace.isImporting ? "importing" : "\(keyspace.revision)",
+                "\(keyspace.bytes)", replicas?.joined(separator: ",") ?? "all",
+                keyspace.policy?.text ?? "-",
+            ]
+        }
+
+        var value: OutputValue {
+            [
+                "name": .text(keyspace.name), "group": .number(Int64(keyspace.group)),
+                "leader": .text(String(keyspace.leader, radix: 16)),
+                "revision": .number(keyspace.revision), "bytes": .number(Int64(keyspace.bytes)),
+                "replicas": replicas.map(OutputValue.texts) ?? .null,
+                "policy": (keyspace.policy ?? KeyspacePolicy()).value,
+                "importing": .flag(keyspace.isImporting),
+            ]
+        }
+    }
+}

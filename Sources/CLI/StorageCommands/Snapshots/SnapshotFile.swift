@@ -1,0 +1,157 @@
+import MartletBackup
+import MartletBcrypt
+import MartletBytes
+import MartletCLISupport
+import MartletClientCore
+import MartletEnvironment
+import MartletEtcdSnapshot
+import MartletGroups
+import MartletKeyspace
+import MartletKeyspaceModel
+import MartletModel
+import MartletNodeSettings
+import MartletSystemEnvironment
+
+/// An open snapshot file of Martlet or etcd, whose digest has been verified.
+final class SnapshotFile {
+    private enum Content {
+        case martlet(KeyspaceFileReader)
+        case etcd(EtcdSnapshot)
+    }
+
+    /// The bytes that are read at once, and the items of an etcd snapshot that are added at once.
+    private static let bytesReadAtOnce = 1 << 20
+    private static let itemsAddedAtOnce = 256
+
+    let byteCount: Int
+    private let path: String
+    private let disk: SystemDisk
+    private let file: FileID
+    private let content: Content
+
+    /// The file's digest, which identifies its content.
+    var digest: ByteSlice {
+        switch content {
+        case .martlet(let reader): reader.digest
+        case .etcd(let snapshot): snapshot.digest
+        }
+    }
+
+    init(_ path: String) throws(CLIError) {
+        let location = FilePath(path)
+        let disk = SystemDisk(root: location.directory)
+        let file: FileID
+        let byteCount: Int
+        do throws(DiskError) {
+            file = try disk.open(location.name, .read)
+            byteCount = try disk.size(of: file)
+        } catch {
+            throw CLIError(failure: "cannot read \(path)", cause: "\(error)", fix: "ls -l \(path)")
+        }
+        // A failed read looks like a truncated file, which the readers reject.
+        let read = { ByteSlice((try? disk.read(file, at: $0, count: $1)) ?? []) }
+        do {
+            if read(0, KeyspaceFile.magic.count) != KeyspaceFile.magic,
+                EtcdSnapshot.recognizes(read)
+            {
+                content = .etcd(try EtcdSnapshot(byteCount: byteCount, read: read))
+            } else {
+                content = .martlet(try KeyspaceFileReader(byteCount: byteCount, read: read))
+            }
+        } catch {
+            disk.close(file)
+            throw Self.invalid(error, path)
+        }
+        (self.path, self.disk, self.file, self.byteCount) = (path, disk, file, byteCount)
+    }
+
+    deinit { disk.close(file) }
+
+    /// Reads the whole keyspace into memory.
+    func keyspace() throws(CLIError) -> Keyspace {
+        do {
+            switch content {
+            case .martlet(var reader): return try reader.keyspace()
+            case .etcd(let snapshot): return try Self.assemble(snapshot)
+            }
+        } catch {
+            throw Self.invalid(error, path)
+        }
+    }
+
+    /// Passes the content to an import, without holding more than a chunk of it.
+    func send(to importer: KeyspaceImporter) async throws {
+        do {
+            guard case .etcd(var snapshot) = content else {
+                for offset in stride(from: 0, to: byteCount, by: Self.bytesReadAtOnce) {
+                    let bytes = try disk.read(file, at: offset, count: Self.bytesReadAtOnce)
+                    try await importer.write(ByteSlice(bytes))
+                    Progress.update("importing \(path): \(offset >> 20) MiB")
+                }
+                return
+            }
+            while let item = try snapshot.next() {
+                try await importer.add(item)
+                guard case .version(let version) = item else { continue }
+                Progress.update("importing \(path): revision \(version.revision)")
+            }
+        } catch {
+            guard error is KeyspaceFileError || error is EtcdSnapshotError || error is DiskError
+            else { throw error }
+            throw CommandFailure(Self.invalid(error, path))
+        }
+    }
+
+    /// Prints what the user must know about a snapshot of etcd.
+    func printNotes() {
+        guard case .etcd(let snapshot) = content else { return }
+        let access = snapshot.access
+        Output.note(
+            "this is a snapshot of etcd, with \(access.users.count) users and \(access.roles.count) "
+                + "roles; authentication is \(access.isEnabled ? "enabled" : "disabled")."
+        )
+        if !snapshot.hasDigest {
+            Output.note(
+                "the file has no SHA-256 digest, so damage may go unnoticed, and a copy of etcd's "
+                    + "database may lack the latest writes. Prefer 'etcdctl snapshot save'."
+            )
+        }
+        for name in access.usersWithUnusablePasswords {
+            Output.note(
+                "user '\(name)' needs a new password: its hash is not bcrypt with a cost of at most "
+                    + "\(BcryptHash.costs.upperBound)."
+            )
+        }
+    }
+
+    /// Validates and builds the keyspace as a running cluster's import does.
+    private static func assemble(_ snapshot: EtcdSnapshot) throws -> Keyspace {
+        var snapshot = snapshot
+        guard case .header(let header) = try snapshot.next() else {
+            preconditionFailure("a snapshot begins with its header")
+        }
+        var pending = try PendingImport(id: 1, header)
+        var chunk = ImportChunk()
+        while let item = try snapshot.next() {
+            chunk.append(item)
+            guard chunk.itemCount == itemsAddedAtOnce else { continue }
+            try pending.add(chunk)
+            chunk = ImportChunk()
+        }
+        try pending.add(chunk)
+        return try pending.finished(at: .zero)
+    }
+
+    static func invalid(_ error: any Error, _ path: String) -> CLIError {
+        var cause = "\(error)"
+        var fix = "use another copy, or save a new one: martlet snapshot save FILE"
+        if case ImportError.invalid(let reason) = error {
+            cause = "its content is malformed: \(reason)"
+        }
+        if case KeyspaceFileError.newerFormat = error { fix = "use the version that saved it" }
+        if error is EtcdSnapshotError {
+            fix = "use another copy, or save a new one: etcdctl snapshot save FILE"
+        }
+        return CLIError(failure: "\(path) is not a usable snapshot", cause: cause, fix: fix)
+    }
+}

@@ -1,0 +1,130 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletMirroring
+import MartletUserInput
+
+struct MirrorCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "mirror",
+        abstract: "Copy topics, group offsets and keyspaces to another cluster continuously.",
+        discussion: """
+            Either cluster can be Martlet, Kafka or etcd. A Martlet target keeps the source's offsets,
+            and is read-only until it is promoted.
+
+              martlet mirror run --source east --target west --topics '*' --keyspaces '*'
+              martlet mirror status --source east --target west
+              martlet mirror promote --target west
+            """,
+        subcommands: [MirrorRun.self, MirrorStatus.self, MirrorPromote.self]
+    )
+}
+
+struct MirrorStatus: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "status",
+        abstract: "Show how far the target's copies are behind the source.",
+        discussion: "Without --topics and --keyspaces, it shows every copy on the target."
+    )
+
+    @Option(
+        help: ArgumentHelp(
+            "Wait this long for the target to catch up, and fail if it does not.",
+            valueName: "seconds"
+        )
+    )
+    var wait: Int?
+
+    @OptionGroup var options: MirrorOptions
+    @OptionGroup var output: OutputOptions
+
+    func validate() throws {
+        guard (0...1_000_000).contains(wait ?? 0) else {
+            throw ValidationError("--wait takes a number of seconds from 0 to 1000000.")
+        }
+    }
+
+    func run() async throws {
+        let (settings, source, target) = try options.resolve(sourceTimeout: 10)
+        if wait != nil, !source.has(.etcd) { try source.require(.kafka, for: "for --wait") }
+        let deadline = ContinuousClock.now + .seconds(wait ?? 0)
+        let report = try await Self.caughtUpReport(settings, target, by: deadline)
+        report.show(as: output.format)
+        guard let wait, !report.isCaughtUp else { return }
+        throw CommandFailure(
+            .timedOut,
+            failure: "the target has not caught up within \(wait) s",
+            cause:
+                "the source is still written to or unreachable, or the mirror is stopped or blocked",
+            fix: "stop the source's clients, and check the log of 'martlet mirror run'"
+        )
+    }
+
+    /// Until the deadline it also waits out the target's errors, such as those of an election.
+    private static func caughtUpReport(
+        _ settings: MirrorSettings,
+        _ target: MirrorSide,
+        by deadline: ContinuousClock.Instant
+    ) async throws -> MirrorReport {
+        while true {
+            do {
+                let report = try await MirrorReport.read(settings, target)
+                if report.isCaughtUp || ContinuousClock.now >= deadline { return report }
+            } catch {
+                guard let failure = error as? CommandFailure, failure.exitCode != .denied,
+                    ContinuousClock.now < deadline
+                else { throw error }
+            }
+            try await Task.sleep(for: .milliseconds(300))
+        }
+    }
+}
+
+struct MirrorPromote: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "promote",
+        abstract: "End the mirroring, and make the target's copies writable.",
+        discussion: """
+            It needs only the target, fences a mirror that is still running, and cannot be undone.
+            Without --topics and --keyspaces, it promotes every copy on the target.
+            """
+    )
+
+    @Flag(help: "Also promote a keyspace whose copy is incomplete.")
+    var force = false
+
+    @OptionGroup var options: MirrorOptions
+    @OptionGroup var confirmation: Confirmation
+    @OptionGroup var output: OutputOptions
+
+    func run() async throws {
+        let (settings, _, target) = try options.resolve(sourceTimeout: 10)
+        var report = try await MirrorReport.read(settings, target)
+        let chosen = report.copies.filter { $0.isPromotable || $0.state == .promoted }
+        guard !chosen.isEmpty else {
+            throw CommandFailure(
+                failure: "there is nothing to promote",
+                cause: "the target has no mirrored topic or keyspace that is selected",
+                fix: "check the target and the selection with 'martlet mirror status'"
+            )
+        }
+        if !force, let copy = chosen.first(where: { $0.state == .incomplete }) {
+            throw CommandFailure(
+                failure: "keyspace '\(copy.name)' is not completely copied; nothing was promoted",
+                cause: "its keys are not those of any one revision of the source",
+                fix: "let the mirror finish, select other copies, or add --force"
+            )
+        }
+        if confirmation.dryRun { return report.show(as: output.format) }
+        if confirmation.isInteractive, output.format == .table { report.show(as: .table) }
+        try confirmation.ask("Promote \(chosen.count) topics and keyspaces? This cannot be undone.")
+        let others = report.copies.filter { !$0.isPromotable && $0.state != .promoted }
+        do {
+            report.copies =
+                try await Promotion(settings).run(chosen, acceptsIncomplete: force) + others
+        } catch {
+            Output.warn("the promotion is not complete: run the command again")
+            throw try await target.explain(error)
+        }
+        report.show(as: output.format, lagTitle: "NOT COPIED")
+    }
+}

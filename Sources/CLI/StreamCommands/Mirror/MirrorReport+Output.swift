@@ -1,0 +1,85 @@
+import MartletCLISupport
+import MartletMirroring
+import MartletUserInput
+
+extension MirrorReport {
+    static func read(_ settings: MirrorSettings, _ target: MirrorSide) async throws -> MirrorReport
+    {
+        do {
+            return try await MirrorReport(settings)
+        } catch {
+            throw try await target.explain(error)
+        }
+    }
+
+    func show(as format: OutputFormat, lagTitle: String = "LAG") {
+        value.show(as: format) {
+            guard !copies.isEmpty else {
+                return Output.message("the target has no mirrored topics or keyspaces")
+            }
+            Table.show([["KIND", "NAME", "STATE", lagTitle, "AS OF"]] + copies.map(\.row))
+            Table.showSection(
+                ["GROUP", "PARTITIONS BEHIND", "MEMBERS ON TARGET"],
+                groups.map { [$0.name, "\($0.partitionsBehind)", $0.isActive ? "yes" : "no"] }
+            )
+        }
+        for copy in copies {
+            if let problem = copy.problem {
+                Output.warn("\(copy.kind.rawValue) '\(copy.name)': \(problem)")
+            }
+        }
+        if let sourceProblem {
+            Output.warn(
+                "the source was not read (\(sourceProblem)); it may have taken more writes than the mirror saw"
+            )
+        }
+    }
+
+    private var value: OutputValue {
+        let groups = groups.map { group -> OutputValue in
+            [
+                "name": .text(group.name), "partitions_behind": .integer(group.partitionsBehind),
+                "active_on_target": .flag(group.isActive),
+            ]
+        }
+        return [
+            "caught_up": .flag(isCaughtUp),
+            "source_problem": .optional(sourceProblem),
+            "topics": .list(copies.filter { $0.kind == .topic }.map(\.value)),
+            "keyspaces": .list(copies.filter { $0.kind == .keyspace }.map(\.value)),
+            "groups": .list(groups),
+        ]
+    }
+}
+
+extension MirrorReport.Copy {
+    fileprivate var row: [String] {
+        let unit = kind == .topic ? "offset" : "revision"
+        let amount = lag.map { Count.of(Int($0), unit) } ?? (positions.isEmpty ? "-" : "unknown")
+        let time = recordedAt.map { UTCTime.text($0) } ?? (lag == nil ? "-" : "now")
+        return [kind.rawValue, name, state.rawValue, amount, time]
+    }
+
+    fileprivate var value: OutputValue {
+        let common: OutputValue = [
+            "name": .text(name), "state": .text(state.rawValue), "problem": .optional(problem),
+            "lag": .integer(lag), "as_of": .optional(recordedAt.map { UTCTime.text($0) }),
+        ]
+        guard kind == .topic else {
+            return common.appending([
+                OutputValue.Field(name: "revision", value: .integer(positions.first?.copied)),
+                OutputValue.Field(
+                    name: "source_revision",
+                    value: .integer(positions.first?.sourceEnd)
+                ),
+            ])
+        }
+        let partitions = positions.map { position -> OutputValue in
+            [
+                "partition": .integer(position.partition), "copied": .integer(position.copied),
+                "source_end": .integer(position.sourceEnd), "lag": .integer(position.lag),
+            ]
+        }
+        return common.appending([OutputValue.Field(name: "partitions", value: .list(partitions))])
+    }
+}

@@ -1,0 +1,120 @@
+import ArgumentParser
+import HTTPTypes
+import Hummingbird
+import MartletCLISupport
+import MartletMirroring
+import MartletUserInput
+import NIOCore
+
+#if canImport(Glibc)
+import Glibc
+#endif
+
+struct MirrorRun: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "run",
+        abstract: "Copy until it is stopped, or everything that it copies is promoted.",
+        discussion: "All state is on the target, so it resumes wherever it is started again."
+    )
+
+    @Flag(help: "Write with transactions and translate group offsets, as a Kafka target requires.")
+    var translateOffsets = false
+
+    @Flag(help: "Continue after records that the source deleted before they were copied.")
+    var skipLostRecords = false
+
+    @Option(
+        help: ArgumentHelp(
+            "The region of a Kafka or etcd target, for data that is restricted to regions.",
+            valueName: "name"
+        )
+    )
+    var targetRegion: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "How often topics, settings and group offsets are compared.",
+            valueName: "seconds"
+        )
+    )
+    var refreshInterval = 5.0
+
+    @Option(
+        help: ArgumentHelp("Serve /metrics here, without TLS or a login.", valueName: "host:port")
+    )
+    var metricsAddress: String?
+
+    @OptionGroup var options: MirrorOptions
+
+    func validate() throws {
+        guard !options.topics.isEmpty || !options.keyspaces.isEmpty else {
+            throw ValidationError("Select what to copy with --topics, --keyspaces or both.")
+        }
+        guard (0.1...3_600).contains(refreshInterval) else {
+            throw ValidationError("--refresh-interval takes a number of seconds from 0.1 to 3600.")
+        }
+        if let metricsAddress, Address(metricsAddress) == nil {
+            throw ValidationError("--metrics-address takes HOST:PORT.")
+        }
+    }
+
+    func run() async throws {
+        let (selection, source, target) = try options.resolve(sourceTimeout: 30)
+        var settings = selection
+        if !options.topics.isEmpty { try source.require(.kafka, for: "for topics") }
+        if !options.keyspaces.isEmpty { try source.require(.etcd, for: "for keyspaces") }
+        settings.translatesOffsets = translateOffsets
+        settings.skipsLostRecords = skipLostRecords
+        settings.targetRegion = targetRegion
+        settings.refreshInterval = .milliseconds(Int(refreshInterval * 1_000))
+        // Every write is atomic on the target, so there is nothing to finish.
+        let trap = SignalTrap { _ in _exit(0) }
+        try await source.checkLogins()
+        try await target.checkLogins()
+        let monitor = MirrorMonitor { Self.log($0) }
+        Self.log(.info("mirroring"))
+        try await withThrowingTaskGroup(of: Void.self) { [settings] tasks in
+            tasks.addTask { await runMirror(settings, reportingTo: monitor) }
+            if let address = metricsAddress.flatMap({ Address($0) }) {
+                tasks.addTask { try await Self.serveMetrics(of: monitor, at: address) }
+            }
+            try await tasks.next()
+            tasks.cancelAll()
+        }
+        Self.log(.info("everything is promoted"))
+        withExtendedLifetime(trap) {}
+    }
+
+    private static func log(_ event: MirrorMonitor.Event) {
+        let text =
+            switch event {
+            case .info(let text): text
+            case .warning(let text): "warning: \(text)"
+            }
+        let time = UTCTime.text(UTCTime.now)
+        _ = Output.write(Array("\(time) \(TerminalText.escape(text))\n".utf8), to: STDERR_FILENO)
+    }
+
+    private static func serveMetrics(of monitor: MirrorMonitor, at address: Address) async throws {
+        let router = Router()
+        router.get("metrics") { _, _ in
+            Response(
+                status: .ok,
+                headers: [.contentType: "text/plain; version=0.0.4; charset=utf-8"],
+                body: ResponseBody(byteBuffer: ByteBuffer(string: monitor.metrics))
+            )
+        }
+        let configuration = ApplicationConfiguration(
+            address: .hostname(address.host, port: address.port)
+        )
+        do {
+            try await Application(router: router, configuration: configuration).run()
+        } catch {
+            throw CommandFailure(
+                failure: "cannot serve metrics on \(address)",
+                cause: "\(error)",
+                fix: "choose another --metrics-address"
+            )
+        }
+    }
+}

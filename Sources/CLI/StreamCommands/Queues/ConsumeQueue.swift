@@ -1,0 +1,131 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletClient
+import MartletClientCore
+import MartletUserInput
+
+struct ConsumeQueue: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "consume",
+        abstract: "Take records from a queue, print them and acknowledge them.",
+        discussion: """
+            Examples:
+              martlet queue consume workers jobs                  until no record is waiting
+              martlet queue consume workers jobs -n 1 -o json     one record, with its delivery count
+              martlet queue consume workers jobs -n 5 --ack reject
+
+            A new queue starts at the end of its topics; see 'martlet queue reset --help'.
+            --format expands \(RecordFormat.syntax).
+            """
+    )
+
+    enum Outcome: String, ExpressibleByArgument, CaseIterable { case accept, release, reject }
+
+    /// How long the queue must be empty before the command ends.
+    private static let idleTimeout = Duration.seconds(1)
+
+    @Argument(help: "The queue's name.")
+    var name: String
+
+    @Argument(help: "The topics to consume.")
+    var topics: [String]
+
+    @Flag(name: .shortAndLong, help: "Wait for new records until interrupted.")
+    var follow = false
+
+    @Option(name: .customShort("n"), help: "Stop after this many records.")
+    var count: Int?
+
+    @Option(help: "How to acknowledge each printed record; release needs -n.")
+    var ack = Outcome.accept
+
+    @Option(
+        name: .shortAndLong,
+        help: "The output format; json is one object per line. (default: raw values)"
+    )
+    var output: OutputFormat?
+
+    @Option(help: "A template for each record.")
+    var format: ByteArgument?
+
+    @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+    func validate() throws {
+        if output != nil, format != nil {
+            throw ValidationError("--output and --format cannot be combined.")
+        }
+        if let count, count < 1 { throw ValidationError("-n must be at least 1.") }
+        if ack == .release, count == nil {
+            throw ValidationError(
+                "--ack release needs -n: a released record comes back until its deliveries are used up."
+            )
+        }
+    }
+
+    func run() async throws {
+        let format = try RecordFormat(template: format?.escaped, output: output)
+        var configuration = ShareConsumerConfiguration(group: name, topics: Set(topics))
+        configuration.recordLimit = count ?? .max
+        configuration.startsSlowly = true
+        configuration.idleTimeout = follow ? nil : Self.idleTimeout
+        try await Queues.withAdmin(kafka) { _, client in
+            for topic in topics { _ = try await client.topic(topic) }
+            if output == .table { try Output.send(Array(RecordFormat.tableHeader.utf8)) }
+            do {
+                try await client.withShareConsumer(configuration) {
+                    try await consume($0, as: format)
+                }
+            } catch let error as MartletError {
+                throw CommandFailure(
+                    failure: error.message,
+                    cause: error.code == .acknowledgementFailed
+                        ? "a lock expired or a leader changed, so the records may be delivered again"
+                        : "the consumer has failed",
+                    fix: "martlet queue describe \(name)"
+                )
+            }
+        }
+    }
+
+    private func consume(_ consumer: ShareConsumer, as format: RecordFormat) async throws {
+        let trap = SignalTrap { isFirst in
+            if isFirst { consumer.stop() } else { Output.endAtOnce() }
+        }
+        defer { withExtendedLifetime(trap) {} }
+        // Records are released only at the end, or the same one would be printed again and again.
+        var released: [ShareDelivery] = []
+        var printed = 0
+        for try await delivery in consumer.deliveries {
+            // After a failure, closing the consumer releases the record.
+            try Output.send(Self.text(of: delivery, as: format))
+            switch ack {
+            case .accept: delivery.accept()
+            case .reject: delivery.reject()
+            case .release: released.append(delivery)
+            }
+            printed += 1
+            if printed == count { break }
+        }
+        consumer.stop()
+        for delivery in released { delivery.release() }
+        try await consumer.commit()
+    }
+
+    private static func text(of delivery: ShareDelivery, as format: RecordFormat) -> [UInt8] {
+        let record = delivery.record
+        guard format == .json || format == .yaml else {
+            var bytes: [UInt8] = []
+            format.write(record.wireRecord, record.topic, record.partition, into: &bytes)
+            return bytes
+        }
+        let object = RecordFormat.object(record.wireRecord, record.topic, record.partition)
+            .appending([.init(name: "delivery_count", value: .integer(delivery.deliveryCount))])
+        return Array(
+            ((format == .json ? object.json : OutputValue.list([object]).yaml) + "\n").utf8
+        )
+    }
+}
+
+extension ConsumeQueue: TakesBytes {
+    var data: [ByteArgument?] { [format] }
+}

@@ -1,0 +1,88 @@
+import ArgumentParser
+import MartletCLISupport
+import MartletClient
+import MartletClientCore
+import MartletUserInput
+import MartletSchemaDecoding
+
+/// The registry's address, for commands that read from another port and decode by schema.
+struct RegistryOptions: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "The HTTP endpoints of the schema registry. Repeatable. (default: the context's, or "
+                + "port 8080 of the --endpoints hosts)",
+            valueName: "host:port,..."
+        )
+    )
+    var registry: [String] = []
+
+    /// Runs `body` with a decoder, which connects at the first record that has a schema ID.
+    ///
+    /// It reuses the login of `other`, so that the user is not asked for the password twice.
+    func withDecoder<Value>(
+        _ shared: ConnectionOptions,
+        beside other: Connection,
+        _ body: (RecordDecoder) async throws -> Value
+    ) async throws -> Value {
+        let connection = try connection(shared, beside: other)
+        let client = try ServicesClient(configuration: connection.services(), firstEndpoint: 0)
+        defer { client.shutdown() }
+        do {
+            return try await body(RecordDecoder(client.schemas))
+        } catch {
+            guard let failure = error as? MartletError, failure.cause is ServiceFailure else {
+                throw error
+            }
+            let mapped = await connection.explain(services: failure)
+            guard var explained = mapped as? CommandFailure else { throw mapped }
+            explained.error.failure = "schema registry: " + explained.error.failure
+            explained.error.fix = explained.error.fix.replacing("--endpoints", with: "--registry")
+            throw explained
+        }
+    }
+
+    private func connection(
+        _ shared: ConnectionOptions,
+        beside other: Connection
+    ) throws(CLIError) -> Connection {
+        guard !registry.isEmpty else {
+            return try Connection(Self.defaults(beside: other), access: other.access)
+        }
+        // As for --endpoints, a context's login goes only to the context's own endpoints.
+        let settings = try shared.settings(for: .http, endpoints: registry)
+        if let note = settings.note {
+            Output.note(note.replacing("--endpoints", with: "--registry"))
+        }
+        _ = try EndpointList.parse(
+            settings.endpoints,
+            of: .http,
+            option: "--registry",
+            hasTLS: settings.tls.isEnabled
+        )
+        let isSameUser = settings.user != nil && settings.user == other.settings.user
+        return try Connection(settings, access: isSameUser ? other.access : settings.access())
+    }
+
+    private static func defaults(beside other: Connection) throws(CLIError) -> ConnectionSettings {
+        var settings = ConnectionSettings(
+            service: .http,
+            timeoutSeconds: other.settings.timeoutSeconds
+        )
+        (settings.tls, settings.user) = (other.settings.tls, other.settings.user)
+        (settings.password, settings.tokenFile) = (
+            other.settings.password, other.settings.tokenFile
+        )
+        if case .context(let name) = other.settings.origin,
+            let saved = try ContextStore().select(name)?[.httpEndpoints]
+        {
+            (settings.endpoints, settings.origin) = (saved, .context(name))
+        } else {
+            let port = Service.http.defaultPort
+            let addresses = other.addresses.map { "\(Endpoint(host: $0.host, port: port))" }
+            (settings.endpoints, settings.origin) = (
+                Set(addresses).sorted().joined(separator: ","), .flag
+            )
+        }
+        return settings
+    }
+}

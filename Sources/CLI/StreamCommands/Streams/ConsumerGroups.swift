@@ -1,0 +1,155 @@
+import MartletCLISupport
+import MartletUserInput
+import ArgumentParser
+import MartletBytes
+import MartletClientCore
+import MartletKafkaWire
+
+struct ConsumerGroups: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "group",
+        abstract: "Inspect, reset and delete consumer groups.",
+        discussion: """
+            Examples:
+              martlet group describe billing
+              martlet group reset billing --topic orders --to 1h --dry-run
+              martlet group list -o json
+            """,
+        subcommands: [List.self, Describe.self, Reset.self, Delete.self]
+    )
+
+    /// Active members keep their own positions, and would overwrite or recreate the offsets.
+    private static func requireEmpty(
+        _ name: String,
+        _ client: KafkaClient,
+        mustExist: Bool
+    ) async throws {
+        let group = try await client.group(name)
+        guard group != nil || !mustExist else {
+            throw KafkaClientError.refused(.groupIDNotFound, "there is no group '\(name)'")
+        }
+        guard let members = group?.members, !members.isEmpty else { return }
+        throw CommandFailure(
+            failure: "group '\(name)' has \(Count.of(members.count, "member"))",
+            cause: "only an empty group can be reset or deleted",
+            fix: "stop them first: martlet group describe \(name)"
+        )
+    }
+
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(abstract: "List the consumer groups.")
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+        func run() async throws {
+            try await kafka.withClient { client in
+                let groups = try await client.groups()
+                let value = OutputValue.list(
+                    groups.map { group in
+                        [
+                            "name": .text(group.groupID.text), "state": .text(group.groupState),
+                            "protocol": .text(group.groupType),
+                        ]
+                    }
+                )
+                value.show(as: output.format) {
+                    Table.show(
+                        [["GROUP", "STATE", "PROTOCOL"]]
+                            + groups.map { [$0.groupID.text, $0.groupState, $0.groupType] }
+                    )
+                }
+            }
+        }
+    }
+
+    struct Delete: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete an empty group and its committed offsets."
+        )
+
+        @Argument(help: "The group's name.")
+        var name: String
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+        func run() async throws {
+            try await kafka.withClient { client in
+                guard !confirmation.dryRun else {
+                    try await ConsumerGroups.requireEmpty(name, client, mustExist: true)
+                    let offsets = try await client.committedOffsets(of: name)
+                    let value: OutputValue = [
+                        "name": .text(name), "deleted": .flag(false),
+                        "partitions": .number(Int64(offsets.count)),
+                    ]
+                    return value.show(as: output.format) {
+                        let partitions = Count.of(offsets.count, "partition")
+                        Output.message("would delete group \(name): offsets of \(partitions)")
+                    }
+                }
+                try confirmation.askForName("group", name)
+                try await client.deleteGroup(name)
+                let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
+                value.show(as: output.format) { Output.message("deleted group \(name)") }
+            }
+        }
+    }
+
+    struct Reset: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Reset the committed offsets of an empty group.",
+            discussion: "--to takes \(RecordPosition.syntax).",
+            aliases: ["reset-offsets"]
+        )
+
+        @Argument(help: "The group's name.")
+        var name: String
+
+        @Option(name: .shortAndLong, help: "The topic whose offsets are reset.")
+        var topic: String
+
+        @Option(name: .shortAndLong, help: "Reset only this partition. Repeatable.")
+        var partition: [Int32] = []
+
+        @Option(
+            parsing: .unconditional,
+            help: "The new position: start, end, an offset, -10, 15m or an RFC 3339 time."
+        )
+        var to: RecordPosition
+
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+        private var dryRun: Bool { confirmation.dryRun }
+
+        func run() async throws {
+            try await kafka.withClient { client in
+                try await ConsumerGroups.requireEmpty(name, client, mustExist: false)
+                let present = try await client.committedOffsets(of: name)
+                    .filter { $0.topic == topic }
+                let wanted = try await to.offsets(
+                    in: topic,
+                    partitions: partition,
+                    of: client
+                ).sorted { $0.key < $1.key }
+                if !dryRun {
+                    let partitions = Count.of(wanted.count, "partition")
+                    try confirmation.ask("Reset group \(name) in \(partitions) of \(topic)?")
+                    let offsets = wanted.map {
+                        CommittedOffset(topic: topic, partition: $0.key, offset: $0.value)
+                    }
+                    try await client.commit(offsets, of: name)
+                }
+                let rows = wanted.map { partition, offset in
+                    let before = present.first { $0.partition == partition }?.offset
+                    return (partition, before, offset)
+                }
+                ResetReport(owner: ("group", name), topic: topic, isDryRun: dryRun, rows: rows)
+                    .show(as: output.format)
+            }
+        }
+    }
+}

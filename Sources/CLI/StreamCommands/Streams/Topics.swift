@@ -1,0 +1,222 @@
+import MartletCLISupport
+import MartletUserInput
+import ArgumentParser
+import MartletBytes
+import MartletClientCore
+import MartletKafkaWire
+
+struct Topics: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "topic",
+        abstract: "Create, inspect, change and delete topics.",
+        discussion: """
+            Examples:
+              martlet topic create orders -p 12 -r 3 --set retention.ms=86400000
+              martlet topic describe orders
+              martlet topic set orders retention.ms= --partitions 24
+              martlet topic set orders --replicas 5 --regions eu-west,eu-north
+              martlet topic list -o json
+            """,
+        subcommands: [Create.self, List.self, Describe.self, Change.self, Delete.self]
+    )
+
+    struct Create: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(abstract: "Create a topic.")
+
+        @Argument(help: "The topic's name: 1 to 249 characters of a-z A-Z 0-9 . _ -")
+        var name: String
+
+        @Option(name: .shortAndLong, help: "The partition count. (default: the cluster's)")
+        var partitions: Int32?
+
+        @Option(
+            name: [.short, .long, .customLong("replication-factor")],
+            help: "The replication factor. (default: the cluster's)"
+        )
+        var replicas: Int16?
+
+        @OptionGroup var settings: TopicSettingOptions
+
+        @Flag(help: "Validate the request without creating the topic.")
+        var dryRun = false
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+        func run() async throws {
+            settings.warnOfDuplicates()
+            try await kafka.withClient { client in
+                let created = try await client.createTopic(
+                    name,
+                    partitions: partitions ?? -1,
+                    replicas: replicas ?? -1,
+                    settings: settings.all.map { ($0.name, $0.value ?? "") },
+                    isDryRun: dryRun
+                )
+                let value: OutputValue = [
+                    "name": .text(name), "created": .flag(!dryRun),
+                    "partitions": .number(Int64(created.numPartitions)),
+                    "replicas": .number(Int64(created.replicationFactor)),
+                ]
+                value.show(as: output.format) {
+                    guard !dryRun else { return Output.message("topic \(name) could be created") }
+                    let partitions = Count.of(Int(created.numPartitions), "partition")
+                    let nodes = Count.of(Int(created.replicationFactor), "node")
+                    Output.message("created topic \(name): \(partitions) on \(nodes) each")
+                }
+            }
+        }
+    }
+
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the topics."
+        )
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+        func run() async throws {
+            try await kafka.withClient { client in
+                let topics = try await client.metadata(of: nil).topics
+                    .sorted { ($0.name ?? "") < ($1.name ?? "") }
+                OutputValue.list(topics.map(\.summary)).show(as: output.format) {
+                    Table.show(
+                        [["TOPIC", "PARTITIONS", "REPLICAS", "WITHOUT LEADER"]]
+                            + topics.map {
+                                [
+                                    $0.name?.text ?? "-", "\($0.partitions.count)",
+                                    "\($0.replicas)", "\($0.leaderless)",
+                                ]
+                            }
+                    )
+                }
+            }
+        }
+    }
+
+    struct Delete: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Permanently delete a topic and its records."
+        )
+
+        @Argument(help: "The topic's name.")
+        var name: String
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+        func run() async throws {
+            try await kafka.withClient { client in
+                let partitions = try await client.topic(name).partitions
+                guard !confirmation.dryRun else {
+                    let ends = try await client.offsets(of: .end, in: name)
+                    let starts = try await client.offsets(of: .start, in: name)
+                    let records = ends.reduce(0) { $0 + $1.value - (starts[$1.key] ?? 0) }
+                    let value: OutputValue = [
+                        "name": .text(name), "deleted": .flag(false),
+                        "partitions": .number(Int64(partitions.count)), "records": .number(records),
+                    ]
+                    return value.show(as: output.format) {
+                        Output.message(
+                            "would delete topic \(name): \(Count.of(partitions.count, "partition")),"
+                                + " \(Count.of(Int(records), "record"))"
+                        )
+                    }
+                }
+                try confirmation.askForName("topic", name)
+                try await client.deleteTopic(name)
+                let value: OutputValue = ["name": .text(name), "deleted": .flag(true)]
+                value.show(as: output.format) { Output.message("deleted topic \(name)") }
+            }
+        }
+    }
+
+    struct Change: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "set",
+            abstract: "Change a topic's settings, replicas or regions, or add partitions.",
+            discussion: """
+                NAME= with an empty value restores a setting's default. --replicas, --regions and \
+                --leader-region stand for the settings replication.factor, placement.regions and \
+                placement.leader.region; the replicas then move in the background.
+                """,
+            aliases: ["alter"]
+        )
+
+        @Argument(help: "The topic's name.")
+        var name: String
+
+        @OptionGroup var settings: TopicSettingOptions
+
+        @Option(name: .shortAndLong, help: "The new partition count. It can only be increased.")
+        var partitions: Int32?
+
+        @Option(
+            name: [.short, .long, .customLong("replication-factor")],
+            help: "The new replication factor."
+        )
+        var replicas: Int16?
+
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Connection") var kafka: KafkaOptions
+
+        private var dryRun: Bool { confirmation.dryRun }
+
+        private var changes: [(name: String, value: String?)] {
+            var changes = settings.all.map { (name: $0.name, value: $0.value) }
+            if let replicas { changes.append((TopicSettingOptions.replicasName, "\(replicas)")) }
+            return changes
+        }
+
+        func validate() throws {
+            if replicas != nil { try settings.checkNotAssigned(TopicSettingOptions.replicasName) }
+            guard !changes.isEmpty || partitions != nil else {
+                throw ValidationError(
+                    "Nothing to change: give NAME=VALUE, --partitions, --replicas, --regions or "
+                        + "--leader-region."
+                )
+            }
+        }
+
+        func run() async throws {
+            settings.warnOfDuplicates()
+            try await kafka.withClient { client in
+                if !dryRun, let setting = settings.all.first(where: \.mayDeleteRecords) {
+                    try confirmation.ask(
+                        "Changing \(setting.name) can delete records of \(name). Continue?"
+                    )
+                }
+                if !changes.isEmpty { try await client.setTopic(name, changes, isDryRun: dryRun) }
+                if let partitions {
+                    try await client.growTopic(name, to: partitions, isDryRun: dryRun)
+                }
+                let value: OutputValue = ["name": .text(name), "changed": .flag(!dryRun)]
+                value.show(as: output.format) {
+                    Output.message(
+                        dryRun ? "topic \(name) could be changed" : "changed topic \(name)"
+                    )
+                }
+            }
+        }
+    }
+}
+
+extension MetadataResponse.Topic {
+    /// The replication factor.
+    ///
+    /// Partitions may differ during a reassignment.
+    var replicas: Int { partitions.map(\.replicaNodes.count).max() ?? 0 }
+
+    var leaderless: Int { partitions.count { $0.leaderID < 0 } }
+
+    fileprivate var summary: OutputValue {
+        [
+            "name": .text(name?.text ?? ""), "id": .text("\(topicID)"),
+            "partitions": .number(Int64(partitions.count)), "replicas": .number(Int64(replicas)),
+            "without_leader": .number(Int64(leaderless)),
+        ]
+    }
+}

@@ -1,0 +1,45 @@
+import ArgumentParser
+import MartletUserInput
+
+/// Handles options that ArgumentParser would reject with a misleading error.
+enum MisplacedOptions {
+    private static let global: Set<Substring> = [
+        "--context", "--endpoints", "--cacert", "--cert", "--key", "--user", "--password-file",
+        "--keyspace", "--timeout", "--output", "-o",
+    ]
+
+    /// Moves connection and output options from before the command to after it, as etcdctl allows.
+    static func reordered(_ words: [String]) -> [String] {
+        var count = 0
+        while count < words.count, global.contains(words[count].prefix { $0 != "=" }) {
+            count += words[count].contains("=") ? 1 : 2
+        }
+        let rest = words.dropFirst(count)
+        let command = rest.prefix { !$0.hasPrefix("-") }
+        return Array(command + words.prefix(count) + rest.dropFirst(command.count))
+    }
+
+    /// Throws for the first unknown long option, whose value the parser would blame instead.
+    static func checkKnown(
+        _ words: [String],
+        to command: any ParsableCommand.Type,
+        at path: String
+    ) throws(CLIError) {
+        let declared = DeclaredOption.all(of: command)
+        var rest = words.prefix { $0 != "--" }
+        while let word = rest.popFirst() {
+            let name = word.prefix { $0 != "=" }
+            if let option = declared.first(where: { $0.matches(name) }) {
+                if option.takesValue, name.count == word.count { _ = rest.popFirst() }
+            } else if name.hasPrefix("--") {
+                let known = declared.flatMap { $0.names ?? [] }.map(\.spelling)
+                throw CLIError(
+                    failure: "unknown option '\(name)'",
+                    cause: "'\(path)' has no such option",
+                    fix: Suggestion.nearest(to: String(name), among: known)
+                        .map { "did you mean '\($0)'?" } ?? "\(path) --help"
+                )
+            }
+        }
+    }
+}
