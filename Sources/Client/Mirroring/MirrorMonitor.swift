@@ -1,3 +1,4 @@
+internal import MartletClientCore
 internal import Synchronization
 
 /// Collects the progress and the problems of a running mirror, for its log and its metrics.
@@ -146,7 +147,7 @@ public final class MirrorMonitor: Sendable {
             }
         }
         add("martlet_mirror_lag", "Offsets or revisions that are not copied yet.", copies) {
-            $0.lags.values.reduce(Int64(0)) { $0 &+ max(0, $1.sourceEnd &- ($1.copied ?? 0)) }
+            $0.lags.values.map { lag -> Int64 in lag.sourceEnd &- (lag.copied ?? 0) }.saturatingSum
         }
         add("martlet_mirror_lag_seconds", "The age of the newest complete copy.", copies) {
             $0.lags.values.map { (now - $0.completeAt).components.seconds }.max() ?? 0

@@ -38,8 +38,8 @@ struct ConsumerGroupSection {
                 other.members += group.memberCount
                 for topic in group.topics {
                     let sums = sums(of: topic)
-                    other.offsets &+= sums.offsets
-                    other.lag &+= sums.lag
+                    other.offsets.addSaturating(sums.offsets)
+                    other.lag.addSaturating(sums.lag)
                     omittedOffsets += topic.commits.count
                 }
                 continue
@@ -87,7 +87,12 @@ struct ConsumerGroupSection {
     }
 
     private func sums(of topic: ConsumerGroupSample.Topic) -> (offsets: UInt64, lag: UInt64) {
-        topic.commits.reduce((0, 0)) { ($0.0 &+ UInt64($1.offset), $0.1 &+ (lag(of: $1) ?? 0)) }
+        var sums: (offsets: UInt64, lag: UInt64) = (0, 0)
+        for commit in topic.commits {
+            sums.offsets.addSaturating(UInt64(commit.offset))
+            sums.lag.addSaturating(lag(of: commit) ?? 0)
+        }
+        return sums
     }
 
     /// A client may commit any offset, also one beyond the end.

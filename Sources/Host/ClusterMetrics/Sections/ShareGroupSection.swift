@@ -12,7 +12,7 @@ struct ShareGroupSection {
         var deadLetters: Int64 = 0
 
         mutating func add(_ other: Counts) {
-            lag &+= other.lag
+            lag.addSaturating(other.lag)
             acquired &+= other.acquired
             deadLetters &+= other.deadLetters
         }
