@@ -3,6 +3,12 @@ public enum Limits {
     /// Groups of one coordinator: their names are sorted for a list and for a check of expired offsets.
     public static let groupsMax = 20_000
 
+    /// Bytes of a protocol type, and of a group ID that does not count as long.
+    static let shortNameBytesMax = 255
+
+    /// Bytes of one coordinator's long group IDs; one ListGroups response holds all 16 coordinators' groups.
+    static let longGroupIDsBytesMax = 4 << 20
+
     /// Members of a group, those included that were given an ID and have not joined with it yet; all
     /// of them are in one answer to the group's leader, and in one entry of the log.
     public static let membersMax = 2_000

@@ -5,10 +5,11 @@ import tarfile
 from contextlib import closing
 
 import pytest
-from confluent_kafka import Consumer, KafkaException, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
+from kafka.protocol.consumer import OffsetCommitRequest
 
 from fixtures import high_offsets
-from harness import MARTLET, consume, produce, rpc, run, wait_until
+from harness import MARTLET, consume, create_topic, produce, rpc, run, wait_until
 from harness.admin import AdminAPI
 from harness.batches import batch
 from harness.imports import import_highest_revision, import_topic
@@ -63,6 +64,33 @@ def test_total_lag_saturates(single, name):
         consumer.commit(offsets=[TopicPartition(topic, 0, 0) for topic in topics], asynchronous=False)
     api = AdminAPI(f"http://{single.nodes[0].http}")
     assert [int(group["lag"]) for group in api.items("groups") if group["name"] == name] == [2**63 - 1]
+
+
+def test_the_metric_of_summed_offsets_saturates(single, name):
+    create_topic(single, name, 4)
+    with closing(Consumer(single.kafka_config({"group.id": name}))) as consumer:
+        consumer.commit(offsets=[TopicPartition(name, n, 2**62) for n in range(4)], asynchronous=False)
+    wait_until(lambda: f"}} {2**64 - 1}" in str(single.nodes[0].get("/metrics")[1]), "the saturated sum")
+
+
+@pytest.mark.long
+def test_long_group_ids_are_limited_to_what_can_be_listed(make_cluster):
+    cluster = make_cluster(1)
+    topic = OffsetCommitRequest.OffsetCommitRequestTopic
+    offset = topic.OffsetCommitRequestPartition(partition_index=0, committed_offset=0, committed_metadata="")
+    topics = [topic(name=create_topic(cluster, "orders"), partitions=[offset])]
+    connection = cluster.raw_kafka(cluster.nodes[0])
+
+    def commit(group):
+        request = OffsetCommitRequest(version=5, group_id=group, topics=topics)
+        return connection.call(request).topics[0].partitions[0].error_code
+
+    groups = [f"{number:x<32000}" for number in range(2200)]
+    with closing(Consumer(cluster.kafka_config({"group.id": "first"}))) as consumer:
+        consumer.commit(offsets=[TopicPartition("orders", 0, 0)], asynchronous=False)
+    wait_until(lambda: commit(groups[0]) == 0, "the coordinator")
+    assert KafkaError.POLICY_VIOLATION in map(commit, groups)
+    assert {commit(group) for group in [groups[0], *map(str, range(100))]} == {0}
 
 
 def test_long_gaps_and_extreme_timestamps_are_listed_and_restored(single, name):

@@ -50,7 +50,7 @@ extension GroupCoordinator {
         }
         guard !openConsumers(request.group, in: state, now: now) else { return nil }
         guard request.epoch == ConsumerEpoch.joining else { return .groupIDNotFound }
-        return hasRoom(in: state) ? nil : .policyViolation
+        return hasRoom(for: request.group, in: state) ? nil : .policyViolation
     }
 
     /// Has the group here, if the log knows members of it.

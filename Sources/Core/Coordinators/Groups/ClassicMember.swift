@@ -136,10 +136,9 @@ extension JoinRequest {
 
     /// Whether nothing in it goes beyond what a group's record may hold.
     var isWithinLimits: Bool {
-        let names = [
-            group, member, newMember, instance ?? .empty, clientID, clientHost, protocolType,
-        ]
+        let names = [group, member, newMember, instance ?? .empty, clientID, clientHost]
         return (names + protocols.map(\.name)).allSatisfy { $0.count <= Limits.nameBytesMax }
+            && protocolType.count <= Limits.shortNameBytesMax
             && protocols.count <= Limits.protocolsMax
             && protocols.reduce(0) { $0 + $1.metadata.count } <= Limits.memberBytesMax
     }

@@ -31,7 +31,7 @@ extension GroupCoordinator {
         guard consumerGroups[request.group] == nil else { return .coordinatorNotAvailable }
         guard !open(request.group, in: state, now: now) else { return nil }
         guard request.member.isEmpty else { return .unknownMemberID }
-        return hasRoom(in: state) ? nil : .policyViolation
+        return hasRoom(for: request.group, in: state) ? nil : .policyViolation
     }
 
     /// What is wrong with a request, whatever the group.
@@ -42,8 +42,16 @@ extension GroupCoordinator {
         return range.contains(request.sessionTimeout) ? nil : .invalidSessionTimeout
     }
 
-    func hasRoom(in state: CoordinatorState) -> Bool {
-        max(groups.count + consumerGroups.count, state.groupCount) < Limits.groupsMax
+    func hasRoom(for id: ByteSlice, in state: CoordinatorState) -> Bool {
+        guard max(groups.count + consumerGroups.count, state.groupCount) < Limits.groupsMax else {
+            return false
+        }
+        guard id.count > Limits.shortNameBytesMax, state.group(id) == nil else { return true }
+        func longBytes(_ ids: some Sequence<ByteSlice>) -> Int {
+            ids.reduce(0) { $1.count > Limits.shortNameBytesMax ? $0 + $1.count : $0 }
+        }
+        let active = longBytes(groups.keys) + longBytes(consumerGroups.keys)
+        return max(active, longBytes(state.groups.keys)) + id.count <= Limits.longGroupIDsBytesMax
     }
 
     mutating func sync(
