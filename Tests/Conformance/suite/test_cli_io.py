@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from harness import create_topic, produce, wait_until
+from harness import MARTLET, create_topic, produce, run, wait_until
 from harness.cache import add_listeners
 from harness.system import environment
 
@@ -124,3 +124,9 @@ def test_other_arguments_must_be_text(cluster):
     ):
         done = martlet(cluster, *words)
         assert done.returncode == 64 and b"\\xff' is not valid UTF-8" in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("variable", ["MARTLET_DATA_DIR", "ETCD_DATA_DIR"])
+def test_a_variable_that_is_not_utf8_is_rejected(variable):
+    done = run(MARTLET, "config", "show", env={variable: os.fsdecode(DATA)}, check=False)
+    assert f"{variable} is not valid UTF-8" in done.stderr

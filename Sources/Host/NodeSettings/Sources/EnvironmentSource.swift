@@ -38,6 +38,14 @@ struct EnvironmentSource {
                 continue
             }
             let text = environment[variable, default: ""].trimmed
+            // Decoding the environment has replaced invalid bytes with U+FFFD.
+            guard !text.unicodeScalars.contains("\u{fffd}") else {
+                throw CLIError(
+                    failure: "the value of \(variable) is not valid UTF-8",
+                    cause: "it would be read as '\(text)'",
+                    fix: "convert it with iconv, or keep that value with --\(key)"
+                )
+            }
             // A variable cannot be repeated, and a listener's own fields are separated by commas.
             let texts =
                 key == Setting.listener.name ? text.split(separator: ";").map(\.trimmed) : [text]
