@@ -1,7 +1,7 @@
 """Measures how long an endpoint change takes to reach subscribers, and how long a killed instance is listed.
 
 Three nodes have TLS and authentication, and the subscribers are spread over them. A time runs from just
-before the write is sent until the last subscriber has the change. `make bench-discovery` runs it.
+before the write is sent until the last subscriber has the change. `make bench WHAT=discovery` runs it.
 """
 
 import argparse

@@ -1,6 +1,6 @@
 """Measures how fast a mirror copies a backlog, on loopback and with both clusters 80 ms away.
 
-Each cluster is one node. `make bench-data` runs it with the suite's harness.
+Each cluster is one node. `make bench WHAT=data` runs it with the suite's harness.
 """
 
 import argparse

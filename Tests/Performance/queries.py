@@ -1,7 +1,7 @@
 """Measures the peak memory and speed of `martlet query` on a topic, and on one of ten times its size.
 
 The peer loads the same records into an in-memory table of the same SQLite and then runs the query, which
-is what a script would do. `make bench-queries` runs it.
+is what a script would do. `make bench WHAT=queries` runs it.
 """
 
 import argparse

@@ -1,4 +1,4 @@
-"""Compare share groups with RabbitMQ's quorum queues on three nodes: `make bench-queues`.
+"""Compare share groups with RabbitMQ's quorum queues on three nodes: `make bench WHAT=queues`.
 
 One system runs at a time, with one queue that a producer fills while four consumers acknowledge its messages
 (`QueueLoad.java`). Both sync messages on a majority. It runs bin/martlet.

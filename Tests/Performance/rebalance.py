@@ -1,6 +1,6 @@
 """Measures produce and put latency before and during a rebalance at the default throttle.
 
-Three nodes hold a topic, and a fourth joins. `make bench-placement` runs it with the suite's harness.
+Three nodes hold a topic, and a fourth joins. `make bench WHAT=placement` runs it with the suite's harness.
 """
 
 import argparse

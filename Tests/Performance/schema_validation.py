@@ -2,7 +2,7 @@
 
 librdkafka sends the same framed records to a topic that validates keys and values, and to one that does not,
 in alternating order. The nodes' CPU time is reported beside the throughput, because a Python producer
-may not saturate them. `make bench-schemas` runs it with the suite's harness.
+may not saturate them. `make bench WHAT=schemas` runs it with the suite's harness.
 """
 
 import argparse

@@ -1,7 +1,7 @@
 """Measures the time of a scrape with many partitions, and its effect on the latency and CPU cost of puts.
 
 Every partition has a record and a committed offset, so the page is as large as the default limits allow.
-The nodes share the first core, and the clients the second. `make bench-observability` runs it.
+The nodes share the first core, and the clients the second. `make bench WHAT=observability` runs it.
 """
 
 import argparse

@@ -2,7 +2,7 @@
 
 Each scenario has its own client, which makes calls at a constant rate with default settings, and its own
 HTTP/2 proxy with three endpoints in front of one real node. The proxy counts every request, and rejects or
-stalls it during the brownout. All scenarios run at once. `make bench-sdk` runs it.
+stalls it during the brownout. All scenarios run at once. `make bench WHAT=sdk` runs it.
 """
 
 import argparse

@@ -1,6 +1,6 @@
 """Compares the SDK's consumer with librdkafka: throughput, CPU time, and memory while the application stalls.
 
-Both read committed records one at a time from one node, and verify checksums. `make bench-sdk` runs this
+Both read committed records one at a time from one node, and verify checksums. `make bench WHAT=sdk` runs this
 with the suite's harness; $SDK_BENCHMARK is the path of the SDKBenchmark executable.
 """
 

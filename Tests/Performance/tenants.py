@@ -1,7 +1,7 @@
 """Measures tenant isolation, overload and the cost of authorization, with puts on three plaintext nodes.
 
 The nodes share the first core and the load generators the second, so that the load can exceed the capacity.
-`make bench-tenants` runs it with the suite's harness.
+`make bench WHAT=tenants` runs it with the suite's harness.
 """
 
 import argparse

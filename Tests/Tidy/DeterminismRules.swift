@@ -1,7 +1,7 @@
 /// What makes two runs of one seed differ, and may not stand where they must not.
 ///
 /// Order of a `Set` or `Dictionary` has a rule of its own, in `HashWalk`. What text does not show,
-/// `make audit` does: it compares the traces of seeds over builds and processes.
+/// `make verify STEPS=determinism` does: it compares the traces of seeds over builds and processes.
 ///
 /// A word ends at a point, which is not so by Unicode's rules: hence the simple kind of boundary.
 extension LineRule {

@@ -20,7 +20,7 @@ struct SourceFile: Sendable {
         isCode = Self.codeLines(of: bytes, starts: starts)
     }
 
-    /// Written by a generator of ours: held by `make check`, not by taste.
+    /// Written by a generator of ours: held by `make lint`, not by taste.
     var isGenerated: Bool { path.contains("/Generated/") }
 
     /// The layer's folder, for files under Sources: `Core` of `Sources/Core/RaftCore/Raft.swift`.

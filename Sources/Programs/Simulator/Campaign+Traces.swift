@@ -2,7 +2,7 @@ internal import Glibc
 internal import MartletSimulation
 
 extension Campaign {
-    /// Prints a line `seed hash` for each seed, one after the other: `make audit` compares what
+    /// Prints a line `seed hash` for each seed, one after the other: `make verify STEPS=determinism` compares what
     /// several builds and processes print.
     func printTraces(from first: UInt64, count: UInt64) {
         for seed in first..<first + count {

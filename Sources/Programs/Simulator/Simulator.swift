@@ -9,7 +9,7 @@ internal import MartletSimulation
 ///     Simulator --core                    many nodes, no clients: elections, journals and disks
 ///     Simulator --streams                 with topics, coordinators and Kafka's clients
 ///     Simulator --access                  with users, whose clients must log in
-///     Simulator --seeds 100 --traces      the hash of each seed's trace, for `make audit`
+///     Simulator --seeds 100 --traces      the hash of each seed's trace, for `make verify STEPS=determinism`
 ///     Simulator --mutants                 the table of mutants (the build of `make mutants`)
 @main
 struct Simulator: AsyncParsableCommand {

@@ -1,7 +1,7 @@
 """`martlet doctor`, `top` and `debug bundle`; each check meets its fault on real nodes.
 
 The tests of the shared cluster take it from healthy to one node down to no quorum, so their order matters.
-diagnosis_faults.py has the faults that take longer.
+test_diagnosis_faults.py has the faults that take longer.
 """
 
 import json

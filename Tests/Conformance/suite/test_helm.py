@@ -1,4 +1,4 @@
-"""The Helm chart: its output, its errors, and a short run on Kubernetes. helm_lifecycle.py has more."""
+"""The Helm chart: its output, its errors, and a short run on Kubernetes. test_helm_lifecycle.py has more."""
 
 import json
 import os

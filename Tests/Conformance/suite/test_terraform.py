@@ -1,6 +1,6 @@
 """The provider under OpenTofu, on three nodes with TLS and authentication, one of them down.
 
-terraform_faults.py has the slower cases.
+test_terraform_faults.py has the slower cases.
 """
 
 import json

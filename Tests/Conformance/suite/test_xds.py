@@ -1,6 +1,6 @@
 """xDS with Envoy and gRPC, on three nodes with TLS and authentication, one of them down.
 
-xds_faults.py has the slower tests: expiry, rotation, failover and gRPC servers.
+test_xds_faults.py has the slower tests: expiry, rotation, failover and gRPC servers.
 """
 
 import json

@@ -38,7 +38,7 @@ import Testing
         }
         let inputs = try Set(Self.inputs(of: name).map { [UInt8](try Data(contentsOf: $0)) })
         let missing = target.samples().filter { !inputs.contains($0.array) }
-        #expect(missing == [], "make fuzz-samples writes them")
+        #expect(missing == [], "CORPUS_REWRITE=1 make test MODULE=FuzzTargets writes them")
     }
 
     private static func write(_ samples: [ByteSlice], to folder: URL) throws {

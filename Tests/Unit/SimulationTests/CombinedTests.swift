@@ -1,7 +1,7 @@
 import MartletSimulation
 import Testing
 
-/// Streams, membership changes and authentication in one run; `make simulate COMBINED=1` has more.
+/// Streams, membership changes and authentication in one run; `make simulate MODE=combined` has more.
 @Suite struct CombinedTests {
     private func run(seed: UInt64) -> SimulationReport {
         var options = SimulationOptions(combinedSeed: seed)

@@ -1,7 +1,7 @@
 import MartletSimulation
 import Testing
 
-/// Kafka's clients, partitions and coordinators under faults, cut short; `make simulate STREAMS=1` has
+/// Kafka's clients, partitions and coordinators under faults, cut short; `make simulate MODE=streams` has
 /// more.
 @Suite struct StreamsTests {
     @Test(arguments: TestSize.seeds(4, from: 8_000))

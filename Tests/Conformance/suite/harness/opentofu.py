@@ -42,7 +42,7 @@ class Installation:
     """Packs the provider as `make provider` does, and runs `tofu init` once for all workspaces."""
 
     def __init__(self, folder):
-        assert PROVIDER.exists(), f"{PROVIDER} is missing: run `make test-build`"
+        assert PROVIDER.exists(), f"{PROVIDER} is missing: run `make test`"
         self.folder = folder
         run("Packaging/provider", PROVIDER.resolve(), folder / "mirror", cwd=ROOT, env={"ZIPOPT": "-0"})
         (folder / "tofurc").write_text(

@@ -21,7 +21,7 @@ Target = Cluster | Account | RealEtcd
 
 
 def _built(path: Path) -> Path:
-    assert path.is_file(), f"{path} is missing; build it with `make test-build`"
+    assert path.is_file(), f"{path} is missing; build it with `make test`"
     return path
 
 

@@ -20,7 +20,7 @@ class Operator:
     """It runs as its Deployment, so every test also checks its RBAC rules."""
 
     def __init__(self, kube, *settings):
-        assert OPERATOR.exists(), f"{OPERATOR} is missing: run `make test-build`"
+        assert OPERATOR.exists(), f"{OPERATOR} is missing: run `make test`"
         self.kube = kube
         image = Image({f"/usr/local/bin/{NAME}": OPERATOR})
         kube.images[MARTLET_IMAGE.replace("martlet:", f"{NAME}:")] = image

@@ -1,4 +1,4 @@
-"""The longer tests of `martlet mirror`. `make mirror-faults` runs them."""
+"""The longer tests of `martlet mirror`. `make conformance MARK=faults FILTER=mirror_faults` runs them."""
 
 import os
 import shutil
@@ -29,6 +29,8 @@ from harness.regions import (
 from harness.share import drain, queue, share_consumer, take
 from harness.system import wait_until
 from ports import free_port
+
+pytestmark = pytest.mark.faults
 
 link, regions, tenant = shared.link, shared.regions, shared.tenant
 east, west, operator = shared.east, shared.west, shared.operator

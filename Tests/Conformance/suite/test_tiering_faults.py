@@ -1,4 +1,4 @@
-"""Tiered storage with damaged objects, unshared stores and pinned topics; `make tiering-faults` runs it."""
+"""Tiered storage with damaged objects, unshared stores and pinned topics; `make conformance MARK=faults FILTER=tiering_faults` runs it."""
 
 import pytest
 from confluent_kafka import KafkaException
@@ -6,6 +6,8 @@ from confluent_kafka import KafkaException
 from harness import create_topic, produce, wait_until
 from harness.tiering import TIERED, local_start
 from test_tiered_storage import KAFKA_STORAGE_ERROR, VALUES, fetch, values
+
+pytestmark = pytest.mark.faults
 
 
 def create_tiered(cluster, name, **config):

@@ -1,4 +1,4 @@
-"""The order pipeline under minutes of random faults. `make pipeline-faults` runs it.
+"""The order pipeline under minutes of random faults. `make conformance MARK=faults FILTER=sdk_pipeline_faults` runs it.
 
 $PIPELINE_FAULTS is the number of faults.
 """
@@ -10,6 +10,8 @@ import signal
 import pytest
 
 from harness.order_pipeline import OrderPipeline
+
+pytestmark = pytest.mark.faults
 
 
 @pytest.mark.timeout(3000)

@@ -16,6 +16,8 @@ from harness.mixed_load import MixedLoad
 from harness.oidc import SigningKey, key_set, oidc_flags
 from harness.otel import Collector
 
+pytestmark = pytest.mark.sanitized
+
 HELPERS = ROOT / "Tools" / "ThreadSanitizer"
 SYMBOLS = {"thread": b"__tsan_init", "address": b"__asan_init"}
 # Little memory makes partitions flush, and long timeouts let slow nodes keep their leaders.
@@ -38,7 +40,7 @@ def write_launcher(folder):
         options = f"{log}:halt_on_error=0:exitcode=0:suppressions={HELPERS}/suppressions.txt"
         settings = [f"TSAN_OPTIONS={options}", f"LD_PRELOAD={folder}/mutex.so"]
     else:
-        # `make leaks` looks for leaks.
+        # `make verify STEPS=leaks` looks for leaks.
         settings = [f"ASAN_OPTIONS={log}:detect_leaks=0"]
     launcher = folder / "martlet"
     launcher.write_text(f'#!/bin/sh\nexec env {shlex.join([*settings, str(MARTLET)])} "$@"\n')

@@ -1,4 +1,4 @@
-"""Backups with killed nodes, tiered topics, Java's transactions and Vault. `make backup-faults` runs them."""
+"""Backups with killed nodes, tiered topics, Java's transactions and Vault. `make conformance MARK=faults FILTER=backup_faults` runs them."""
 
 import json
 import os
@@ -14,6 +14,8 @@ from harness.regions import records
 from harness.system import Process
 from harness.tiering import TIERED, local_start
 from harness.vault import ROOT_TOKEN, VAULT, Vault
+
+pytestmark = pytest.mark.faults
 
 
 @pytest.fixture(scope="module")

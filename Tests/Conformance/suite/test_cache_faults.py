@@ -1,4 +1,4 @@
-"""The cache under faults, with quotas and limits, and in the console: `make cache-faults`."""
+"""The cache under faults, with quotas and limits, and in the console: `make conformance MARK=faults FILTER=cache_faults`."""
 
 import itertools
 import json
@@ -31,6 +31,8 @@ from harness.cache import (
 )
 from harness.console import Console, chromium
 from harness.wan import Link
+
+pytestmark = pytest.mark.faults
 
 SEEDS = int(os.environ.get("SEEDS", "10"))
 

@@ -1,4 +1,4 @@
-"""The operator: scaling, upgrades, failures, tenancy and deletion. `make operator-lifecycle` runs it."""
+"""The operator: scaling, upgrades, failures, tenancy and deletion. `make verify STEPS=operator-lifecycle` runs it."""
 
 import re
 import shutil
@@ -23,7 +23,7 @@ from harness.kube.martlet_operator import (
     Resource,
 )
 
-pytestmark = pytest.mark.timeout(1500)
+pytestmark = [pytest.mark.lifecycle, pytest.mark.timeout(1500)]
 EVERYTHING = [
     {"resourceType": kind, "resourceName": "*", "operations": ["all"]} for kind in ("topic", "keyspace")
 ]

@@ -1,4 +1,4 @@
-"""The tests of feature flags that are too long for CI: `make flags-long`."""
+"""The tests of feature flags that are too long for CI: `make conformance MARK=faults FILTER=flags_long`."""
 
 import signal
 
@@ -7,6 +7,8 @@ import pytest
 from harness import Process, wait_until
 from harness.admin import AdminAPI, APIError, with_admin_api
 from harness.flags import compare_with_flagd
+
+pytestmark = pytest.mark.faults
 
 
 @pytest.mark.timeout(3000)

@@ -1,4 +1,4 @@
-"""The web console with 10,000 topics. `make console-at-scale` runs it; it is too slow for every change."""
+"""The web console with 10,000 topics. `make conformance MARK=faults FILTER=console_at_scale` runs it; it is too slow for every change."""
 
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
@@ -6,6 +6,8 @@ from playwright.sync_api import expect
 
 from harness import produce
 from harness.console import Console, chromium
+
+pytestmark = pytest.mark.faults
 
 TOPICS = [f"topic-{number:05}" for number in range(10_000)]
 PAGE_SIZE = 50

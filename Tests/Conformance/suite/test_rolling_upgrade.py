@@ -14,6 +14,8 @@ from harness import MARTLET, run, wait_until
 from harness.workloads import JavaPipeline, Keys, package_index, wait_for_progress
 from released import FEATURE_LEVELS, FIRST, LAST, services, state, unpack
 
+pytestmark = pytest.mark.released
+
 COMMIT = os.environ.get("RELEASED_COMMIT", LAST)
 HOLD = "--hold-feature-level"
 

@@ -1,4 +1,4 @@
-"""The slower xDS tests: expiry, rotation, failover, TCP, tokens and gRPC servers (`make xds-faults`)."""
+"""The slower xDS tests: expiry, rotation, failover, TCP, tokens and gRPC servers (`make conformance MARK=faults FILTER=xds_faults`)."""
 
 import shlex
 import signal
@@ -16,6 +16,8 @@ from harness.discovery import service_process
 from harness.oidc import SigningKey, key_set, oidc_flags
 from harness.runbook import steps
 from harness.xds import Envoy, GRPCBackend, HTTPBackend, Mesh, wait_for, with_xds
+
+pytestmark = pytest.mark.faults
 
 LIFETIME_SECONDS = 8
 

@@ -4,9 +4,13 @@ import json
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from harness import create_topic, produce, run, wait_until
 from harness.admin import AdminAPI
 from test_queries import ENDLESS, cluster, started  # noqa: F401
+
+pytestmark = pytest.mark.faults
 
 
 def test_an_endless_query_takes_only_its_tenants_slot_until_the_time_limit(cluster):  # noqa: F811

@@ -1,8 +1,10 @@
-"""The long variants of test_schema_formats.py: `make schema-comparison`."""
+"""The long variants of test_schema_formats.py: `make conformance MARK=faults FILTER=schema_comparison`."""
 
 import pytest
 
 from harness.schema_formats import compare_avro_records, compare_avro_verdicts, start_registry
+
+pytestmark = pytest.mark.faults
 
 
 @pytest.fixture(scope="module")

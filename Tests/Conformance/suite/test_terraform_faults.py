@@ -1,6 +1,6 @@
 """The provider's slower cases: guards of data, logins, regions, lost responses and its process.
 
-`make terraform-faults` runs them.
+`make conformance MARK=faults FILTER=terraform_faults` runs them.
 """
 
 import base64
@@ -21,6 +21,8 @@ from harness.admin import AdminAPI, with_admin_api
 from harness.oidc import SigningKey, key_set, oidc_flags
 from harness.opentofu import PROVIDER, REQUIREMENTS, TOFU, Installation, provider_block
 from harness.tenants import Account
+
+pytestmark = pytest.mark.faults
 
 COOKIE = {"TF_PLUGIN_MAGIC_COOKIE": "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2"}
 

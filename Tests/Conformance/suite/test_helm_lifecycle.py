@@ -1,4 +1,4 @@
-"""The commands of docs/operations/kubernetes.md, and the chart under faults. `make kubernetes` runs this."""
+"""The commands of docs/operations/kubernetes.md, and the chart under faults. `make verify STEPS=kubernetes` runs this."""
 
 import json
 import os
@@ -15,7 +15,7 @@ from harness import MARTLET, ROOT, SUITE, Authority, etcd_program, run, wait_unt
 from harness.kube import KubeCluster, Release, program
 from harness.runbook import section, steps
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.lifecycle, pytest.mark.timeout(900)]
 PAGE = (ROOT / "docs/operations/kubernetes.md").read_text()
 
 

@@ -1,4 +1,4 @@
-"""The schema registry through node failures and a restore. `make schema-registry-faults` runs it."""
+"""The schema registry through node failures and a restore. `make conformance MARK=faults FILTER=schema_registry_faults` runs it."""
 
 import http.client
 import itertools
@@ -22,6 +22,8 @@ from harness.schemas import (
     serializers_round_trip,
 )
 from harness.tenants import Account
+
+pytestmark = pytest.mark.faults
 
 
 @pytest.fixture

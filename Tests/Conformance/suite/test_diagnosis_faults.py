@@ -17,6 +17,8 @@ from harness import PASSWORD, Process, create_topic, rpc, run, wait_until
 from harness.diagnosis import TOLERANT, Faults, doctor, read_bundle, wait_for_check
 from released import FEATURE_LEVELS, FIRST, LAST, stored_cluster
 
+pytestmark = pytest.mark.released
+
 
 @pytest.mark.timeout(600)
 def test_a_held_upgrade_and_open_access(make_cluster):
