@@ -102,9 +102,22 @@ def test_float_increments_are_right_or_rejected(cache):
 def test_a_transaction_does_bounded_work(cache):
     cache.set("large", b"x" * (8 << 20))
     transaction = cache.pipeline()
-    for _ in range(100):
+    transaction.set("first", 1)
+    for _ in range(10_000):
         transaction.getex("large")
-    assert "too much work" in str(transaction.execute(raise_on_error=False)[-1])
+    replies = transaction.set("last", 1).execute(raise_on_error=False)
+    assert "reply is larger" in str(replies[-2]) and cache.exists("first", "last") == 2
+
+
+def test_a_transaction_that_pads_too_much_writes_nothing(cache):
+    transaction = cache.pipeline().set("first", 1)
+    for _ in range(100):
+        transaction.setrange("padded", 8 << 20, "x").delete("padded")
+    assert all("too much work" in str(reply) for reply in transaction.execute(raise_on_error=False))
+    assert cache.dbsize() == 0
+    for _ in range(1_000):
+        transaction.setrange("padded", 1 << 20, "x")
+    assert set(transaction.execute()) == {(1 << 20) + 1}
 
 
 def test_a_long_kafka_name_is_not_processed_for_each_of_many_partitions(node):

@@ -11,10 +11,13 @@ public struct Batch: Sendable, Equatable {
     /// The replies of one command or transaction.
     public static let replyBytesMax = 64 << 20
 
+    /// Replies of up to this size are returned even beyond `replyBytesMax`.
+    static let shortReplyBytes = 64
+
     /// The `Store.workBytes` after which a batch starts no further unit.
     static let softWorkBytes = 32 << 20
 
-    /// The `Store.workBytes` after which the remaining operations of a unit fail.
+    /// The `Store.workBytes` after which the remaining reads of a unit fail, and the most it may pad.
     ///
     /// A unit holds the store's lock and its shard, and a short command can cost megabytes.
     static let workBytesMax = 512 << 20
@@ -171,7 +174,8 @@ extension CommandError {
 extension Store {
     /// Executes the first units of a batch, until their replies or their work exceed a soft limit.
     ///
-    /// A unit ends at a `checkversion` that fails, and its other operations get null.
+    /// A unit ends at a `checkversion` that fails, and its other operations get null. The limits
+    /// stop either all of its writes or none.
     public func execute(_ operations: [Operation], of batch: Batch, now: Int64) -> BatchResult {
         var reply = RESPWriter(batch.version)
         var lengths: [Int] = []
@@ -180,13 +184,21 @@ extension Store {
         for count in batch.units
         where reply.count < Batch.softReplyBytes && workBytes &- formerWork < Batch.softWorkBytes {
             var isAborted = false
-            for operation in operations[lengths.count..<lengths.count + count] {
+            let unit = operations[lengths.count..<lengths.count + count]
+            let hasLargeOffsets = unit.reduce(0) { $0 + paddedLength($1) } > Batch.workBytesMax
+            let isRejected = hasLargeOffsets && paddingWithoutEviction(unit) > Batch.softWorkBytes
+            defersEviction = hasLargeOffsets
+            defer { (defersEviction, discardsLongReplies) = (false, false) }
+            for operation in unit {
                 let start = reply.count
+                discardsLongReplies = start > Batch.replyBytesMax
                 if isAborted {
                     reply.null()
-                } else if start > Batch.replyBytesMax, !operation.isWrite {
+                } else if discardsLongReplies, !operation.isWrite {
                     reply.error(.replyTooLarge)
-                } else if workBytes &- formerWork > Batch.workBytesMax {
+                } else if isRejected
+                    || workBytes &- formerWork > Batch.workBytesMax && !operation.isWrite
+                {
                     reply.error("ERR not executed: the transaction does too much work")
                 } else {
                     execute(operation, of: batch.tenant, now: now, reply: &reply)
@@ -195,7 +207,7 @@ extension Store {
                 if operation.command == .checkversion, reply.bytes[start + 1] != UInt8(ascii: "1") {
                     isAborted = true
                 }
-                if start > Batch.replyBytesMax, reply.count - start > 64 {
+                if discardsLongReplies, reply.count - start > Batch.shortReplyBytes {
                     reply.truncate(to: start)
                     reply.error(.replyTooLarge)
                 }
@@ -203,6 +215,32 @@ extension Store {
             }
         }
         return .replies(lengths: lengths, bytes: reply.slice)
+    }
+
+    /// The length to which a valid `SETRANGE` pads a shorter string; zero for other operations.
+    private func paddedLength(_ operation: Operation) -> Int {
+        let request = operation.request
+        guard operation.command == .setrange, let offset = request[2].integer, !request[3].isEmpty
+        else { return 0 }
+        let room = min(Self.valueBytesMax, entryBytesMax - request[1].count) - request[3].count
+        return offset > 0 && offset <= room ? Int(offset) : 0
+    }
+
+    /// The most that a unit can pad, given that a string keeps its length until another kind of write.
+    private func paddingWithoutEviction(_ unit: ArraySlice<Operation>) -> Int {
+        var lengths: [ByteSlice: Int] = [:]
+        var total = 0
+        for operation in unit where operation.isWrite {
+            guard let key = operation.key?.bytes else {
+                lengths = [:]
+                continue
+            }
+            let length = lengths[key] ?? 0
+            let padding = max(0, paddedLength(operation) - length)
+            lengths[key] = operation.command == .setrange ? length + padding : nil
+            total += padding
+        }
+        return total
     }
 
     private func execute(

@@ -54,6 +54,14 @@ public final class Store {
     ///
     /// It wraps around.
     var workBytes = 0
+
+    /// Whether a batch's replies are so large that it replaces further long ones by an error.
+    var discardsLongReplies = false
+
+    /// While this is set, the store may exceed its limit.
+    var defersEviction = false {
+        didSet { evict() }
+    }
     public internal(set) var counters = Counters()
 
     var policy: EvictionPolicy
@@ -169,7 +177,7 @@ public final class Store {
         let growth = space.byteCount - formerBytes
         usedBytes += growth
         if growth > 0 { allocatedBytes &+= growth }
-        while usedBytes > limitBytes, makeRoom() { continue }
+        evict()
         return result
     }
 
@@ -183,6 +191,10 @@ public final class Store {
             var slot = KeySlot(key, in: table, of: space, store: self, now: now)
             return body(&slot)
         }
+    }
+
+    private func evict() {
+        while usedBytes > limitBytes, !defersEviction, makeRoom() { continue }
     }
 
     private func space(of tenant: TenantID) -> TenantSpace {
