@@ -21,7 +21,11 @@ struct KeySet: Sendable {
 
     /// Skips keys for encryption and keys that are unsupported or invalid, as section 5 requires.
     init(json: String) async throws(KeySetError) {
-        guard let document = try? BoundedDecoder().decode(Document.self, from: json.utf8) else {
+        // A flaw in a member that nobody reads must not lock every user out.
+        var decoder = BoundedDecoder()
+        decoder.options.allowsLoneSurrogates = true
+        decoder.options.allowsControlCharacters = true
+        guard let document = try? decoder.decode(Document.self, from: json.utf8) else {
             throw KeySetError("it is not a JSON object with a \"keys\" array")
         }
         guard document.keys.count <= Limits.keysMax else {

@@ -28,6 +28,7 @@ def keys(tmp_path_factory):
 def tenants(make_module_cluster, keys):
     """A degraded cluster with the tenant acme. n1 reads the keys from a file, and the others by https."""
     cluster = make_module_cluster(3, secured=True, start=False)
+    keys.ec.jwk["note"] = "an unused member may have a lone surrogate: \ud800"
     published = key_set(keys.rsa, keys.ec, keys.ed)
     (cluster.folder / "jwks.json").write_text(published)
     with KeyServer(published, cluster.ca.issue("provider", "IP:127.0.0.1")) as server:
