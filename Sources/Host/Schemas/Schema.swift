@@ -129,7 +129,9 @@ public final class Schema: Sendable {
     /// Equal normalized forms are not enough for Protobuf: the entry types of maps shift the indexes of
     /// nested messages in a descriptor, but not in .proto text.
     public func isEquivalent(to other: Schema) -> Bool {
-        guard format == other.format, normalized == other.normalized else { return false }
+        guard format == other.format, ByteSlice(normalized) == ByteSlice(other.normalized) else {
+            return false
+        }
         guard case .protobuf(let own) = model, case .protobuf(let theirs) = other.model else {
             return true
         }

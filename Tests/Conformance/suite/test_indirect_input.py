@@ -86,6 +86,34 @@ def test_long_text_is_not_read_for_each_part_of_a_schema(api):
     assert "too complex" in register(api, "union", "AVRO", text(schema))["message"]
 
 
+@pytest.mark.parametrize(
+    "part",
+    [
+        'optional string s = 1 [default = "%s"];',
+        'optional string s = 1 [json_name = "%s"];',
+        'reserved "%s", "a";',
+        'option (confluent.message_meta) = { doc: "%s" };',
+    ],
+)
+def test_stored_protobuf_schemas_with_combining_marks_load(cluster, api, name, part):
+    number = register(api, name, "PROTOBUF", f'message M {{ reserved "{name}"; }}')["id"]
+    schema = 'import "confluent/meta.proto"; message M { optional int32 n = 2; '
+    schema += part % MARKS[170_000:270_000] + " }"
+    record = text({"format": "PROTOBUF", "references": []}) + "\n" + schema
+    cluster.etcd(keyspace="__martlet_schemas").put(f"schemas/{number}".encode(), record.encode())
+    assert register(api, name, "PROTOBUF", "message M { optional string n = 2; }")["error_code"] == 409
+    assert "id" in register(api, name, "PROTOBUF", "message M { optional int32 n = 2; }")
+
+
+def test_a_lone_surrogate_matters_only_in_a_field_that_is_used(api):
+    def send(**body):
+        headers = {"Content-Type": "application/json"}
+        return json.loads(api.send("POST", "/subjects/lone/versions", json.dumps(body), headers)[2])
+
+    assert "id" in send(schema='"int"', note="\ud800")
+    assert "surrogate is not paired" in send(schema='{"type":"int","doc":"\ud800"}')["message"]
+
+
 def test_values_that_are_written_to_system_keyspaces(cluster, api):
     def store(keyspace, key, *lines):
         cluster.etcd(keyspace=f"__martlet_{keyspace}").put(key.encode(), "\n".join(map(text, lines)).encode())

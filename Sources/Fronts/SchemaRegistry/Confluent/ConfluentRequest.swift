@@ -69,15 +69,29 @@ extension APIRequest {
         }
         let data = try await bodyBytes(bytesMax: RegistryLimits.bodyBytes)
         do {
-            return try JSON.requestDecoder(keys: .asWritten).decode(type, from: data)
+            return try Self.decode(type, from: data)
         } catch {
             throw RegistryError(.badRequest, Self.problem(error))
         }
     }
 
+    /// Accepts lone surrogates, but only in fields that the type does not read.
+    private static func decode<Body: Decodable>(_ type: Body.Type, from data: Data) throws -> Body {
+        var decoder = JSON.requestDecoder(keys: .asWritten)
+        do {
+            return try decoder.decode(type, from: data)
+        } catch let error as JSONError where error.kind == .malformed {
+            decoder.options.allowsLoneSurrogates = true
+            let value = try decoder.parse(data).withoutRepairedStrings
+            guard let body = try? decoder.decode(type, from: value) else { throw error }
+            return body
+        }
+    }
+
     private static func problem(_ error: any Error) -> String {
-        if let error = error as? JSONError, error.kind == .tooLarge {
-            return "In the body, \(error.message)"
+        if let error = error as? JSONError {
+            return error.kind == .tooLarge
+                ? "In the body, \(error.message)" : "The body is \(error)"
         }
         let path: [any CodingKey] =
             switch error as? DecodingError {
@@ -144,6 +158,17 @@ struct SchemaBody: Decodable {
 }
 
 extension JSONValue {
+    /// Replaces each string that has U+FFFD by a value that no field of a request accepts.
+    fileprivate var withoutRepairedStrings: JSONValue {
+        switch self {
+        case .string(let text) where text.unicodeScalars.contains("\u{fffd}"): .array([.bool(true)])
+        case .array(let items): .array(items.map(\.withoutRepairedStrings))
+        case .object(let members):
+            .object(members.map { Member($0.key, $0.value.withoutRepairedStrings) })
+        default: self
+        }
+    }
+
     /// Whether it holds nothing but nulls, false and empty values, which clients send for unused features.
     var isBlank: Bool {
         switch self {

@@ -113,6 +113,12 @@ struct StoredSchema: Equatable {
     }
 
     var fingerprint: ByteSlice { SHA256.of(encoded) }
+
+    /// Compares the texts as bytes, like the fingerprint.
+    static func == (one: Self, other: Self) -> Bool {
+        one.format == other.format && one.references == other.references
+            && one.text.utf8.elementsEqual(other.text.utf8)
+    }
 }
 
 extension StoredSchema {

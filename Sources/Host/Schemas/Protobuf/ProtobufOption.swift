@@ -86,14 +86,14 @@ private struct MessageLiteral {
             throw SchemaError("an option is nested more than \(SchemaLimits.nesting) levels deep")
         }
         var keys: [String] = []
-        var values: [String: [String]] = [:]
-        while var key = tokens.popFirst(), key != "}", key != ">" {
-            if key == "[" {
+        var values: [ByteSlice: [String]] = [:]
+        while !take("}"), !take(">"), var key = tokens.popFirst() {
+            if key.utf8.elementsEqual("[".utf8) {
                 while key.utf8.last != UInt8(ascii: "]"), let part = tokens.popFirst() {
                     key += part
                 }
             }
-            if values[key] == nil { keys.append(key) }
+            if values[ByteSlice(key)] == nil { keys.append(key) }
             _ = take(":")
             var list: [String] = []
             if take("[") {
@@ -104,11 +104,11 @@ private struct MessageLiteral {
             } else {
                 list = [try value(depth: depth)]
             }
-            values[key, default: []] += list
+            values[ByteSlice(key), default: []] += list
             _ = take(",") || take(";")
         }
         let entries = keys.compactMap { key -> String? in
-            guard let list = values[key], let first = list.first else { return nil }
+            guard let list = values[ByteSlice(key)], let first = list.first else { return nil }
             return "\(key): " + (list.count == 1 ? first : "[\n\(list.commaSeparatedLines)]")
         }
         return "{\n\(entries.commaSeparatedLines)}"
@@ -125,7 +125,7 @@ private struct MessageLiteral {
     }
 
     private mutating func take(_ token: String) -> Bool {
-        tokens.first == token && tokens.popFirst() != nil
+        tokens.first?.utf8.elementsEqual(token.utf8) == true && tokens.popFirst() != nil
     }
 }
 

@@ -100,7 +100,9 @@ struct ProtobufPrinter {
                 .init("default", field.type == .string ? ProtobufOption.literal(value) : text)
             )
         }
-        if let name = field.jsonName, !normalizes || name != Self.defaultJSONName(field.name) {
+        if let name = field.jsonName,
+            !normalizes || ByteSlice(name) != ByteSlice(Self.defaultJSONName(field.name))
+        {
             options.append(.init("json_name", ProtobufOption.literal(ByteSlice(name))))
         }
         let label = field.label.map { "\($0) " } ?? ""
@@ -159,15 +161,21 @@ struct ProtobufPrinter {
     )
         -> [String]
     {
+        let keyed = names.map { (name: ByteSlice($0), key: Self.sortKey(of: $0)) }
         let lists = [
             sorted(ranges, by: \.first).map { range($0, max: max) },
-            sorted(names, by: \.self).map { ProtobufOption.literal(ByteSlice($0)) },
+            sorted(keyed, by: \.key).map { ProtobufOption.literal($0.name) },
         ]
         let statements =
             normalizes
             ? lists.flatMap(\.self)
             : lists.filter { !$0.isEmpty }.map { $0.joined(separator: ", ") }
         return statements.map { "reserved \($0);\n" }
+    }
+
+    /// A name that is too costly to compare is sorted by its beginning.
+    private static func sortKey(of name: String) -> String {
+        name.hasLongCombiningRun ? String(decoding: name.utf8.prefix(256), as: UTF8.self) : name
     }
 
     private func range(_ range: ProtobufFile.NumberRange, max: Int) -> String {

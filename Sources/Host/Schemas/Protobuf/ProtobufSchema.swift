@@ -15,7 +15,12 @@ final class ProtobufSchema: Sendable {
     /// The types of the file and its imports.
     let types: ProtobufTypes
 
+    /// An import of up to this size is cheap to hash, and no stored reference has a longer name.
+    private static let cheapPathBytes = 512
+
     /// Compiles .proto text or a base64 descriptor, and returns it with its two printed forms.
+    ///
+    /// The literals of a stored text may have long runs of combining marks, so compare them as bytes.
     static func compile(
         _ input: String,
         references: [Schema.Reference]
@@ -34,6 +39,10 @@ final class ProtobufSchema: Sendable {
         if let bytes = Base64.decode(input.utf8.filter { $0 != 0x0a && $0 != 0x0d }),
             !bytes.isEmpty, (try? ProtobufFields(ByteSlice(bytes))) != nil
         {
+            // Unlike those of a text, a descriptor's names can hold any bytes.
+            guard !ByteSlice(bytes).hasLongCombiningRun else {
+                throw SchemaError("the file has too many combining marks in a row")
+            }
             let described = try ProtobufSchema(ByteSlice(bytes), supplied: supplied)
             try described.checkGroups()
             text = ProtobufPrinter.text(of: described.file, normalized: false)
@@ -45,7 +54,7 @@ final class ProtobufSchema: Sendable {
         let normalized = ProtobufPrinter.text(of: schema.file, normalized: true)
         guard !normalized.isEmpty else { throw SchemaError("the schema is empty") }
         // Printing can add tokens and braces, and the stored text must stay within the parser's limits.
-        for printed in [canonical, normalized] where printed != text {
+        for printed in [canonical, normalized] where !printed.utf8.elementsEqual(text.utf8) {
             _ = try LibProtobuf.parse(printed)
         }
         return (schema, canonical, normalized)
@@ -53,12 +62,14 @@ final class ProtobufSchema: Sendable {
 
     /// Links a `FileDescriptorProto`, taking its imports from `supplied` or else the built-in files.
     init(_ unlinked: ByteSlice, supplied: [String: ProtobufSchema]) throws {
-        guard !unlinked.hasLongCombiningRun else {
-            throw SchemaError("the file has too many combining marks in a row")
+        let paths = try ProtobufFields(unlinked).slices(3)
+        guard !paths.contains(where: { $0.count > Self.cheapPathBytes && $0.hasLongCombiningRun })
+        else {
+            throw SchemaError("an import has too many combining marks in a row")
         }
         var imports: [Import] = []
         var seen: Set<String> = []
-        for path in try ProtobufFields(unlinked).slices(3).map(\.text) where !seen.contains(path) {
+        for path in paths.map(\.text) where !seen.contains(path) {
             guard let schema = try supplied[path] ?? BuiltInProtobufFiles.schema(path) else {
                 throw SchemaError(
                     "import \(path.quoted) was not found: add a reference with this name"
