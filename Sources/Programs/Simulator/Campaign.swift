@@ -65,9 +65,24 @@ struct Campaign: Sendable {
         guard let complaint = outcome.complaint else { return }
         print("FAILED \(options(outcome.report.seed))")
         print("  after \(outcome.report.simulatedNanoseconds / 1_000_000) ms: \(complaint)")
-        print("  again: Simulator --seed \(outcome.report.seed) --verbose")
+        print("  again: \(Self.command(repeating: outcome.report.seed))")
         // Whoever ends a long run early wants to know.
         fflush(nil)
+    }
+
+    /// This process's command line for one seed, with the mode and all else that shapes a run.
+    private static func command(repeating seed: UInt64) -> String {
+        let replaced = ["--seed", "--seeds", "--minutes", "--jobs"]
+        var words = ["Simulator"]
+        var rest = CommandLine.arguments.dropFirst()
+        while let word = rest.popFirst() {
+            if replaced.contains(word) {
+                rest = rest.dropFirst()
+            } else if word != "--verbose", !replaced.contains(where: { word.hasPrefix("\($0)=") }) {
+                words.append(word)
+            }
+        }
+        return words.joined(separator: " ") + " --seed \(seed) --verbose"
     }
 
     /// What all threads of this process have used.
