@@ -209,6 +209,25 @@ import Testing
         #expect(record?.moves.areUnderWay == false)
     }
 
+    /// Their nodes need it to answer clients and to deliver transaction markers.
+    @Test func removedReplicasKnowTheLeaderWhileTheMoveWaits() throws {
+        let cluster = TestCluster(nodes: 5)
+        cluster[5].isCutOff = true
+        cluster.createTopic(replicas: 5, at: 1)
+        cluster.tick(100)
+        let target = [NodeID(2), NodeID(3), NodeID(5)]
+        cluster[1].shard.propose(.partitionMoved(topic: "orders", partition: 0, to: target))
+        cluster.tick(600)
+        let status = try #require(cluster[2].shard.status(partition))
+        let leader = try #require(status.leader)
+        for number: UInt64 in [1, 4] {
+            let shard = cluster[number].shard
+            #expect(shard.groupIDs.contains(partition))
+            #expect(shard.leader(of: partition)?.node == leader)
+            #expect(shard.lastTerm(of: partition) == status.term)
+        }
+    }
+
     @Test func aMoveToANodeThatIsDownCanBeCalledOff() {
         cluster[3].isCutOff = true
         cluster.tick(50)

@@ -36,7 +36,7 @@ public final class LeaderDirectory {
     private let monitor: PeerMonitor
     private let output: any ControlPlaneOutput
 
-    /// Groups without a replica on this node, as their leaders have announced.
+    /// Groups that are not assigned to this node, as their leaders have announced.
     private var announced: [GroupID: Announcement] = [:]
 
     /// On the home shard, the groups of the other shards.
@@ -60,24 +60,31 @@ public final class LeaderDirectory {
     var hasWork: Bool { !changed.isEmpty }
 
     /// The group's leader and its term, or nil if no live node is known to lead it.
+    ///
+    /// A replica that a move has removed from its group gets no more Raft messages, but stays open until
+    /// the move ends. So an announcement counts unless the local replica knows of a later leader.
     public func leader(of group: GroupID) -> (node: NodeID, term: Term)? {
-        if let state = localState(of: group) {
-            return state.leader.flatMap { monitor.isDown($0) ? nil : ($0, state.term) }
-        }
+        let local = localState(of: group)
         // Announcements expire, because a leader that has lost its majority steps down silently.
         let lifetime = Limits.ticksBetweenLeaderAnnouncements * Limits.reportsMissedMax
-        guard let leader = announced[group], !monitor.isDown(leader.node),
-            engine.context.tick <= leader.heardAt + lifetime
-        else { return nil }
-        return (leader.node, leader.term)
+        if let leader = announced[group], engine.context.tick <= leader.heardAt + lifetime,
+            leader.term >= (local?.ledTerm ?? Term.zero)
+        {
+            return monitor.isDown(leader.node) ? nil : (leader.node, leader.term)
+        }
+        guard let local, let node = local.leader, !monitor.isDown(node) else { return nil }
+        return (node, local.term)
     }
 
     /// A recent term in which the group had a leader, or zero.
     ///
     /// A replica's own term may never get one.
     public func lastTerm(of group: GroupID) -> Term {
-        if let raft = engine.replicas[group]?.raft { return raft.term(at: raft.lastIndex) ?? .zero }
-        return onOtherShards[group]?.ledTerm ?? announced[group]?.term ?? .zero
+        let announcedTerm = announced[group]?.term ?? .zero
+        if let raft = engine.replicas[group]?.raft {
+            return max(announcedTerm, raft.term(at: raft.lastIndex) ?? .zero)
+        }
+        return max(announcedTerm, onOtherShards[group]?.ledTerm ?? .zero)
     }
 
     /// The group's replica on this shard was opened or closed, or its leader or `isLeaving` changed.
@@ -88,7 +95,7 @@ public final class LeaderDirectory {
 
     func note(_ node: NodeID, leads group: GroupID, in term: Term) {
         // An unknown group is announced again later, whereas an invalid one would be kept forever.
-        guard localState(of: group) == nil, cluster.image.hasGiven(group),
+        guard cluster.image.hasGiven(group),
             announced[group].map({ $0.term <= term }) ?? true
         else { return }
         announced[group] = Announcement(node: node, term: term, heardAt: engine.context.tick)
