@@ -49,6 +49,12 @@ import Testing
         #expect(controller.image.lastGroup.number > 1_040)
     }
 
+    @Test func storedFragmentsAreJoined() throws {
+        let stored: [[UInt8]] = [[0x40], [0x41, 1, 2], [0x41, 3], [0x40, 4], [0x40, 5]]
+        let snapshot: EncodedSnapshot = try SnapshotFolder().loaded(chunks: stored)
+        #expect(snapshot.chunks.map(\.array) == [[1, 2, 3, 4], [5]])
+    }
+
     @Test mutating func metadataMayExceedASnapshotChunk() throws {
         let value = String(repeating: "0", count: 256 << 10)
         let settings = (0..<Controller.topicSettingsMax).map {
