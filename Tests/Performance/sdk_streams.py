@@ -1,7 +1,7 @@
 """Compares the SDK's producer with librdkafka: throughput, CPU time, and memory while the server is frozen.
 
-Both are idempotent and wait for all replicas. The server is one node. `make bench WHAT=sdk` runs this with the
-suite's harness; $SDK_BENCHMARK is the path of the SDKBenchmark executable.
+Both are idempotent and wait for all replicas. The server is one node. `make bench WHAT=sdk` runs this with
+the suite's harness; $SDK_BENCHMARK is the path of the SDKBenchmark executable.
 """
 
 import argparse

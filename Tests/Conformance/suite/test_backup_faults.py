@@ -1,4 +1,4 @@
-"""Backups with killed nodes, tiered topics, Java's transactions and Vault. `make conformance MARK=faults FILTER=backup_faults` runs them."""
+"""Backups with killed nodes, tiered topics, Java's transactions and Vault."""
 
 import json
 import os

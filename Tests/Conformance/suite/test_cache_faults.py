@@ -1,4 +1,4 @@
-"""The cache under faults, with quotas and limits, and in the console: `make conformance MARK=faults FILTER=cache_faults`."""
+"""The cache under faults, with quotas and limits, and in the console."""
 
 import itertools
 import json

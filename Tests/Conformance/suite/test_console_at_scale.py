@@ -1,4 +1,4 @@
-"""The web console with 10,000 topics. `make conformance MARK=faults FILTER=console_at_scale` runs it; it is too slow for every change."""
+"""The web console with 10,000 topics."""
 
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic

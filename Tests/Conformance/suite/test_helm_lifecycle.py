@@ -1,4 +1,4 @@
-"""The commands of docs/operations/kubernetes.md, and the chart under faults. `make verify STEPS=kubernetes` runs this."""
+"""The commands of docs/operations/kubernetes.md, and the chart under faults."""
 
 import json
 import os

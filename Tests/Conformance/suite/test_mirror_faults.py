@@ -1,4 +1,4 @@
-"""The longer tests of `martlet mirror`. `make conformance MARK=faults FILTER=mirror_faults` runs them."""
+"""The longer tests of `martlet mirror`."""
 
 import os
 import shutil

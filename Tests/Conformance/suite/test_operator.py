@@ -1,4 +1,4 @@
-"""A short run of the operator on Kubernetes. test_operator_lifecycle.py has scaling, failures and the rest."""
+"""A short run of the operator on Kubernetes. test_operator_lifecycle.py has scaling and failures."""
 
 import pytest
 

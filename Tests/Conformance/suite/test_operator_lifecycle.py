@@ -1,4 +1,4 @@
-"""The operator: scaling, upgrades, failures, tenancy and deletion. `make verify STEPS=operator-lifecycle` runs it."""
+"""The operator: scaling, upgrades, failures, tenancy and deletion."""
 
 import re
 import shutil

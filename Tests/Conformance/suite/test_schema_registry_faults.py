@@ -1,4 +1,4 @@
-"""The schema registry through node failures and a restore. `make conformance MARK=faults FILTER=schema_registry_faults` runs it."""
+"""The schema registry through node failures and a restore."""
 
 import http.client
 import itertools

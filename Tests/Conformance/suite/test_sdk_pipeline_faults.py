@@ -1,4 +1,4 @@
-"""The order pipeline under minutes of random faults. `make conformance MARK=faults FILTER=sdk_pipeline_faults` runs it.
+"""The order pipeline under minutes of random faults.
 
 $PIPELINE_FAULTS is the number of faults.
 """

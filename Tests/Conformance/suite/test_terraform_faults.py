@@ -1,6 +1,4 @@
 """The provider's slower cases: guards of data, logins, regions, lost responses and its process.
-
-`make conformance MARK=faults FILTER=terraform_faults` runs them.
 """
 
 import base64

@@ -1,4 +1,4 @@
-"""Tiered storage with damaged objects, unshared stores and pinned topics; `make conformance MARK=faults FILTER=tiering_faults` runs it."""
+"""Tiered storage with damaged objects, unshared stores and pinned topics."""
 
 import pytest
 from confluent_kafka import KafkaException

@@ -1,4 +1,4 @@
-"""The slower xDS tests: expiry, rotation, failover, TCP, tokens and gRPC servers (`make conformance MARK=faults FILTER=xds_faults`)."""
+"""The slower xDS tests: expiry, rotation, failover, TCP, tokens and gRPC servers."""
 
 import shlex
 import signal
