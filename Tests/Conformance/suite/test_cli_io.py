@@ -130,3 +130,9 @@ def test_other_arguments_must_be_text(cluster):
 def test_a_variable_that_is_not_utf8_is_rejected(variable):
     done = run(MARTLET, "config", "show", env={variable: os.fsdecode(DATA)}, check=False)
     assert f"{variable} is not valid UTF-8" in done.stderr
+
+
+def test_a_password_that_is_not_utf8_is_rejected(cluster):
+    words = ["kv", "get", "a", "--user", "bob", "--endpoints", cluster.nodes[0].etcd]
+    done = run(MARTLET, *words, env={"MARTLET_PASSWORD": os.fsdecode(DATA)}, check=False)
+    assert "password is not valid UTF-8" in done.stderr

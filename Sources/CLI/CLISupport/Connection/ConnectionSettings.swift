@@ -118,6 +118,14 @@ package struct ConnectionSettings {
                 fix: advice(adding: "--password-file FILE") + ", or set MARTLET_PASSWORD"
             )
         }
+        // Decoding the environment has replaced invalid bytes with U+FFFD.
+        guard !text.unicodeScalars.contains("\u{fffd}") else {
+            throw CLIError(
+                failure: "the password is not valid UTF-8",
+                cause: "its environment variable has another encoding",
+                fix: "convert it with iconv"
+            )
+        }
         return ClientAccess.User(name: user, password: text)
     }
 }
