@@ -142,8 +142,8 @@ final class Node {
 
     func disconnectPeers() { overrides.arePeersConnected.store(false, ordering: .relaxed) }
 
-    /// Another node says that it leads the default keyspace.
-    func hear(leader: NodeID) {
+    /// Another node says that it leads the group.
+    func hear(leader: NodeID, of group: GroupID = .defaultKeyspace) {
         let heartbeat = Message(
             source: ReplicaID(leader.number),
             target: ReplicaID(shard.node.number),
@@ -151,7 +151,7 @@ final class Node {
             body: .heartbeat(Heartbeat(commitIndex: .zero, round: nil))
         )
         var writer = PeerFrameWriter(source: leader)
-        writer.append(.raft(.defaultKeyspace, heartbeat))
+        writer.append(.raft(group, heartbeat))
         shard.receive(writer.finish().joined, from: leader)
         turn()
     }

@@ -296,6 +296,19 @@ import Testing
         #expect(client.reply(write).ending == ErrorMapping.noLeader)
     }
 
+    @Test func aNodeThatCatchesUpDoesNotBlamePermissions() throws {
+        let node = Node(isAlone: false, isStarting: true)
+        node.disconnectPeers()
+        node.pass(milliseconds: 3_500)
+        let client = try TestClient(node)
+        let watch = try client.watch([])
+        node.hear(leader: NodeID(0x5eee), of: .control)
+        node.pass(milliseconds: 150)
+        let create = WatchCreateRequest(key: "other")
+        try client.say(WatchRequest(requestUnion: .createRequest(create)), on: watch)
+        #expect(client.reply(watch).ending == ErrorMapping.catchingUp)
+    }
+
     @Test func listsHaveOnlyTheCallersNames() throws {
         let secured = try SecuredNode()
         secured.allow("ann", .read)

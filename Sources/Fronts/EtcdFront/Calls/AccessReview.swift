@@ -42,7 +42,7 @@ final class AccessReview {
             if calls.denial(of: call) == nil {
                 track(call)
             } else {
-                calls.end(call, ErrorMapping.rightsChanged)
+                calls.end(call, calls.interruption(of: call))
             }
         }
     }

@@ -39,6 +39,12 @@ extension ActiveCalls {
         return isAllowed ? nil : ErrorMapping.permissionDenied
     }
 
+    /// The status that ends a stream or a waiting call that may not go on.
+    func interruption(of call: Call) -> GRPCStatus {
+        call.isProvisional && context.sync.isCatchingUp
+            ? ErrorMapping.catchingUp : ErrorMapping.rightsChanged
+    }
+
     /// Fails the call and returns false unless its method's policy still admits it.
     func authorize(_ call: Call) -> Bool {
         guard let status = denial(of: call) else { return true }

@@ -259,7 +259,7 @@ final class CallDispatcher {
     private func reauthorize(_ call: Call) -> Bool {
         guard call.method.streamsRequests else { return calls.authorize(call) }
         guard calls.denial(of: call) != nil else { return true }
-        calls.end(call, ErrorMapping.rightsChanged)
+        calls.end(call, calls.interruption(of: call))
         return false
     }
 

@@ -19,6 +19,13 @@ extension ErrorMapping {
         "martlet: the cluster's authentication requirement has just changed; retry the request"
     )
 
+    /// Unlike `noLeader`, it does not promise that the call had no effect.
+    static let catchingUp = GRPCStatus(
+        .unavailable,
+        "martlet: the node is catching up with the cluster; retry the request "
+            + "(a write may have been applied)"
+    )
+
     static let issuerUnavailable = GRPCStatus(
         .unavailable,
         "martlet: cannot get the keys of the token's issuer; retry the request"

@@ -162,7 +162,7 @@ final class WatchHandler: CallHandler {
             return
         }
         guard calls.mayRead(response.events, call) else {
-            return calls.end(call, ErrorMapping.rightsChanged)
+            return calls.end(call, calls.interruption(of: call))
         }
         if response.canceled, !response.created {
             streams[call.id]?.permits[response.watchID] = nil

@@ -194,7 +194,7 @@ final class RecipeRunner {
 
     private func report(_ leader: KeyValue, at revision: Int64, to call: Call) {
         guard calls.mayRead([Event(kv: leader)], call) else {
-            return calls.fail(call, ErrorMapping.rightsChanged)
+            return calls.fail(call, calls.interruption(of: call))
         }
         calls.send(call, LeaderResponse(header: calls.header(call, revision: revision), kv: leader))
         if !calls.isWritable(call) { setWritable(call, false) }
