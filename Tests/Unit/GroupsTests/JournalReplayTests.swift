@@ -16,6 +16,7 @@ import Testing
     private let partitions = (1024..<1027).map { GroupID($0) }
     private let voters = GroupConfiguration(voters: [ReplicaID(1)])
     private static let recordBytes = 30_000
+    private var shownRecords: Int64 = 0
 
     init() throws {
         try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
@@ -79,7 +80,9 @@ import Testing
         let store = try store(disk)
         var found = try Recovery.snapshots(of: [], in: store, hasPeers: false)
         let groups = try SnapshotThread(store)
-            .replay(index, over: &found, recordBytes: recordBytes, hasPeers: true)
+            .replay(index, over: &found, recordBytes: recordBytes, hasPeers: true) { _, _, state in
+                self.shownRecords += state.highWatermark.number - state.memoryStartOffset.number
+            }
         let seeds = partitions.map {
             GroupSeed(id: $0, source: .partition(PartitionReplica()), configuration: voters)
         }
@@ -102,6 +105,12 @@ import Testing
         let again = try restart(recordBytes: .max)
         #expect(again.map(\.restored.snapshot) == replicas.map(\.restored.snapshot))
         #expect(again.map(\.restored.entries) == replicas.map(\.restored.entries))
+    }
+
+    @Test func everyRecordIsShownBeforeItLeavesMemory() throws {
+        try write(committed: 11)
+        _ = try restart(recordBytes: 0)
+        #expect(shownRecords == 30)
     }
 
     @Test func aBacklogThatFitsIsLeftToTheShard() throws {

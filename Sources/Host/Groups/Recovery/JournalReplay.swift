@@ -1,10 +1,10 @@
 internal import MartletBytes
 internal import MartletEnvironment
 public import MartletJournal
-internal import MartletModel
+public import MartletModel
 internal import MartletRaftCore
 internal import MartletSegments
-internal import MartletStreams
+public import MartletStreams
 
 extension SnapshotThread {
     /// Reads the journal's entries that the snapshots do not cover, in bounded memory.
@@ -12,18 +12,20 @@ extension SnapshotThread {
     /// Partitions can have several times the record memory in such entries (ADR 22). Whenever more than
     /// `recordBytes` of their committed entries are in memory, those with the most are applied and saved
     /// as new snapshots, which replace the old ones in `found`. If a save fails, for example on a full
-    /// disk, the remaining entries stay in memory instead.
+    /// disk, the remaining entries stay in memory instead. `didApply` is shown each such state before its
+    /// records leave memory.
     ///
     /// The journal must not be written to meanwhile, and this must be the thread's first work.
     public func replay(
         _ journal: JournalIndex,
         over found: inout LoadedSnapshots,
         recordBytes: Int,
-        hasPeers: Bool
+        hasPeers: Bool,
+        didApply: @escaping (GroupID, LogIndex, MartletStreams.Partition) -> Void = { _, _, _ in }
     ) throws(RecoveryError) -> [RecoveredGroup] {
         var limit = recordBytes
         while true {
-            var replay = JournalReplay(journal, found.loaded, saver: self, limit: limit)
+            var replay = JournalReplay(journal, found.loaded, saver: self, limit: limit, didApply)
             do throws(StorageError) { try replay.run() } catch { throw .storage(error) }
             found.loaded = found.loaded.map { replay.latestSnapshots[$0.group] ?? $0 }
             guard let unsaved = replay.unsaved else { return replay.groups }
@@ -48,6 +50,7 @@ private struct JournalReplay<Storage: Disk> {
     private let journal: JournalIndex
     private let saver: SnapshotThread<Storage>
     private let limit: Int
+    private let didApply: (GroupID, LogIndex, MartletStreams.Partition) -> Void
     private var logs: [GroupID: [JournalEntry]] = [:]
     private var backlogs: [GroupID: Backlog] = [:]
     private var backlogBytes = 0
@@ -61,11 +64,13 @@ private struct JournalReplay<Storage: Disk> {
         _ journal: JournalIndex,
         _ loaded: [LoadedSnapshot],
         saver: SnapshotThread<Storage>,
-        limit: Int
+        limit: Int,
+        _ didApply: @escaping (GroupID, LogIndex, MartletStreams.Partition) -> Void
     ) {
         self.journal = journal
         self.limit = limit
         self.saver = saver
+        self.didApply = didApply
         for snapshot in loaded { latestSnapshots[snapshot.group] = snapshot }
         for logged in journal.groups where isReplayable(logged) {
             backlogs[logged.group] = Backlog(end: logged.state?.commitIndex ?? .zero)
@@ -181,6 +186,7 @@ private struct JournalReplay<Storage: Disk> {
             }
             (mark.index, mark.term) = (entry.index, entry.term)
         }
+        didApply(group, mark.index, replica.partition)
         replica.partition.prepareRelease()
         replica.keepsRest = false
         replica.isWorthCaching = replica.segments.compaction.end > .zero

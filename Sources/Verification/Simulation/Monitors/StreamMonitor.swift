@@ -136,6 +136,19 @@ final class StreamMonitor: SimulationComponent, NodeObserver, TurnObserver {
         }
     }
 
+    /// Recovery may be the first to apply an entry, and its records leave memory before any turn.
+    func replayed(
+        _ group: GroupID,
+        to index: LogIndex,
+        _ state: MartletStreams.Partition,
+        on node: SimulatedNode
+    ) {
+        guard let observed = partitions.first(where: { $0.group == group }) else { return }
+        context.verify {
+            try observed.compare(state, at: index, on: node.id, boot: node.starts, isThorough: true)
+        }
+    }
+
     /// The group's applied index on the shard, if it has changed since the last call.
     private func newlyApplied(_ group: GroupID, on host: ShardHost) -> LogIndex? {
         guard host.owns(group), let index = host.shard.status(group)?.appliedIndex,

@@ -53,7 +53,7 @@ struct ShardRecovery {
                 over: &found,
                 recordBytes: options.shard.recordMemoryBytes / map.count,
                 hasPeers: disk.hasPeers
-            )
+            ) { host.monitors.streams.replayed($0, to: $1, $2, on: node) }
             fixed = try Recovery.replicas(
                 of: seeds,
                 journal: groups,
