@@ -1,4 +1,5 @@
 import FoundationEssentials
+import MartletTesting
 import Testing
 
 @testable import MartletLiveFuzzTargets
@@ -13,8 +14,7 @@ struct LiveTargetTests {
 
     /// A route sample removes what it creates, so that it can be repeated.
     ///
-    /// Its lines must succeed,
-    /// unless they start with `!`.
+    /// Its lines must succeed, unless they start with `!`.
     @Test(arguments: LiveTargets.all.map(\.name))
     func samplesWithBoundaryNumbersAndFoundInputsHoldNoFault(_ name: String) async throws {
         let target = try #require(LiveTargets.named(name))
@@ -46,7 +46,12 @@ struct LiveTargetTests {
         _ numbers: inout BoundaryNumbers
     ) async throws {
         for line in lines {
-            let response = try await target.send(line, isPatient: true)
+            var response = ""
+            // A new node or topic is unavailable until it has a leader.
+            try await TestCluster.waitUntil("a sample's request to be served") {
+                response = try await target.send(line, isPatient: true)
+                return line.starts(with: "!".utf8) || !response.hasPrefix("HTTP/1.1 503")
+            }
             if response.isEmpty || response.isSuccess == line.starts(with: "!".utf8) {
                 let reason = response.split(separator: "\r\n").last ?? ""
                 Issue.record("\(String(decoding: line.prefix(100), as: UTF8.self)) got \(reason)")
