@@ -53,7 +53,12 @@ enum Program {
     private static func run(_ words: [String]) async throws {
         try ByteArgument.requireText(Array(words.prefix(1)))
         let (named, path) = try CommandPath.check(words, under: Martlet.self)
-        if !(named is any TakesBytes.Type) { try ByteArgument.requireText(words) }
+        do throws(CLIError) {
+            if !(named is any TakesBytes.Type) { try ByteArgument.requireText(words) }
+        } catch {
+            // A node exits with 1 for every path that it cannot use.
+            throw CommandFailure(error, named == ServerCommands.start ? .failure : .usage)
+        }
         var command: any ParsableCommand
         do {
             command = try await Martlet.asyncParseAsRoot(words)
