@@ -270,5 +270,6 @@ def test_notices_cover_the_statically_linked_libraries(unpacked):
         f"{name}/NOTICE"
         for name in ("swift-nio", "swift-nio-ssl", "swift-crypto", "swift-log", "hummingbird")
     ]
-    for name in [*archives, *packages]:
+    # Debian's package of libpcre2-8 is libpcre2.
+    for name in [*(archive.split("-")[0] for archive in archives), *packages]:
         assert name in titles
