@@ -39,12 +39,12 @@ run: development-binary ## build, then start one node on loopback (etcd on 2379,
 	bin/martlet start --dev
 
 test: ## build and run the Swift tests; MODULE=Journal for one module, FILTER=regex for some tests
-	@$(if $(MODULE),,$(call estimate,.build-test/release/Simulator,about 10 minutes after 'make run' and 20 without it))
+	@$(if $(MODULE),,$(call estimate,.build-test/release/Simulator,about 10 minutes after 'make run' and 25 without it))
 	MARTLET_MODULES=$(MODULE) Tools/build test $(if $(MODULE),--product martletPackageTests,--build-tests)
 	@Tools/unit-tests .build-test/release '$(FILTER)'
 
 build: ## build the release binary, bin/martlet
-	@$(call estimate,.build-release/release/Martlet,about 20 minutes)
+	@$(call estimate,.build-release/release/Martlet,about 25 minutes)
 	Tools/build release --product Martlet
 	@Tools/strip-binary .build-release/release/Martlet bin/martlet
 	@ls -l bin/martlet
@@ -145,14 +145,14 @@ endif
 bench: setup build ## run the benchmarks, or WHAT='kv streams'; QUICK=1, LONG=1, OLDER=binary
 	Tools/bench $(VENV) $(WHAT)
 
-verify: ## the long checks that are stale; STATUS=1 only lists them, STEPS='upgrade fuzz' selects, LONG=1 is the soak
+verify: $(if $(STATUS),,setup) ## the long checks that are stale; STATUS=1 only lists them, STEPS='upgrade fuzz' selects, LONG=1 is the soak
 	@Tools/verify $(STEPS)
 
 clean: ## remove what was built (not what was installed by apt)
 	rm -rf .build .build-* bin dist
 
 development-binary:
-	@$(call estimate,.build-test/release/Martlet,about 12 minutes)
+	@$(call estimate,.build-test/release/Martlet,about 15 minutes)
 	Tools/build test --product Martlet
 	@Tools/strip-binary .build-test/release/Martlet bin/martlet
 

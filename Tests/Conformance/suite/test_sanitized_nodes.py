@@ -2,7 +2,7 @@
 
 $MARTLET is a build with the sanitizer that $SANITIZER names: thread or address. Each node is restarted
 once, and the load lasts at least $LOAD_SECONDS (60). Requests may fail, but every kind except a backup
-must succeed again after each restart. The commands, including the mirror, run under the sanitizer too.
+must succeed again after each restart. The commands and the mirror run under the sanitizer too.
 """
 
 import os
