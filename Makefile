@@ -97,6 +97,7 @@ format: ## format every Swift file in place
 
 # The tests mostly wait for elections and timeouts, so three at a time fit two cores.
 conformance: setup server-under-test ## third-party clients against real nodes: PART=scripts or suite, MARK=faults, FILTER=backup
+	$(if $(filter-out suite $(if $(MARK)$(FILTER),,scripts),$(PART)),$(error PART is suite, or scripts without MARK and FILTER))
 ifeq ($(filter-out scripts,$(PART))$(MARK)$(FILTER),)
 	$(UNDER_TEST) $(PYTHON) Tests/Conformance/run.py --jobs 3 --operations $(if $(FULL_TESTS),3000,1000 --short)
 endif
@@ -107,7 +108,7 @@ endif
 
 simulate: ## whole clusters under faults: MODE=streams or all, SEEDS=3000 FROM=1, or SEED=42
 	Tools/build $(BUILD) --product Simulator
-	Tools/simulate $(PROGRAMS)/Simulator $(or $(MODE),keys) $(if $(SEED),--seed $(SEED) --verbose, \
+	Tools/simulate $(PROGRAMS)/Simulator $(or $(MODE),$(MODE_BY_VARIABLE),keys) $(if $(SEED),--seed $(SEED) --verbose, \
 		--seed $(or $(FROM),1) --seeds $(or $(SEEDS),3000) --twice $(or $(TWICE),10))
 
 robustness: setup server-under-test ## real nodes under faults, as root: SHORT=1 CELLS=kill,freeze:watch SECONDS=60
@@ -139,7 +140,7 @@ ifdef MODULE
 	Tools/sanitized-test $(SANITIZER) '$(FILTER)'
 else
 	Tools/build $(SANITIZER) --product Martlet
-	SANITIZER=$(SANITIZER) MARTLET='$(CURDIR)/.build-$(SANITIZER)/release/Martlet' $(PYTEST) -m sanitized
+	SANITIZER=$(SANITIZER) MARTLET='$(CURDIR)/.build-$(SANITIZER)/release/Martlet' $(PYTEST) -m sanitized -k '$(FILTER)'
 endif
 
 bench: setup build ## run the benchmarks, or WHAT='kv streams'; QUICK=1, LONG=1, OLDER=binary
@@ -166,6 +167,8 @@ server-under-test:
 	$(MAKE) -C .build-released/$* build
 
 # Names that the manuals of earlier releases use.
+MODE_BY_VARIABLE = $(shell echo $(foreach name,CORE MEMBERSHIP ACCESS STREAMS TIERING QUEUES LEASES \
+	REPLACEMENTS COMBINED PLACEMENT,$(if $(filter 1,$($(name))),$(name))) | tr 'A-Z ' 'a-z,')
 bench-%:
 	$(MAKE) bench WHAT=$*
 failover slowness:

@@ -157,8 +157,10 @@ can_isolate() {
 # Like `step`, for a command that needs network namespaces and loop devices.
 isolated_step() {
     is_selected "$1" || return 0
-    if can_isolate; then
+    if [[ -n ${RECORDS:-} && -n ${STATUS:-} ]] || can_isolate; then
         step "$@"
+    elif [ ${#selected[@]} -gt 0 ]; then
+        fail "$1" "needs root, network namespaces and loop devices"
     else
         skip "$1" "needs root, network namespaces and loop devices"
     fi
