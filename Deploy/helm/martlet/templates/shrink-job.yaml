@@ -14,4 +14,5 @@ spec:
         {{- include "martlet.labels" . | nindent 8 }}
         app.kubernetes.io/component: shrink
     spec:
-      {{- include "martlet.hookPodSpec" (list . (list "martlet-pod" "shrink" (toString .Values.replicas))) | nindent 6 }}
+      {{- $live := dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "martlet.fullname" .)) }}
+      {{- include "martlet.hookPodSpec" (list . (list "env" (printf "POD_REPLICAS=%d" (int $live)) "martlet-pod" "shrink" (toString .Values.replicas))) | nindent 6 }}
