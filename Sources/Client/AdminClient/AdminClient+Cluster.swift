@@ -32,9 +32,23 @@ extension AdminClient {
         try await start(AdminRequest(.POST, "restores").with(restore))
     }
 
-    /// Returns a job's state; only its node knows it, and forgets it in a restart.
+    /// Returns a job's state; other nodes than its own read it from the backup store.
     public func backupJob(_ id: String, on node: Endpoint) async throws(AdminError) -> BackupJob {
         try await send(AdminRequest(.GET, "backup-jobs", id), to: node).decode()
+    }
+
+    /// Returns the running and recent jobs of all nodes, oldest first, without their notes and resources.
+    public func backupJobs() async throws(AdminError) -> [BackupJob] {
+        struct Jobs: Decodable { let items: [BackupJob] }
+        let jobs: Jobs = try await call(AdminRequest(.GET, "backup-jobs"))
+        return jobs.items
+    }
+
+    /// Asks a job to stop, and returns it with a node that can be polled until it has cleaned up.
+    public func cancelBackupJob(
+        _ id: String
+    ) async throws(AdminError) -> (job: BackupJob, node: Endpoint) {
+        try await start(AdminRequest(.DELETE, "backup-jobs", id))
     }
 
     private func start(

@@ -12,6 +12,12 @@ public struct BackupError: Error, Codable, Sendable, Equatable, CustomStringConv
 
     public var description: String { "\(failure): \(cause)" }
 
+    public static let cancelled = BackupError(
+        failure: "the job was cancelled",
+        cause: "a cluster admin cancelled it",
+        fix: "start it again; a restore continues with --skip-existing"
+    )
+
     static func damaged(_ id: String, _ cause: String) -> BackupError {
         BackupError(
             failure: "backup \(id) is damaged",

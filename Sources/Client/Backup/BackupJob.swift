@@ -4,11 +4,20 @@ public struct BackupJob: Codable, Sendable {
         case running, succeeded, failed
     }
 
+    public enum Kind: String, Codable, Sendable {
+        case backup, restore
+    }
+
     /// The number of notes, and of resources, that a job lists.
     public static let listedMax = 10_000
 
     public var id: String
     public var state = State.running
+
+    /// The kind, the node's name, and the start in milliseconds since 1970; nil from older nodes.
+    public var kind: Kind?
+    public var node: String?
+    public var started: Int64?
 
     /// `copying`, `checking`, `verifying` or `restoring`.
     public var phase: String
@@ -23,6 +32,11 @@ public struct BackupJob: Codable, Sendable {
     public var resources: [String] = []
     public var notes: [String] = []
 
+    /// What a restore could not restore, the access that it changes, and the resources that it replaces.
+    public var failures: [String]?
+    public var accessChanges: [String]?
+    public var replaced: [String]?
+
     /// The size of a finished backup, and of the part that no earlier one had.
     public var totalBytes: Int?
     public var uploadedBytes: Int?
@@ -32,5 +46,30 @@ public struct BackupJob: Codable, Sendable {
         self.id = id
         self.phase = phase
         self.backup = backup
+    }
+
+    /// This job after it has failed with `error`, or succeeded.
+    public func ended(_ error: BackupError?) -> BackupJob {
+        var job = self
+        (job.state, job.error) = (error == nil ? .succeeded : .failed, error)
+        return job
+    }
+
+    /// This job without its lists, whose size grows with the cluster.
+    public var withoutLists: BackupJob {
+        var job = BackupJob(id: id, phase: phase, backup: backup)
+        (job.state, job.kind, job.node, job.started) = (state, kind, node, started)
+        (job.bytes, job.totalBytes, job.uploadedBytes) = (bytes, totalBytes, uploadedBytes)
+        job.error = error
+        return job
+    }
+
+    /// The part of this job that names no tenant or resource, and so needs no encryption.
+    public var withoutNames: BackupJob {
+        guard let error, error != .cancelled else { return withoutLists }
+        let cause = "the log of node \(node ?? "") has the reason"
+        return withoutLists.ended(
+            BackupError(failure: "the job failed", cause: cause, fix: "ask that node")
+        )
     }
 }

@@ -24,6 +24,9 @@ public enum BackupLimits {
     /// Damaged objects that an error names.
     static let reportedObjectsMax = 5
 
+    /// Ended jobs whose results can still be read.
+    public static let endedJobsMax = 32
+
     /// How often a lease is renewed, and the age at which its holder counts as failed.
     static let leaseRenewal = Duration.seconds(60)
     static let leaseMilliseconds: Int64 = 15 * 60 * 1_000

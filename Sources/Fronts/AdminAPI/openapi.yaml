@@ -137,6 +137,53 @@ paths:
       responses:
         "200": {description: The level that the cluster is rising to., content: {application/json: {schema: {type: object, required: [level], properties: {level: {type: integer}}}}}}
         default: {$ref: "#/components/responses/Error"}
+  /cluster/deletion:
+    get:
+      operationId: getDeletion
+      summary: Shows where automatic deletion is paused.
+      tags: [cluster]
+      responses:
+        "200":
+          description: The pauses.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [topics]
+                properties:
+                  identity: {type: string, description: The random name of the cluster's history.}
+                  paused: {type: string, description: Why the whole cluster is paused; absent if it is not.}
+                  topics: {type: object, additionalProperties: {type: string}, description: The reason for each topic's own pause.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /cluster/deletion/pause:
+    post:
+      operationId: pauseDeletion
+      summary: Pauses automatic deletion in one topic or the whole cluster.
+      tags: [cluster]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, additionalProperties: false, properties: {topic: {type: string}}}
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /cluster/deletion/resume:
+    post:
+      operationId: resumeDeletion
+      summary: Ends one topic's pause or all pauses; whatever has expired is then deleted.
+      tags: [cluster]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, additionalProperties: false, properties: {topic: {type: string}}}
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+
   /moves:
     get:
       operationId: getMoves
@@ -207,7 +254,11 @@ paths:
               properties:
                 partitions: {type: integer, minimum: 1, maximum: 2147483647}
                 settings: {type: object, additionalProperties: {type: [string, "null"]}}
+                dry_run: {type: boolean}
       responses:
+        "200":
+          description: After a dry run, the ways in which the change would delete records.
+          content: {application/json: {schema: {type: object, required: [losses], properties: {losses: {type: array, items: {type: string}}}}}}
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
     delete:
@@ -1282,15 +1333,45 @@ paths:
                 skip_existing: {type: boolean}
                 ignore_placement: {type: boolean}
                 skip_verify: {type: boolean}
+                replace: {type: boolean}
+                keep_partial: {type: boolean}
+                topic_settings: {type: object, additionalProperties: {type: string}}
                 dry_run: {type: boolean}
       responses:
         "200": {$ref: "#/components/responses/BackupJob"}
         default: {$ref: "#/components/responses/Error"}
 
+  /backup-jobs:
+    get:
+      operationId: listBackupJobs
+      summary: Lists the running and recent jobs of all nodes, with empty lists. For cluster admins.
+      tags: [backups]
+      responses:
+        "200":
+          description: The jobs, oldest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items]
+                properties:
+                  items: {type: array, items: {$ref: "#/components/schemas/BackupJob"}}
+                  total: {type: integer}
+        default: {$ref: "#/components/responses/Error"}
+
   /backup-jobs/{name}:
+    delete:
+      operationId: cancelBackupJob
+      summary: Asks a job to stop; it fails once it has cleaned up. For cluster admins.
+      tags: [backups]
+      parameters:
+        - {name: name, in: path, required: true, description: "The job's ID.", schema: {type: string}}
+      responses:
+        "200": {$ref: "#/components/responses/BackupJob"}
+        default: {$ref: "#/components/responses/Error"}
     get:
       operationId: getBackupJob
-      summary: Shows a backup or restore that was started on this node. For cluster admins.
+      summary: Shows a backup or restore of any node. For cluster admins.
       tags: [backups]
       parameters:
         - {name: name, in: path, required: true, description: "The job's ID.", schema: {type: string}}
@@ -1464,23 +1545,7 @@ components:
       description: The job, which continues after the response.
       content:
         application/json:
-          schema:
-            type: object
-            required: [id, state, phase, bytes, backup, resources, notes]
-            properties:
-              id: {type: string}
-              state: {enum: [running, succeeded, failed]}
-              phase: {enum: [copying, checking, verifying, restoring]}
-              bytes: {type: integer, description: "Transferred in this phase."}
-              backup: {type: string}
-              resources: {type: array, items: {type: string}}
-              notes: {type: array, items: {type: string}}
-              total_bytes: {type: integer}
-              uploaded_bytes: {type: integer}
-              error:
-                type: object
-                required: [failure, cause, fix]
-                properties: {failure: {type: string}, cause: {type: string}, fix: {type: string}}
+          schema: {$ref: "#/components/schemas/BackupJob"}
     Error:
       description: The request failed. After status 503 or 504, a change may or may not have been made.
       content:
@@ -1527,6 +1592,29 @@ components:
               version: {type: string}
 
   schemas:
+    BackupJob:
+      type: object
+      required: [id, state, phase, bytes, backup, resources, notes]
+      properties:
+        id: {type: string}
+        state: {enum: [running, succeeded, failed]}
+        phase: {enum: [copying, checking, verifying, restoring]}
+        bytes: {type: integer, description: "Transferred in this phase."}
+        backup: {type: string}
+        resources: {type: array, items: {type: string}}
+        notes: {type: array, items: {type: string}}
+        failures: {type: array, items: {type: string}}
+        access_changes: {type: array, items: {type: string}}
+        replaced: {type: array, items: {type: string}}
+        kind: {enum: [backup, restore]}
+        node: {type: string}
+        started: {type: integer, format: int64, description: "Milliseconds since 1970."}
+        total_bytes: {type: integer}
+        uploaded_bytes: {type: integer}
+        error:
+          type: object
+          required: [failure, cause, fix]
+          properties: {failure: {type: string}, cause: {type: string}, fix: {type: string}}
     Page:
       type: object
       required: [items]
@@ -1998,6 +2086,7 @@ components:
         kind: {type: string, enum: [tenant, quotas, keyspace, topic, user, acl]}
         tenant: {type: string}
         name: {type: string, description: "For quotas, the user, or empty for the whole tenant."}
+        losses: {type: array, description: The ways in which a topic's update deletes records., items: {type: string}}
         fields:
           type: array
           items: {type: object, required: [name], properties: {name: {type: string}, from: {type: string}, to: {type: string}}}

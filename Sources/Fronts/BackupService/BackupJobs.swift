@@ -17,6 +17,10 @@ public actor BackupJobs {
 
         /// Whether every node can be expected to reach the same store.
         let isShared: Bool
+        let nodeName: String
+
+        /// The node's current and older wrapping keys; nil if it has none.
+        let keys: (any KeyUnwrapper)?
 
         /// Reads the node's wrapping key; it returns nil if the node is not encrypted.
         let wrapper: @Sendable () throws -> (any KeyWrapper)?
@@ -24,26 +28,30 @@ public actor BackupJobs {
         public init(
             _ repository: BackupRepository,
             isShared: Bool,
+            nodeName: String,
+            keys: (any KeyUnwrapper)?,
             wrapper: @escaping @Sendable () throws -> (any KeyWrapper)?
         ) {
             self.repository = repository
             self.isShared = isShared
+            self.nodeName = nodeName
+            self.keys = keys
             self.wrapper = wrapper
         }
     }
 
-    /// Finished jobs whose state can still be read.
-    private static let rememberedJobsMax = 16
+    private static let cleanupTimeout = Duration.seconds(600)
+
+    /// How long a job waits for a new cluster's identity, and how often it looks.
+    private static let identityTimeout = Duration.seconds(10)
+    private static let identityPoll = Duration.milliseconds(100)
 
     let options: Options
     let cluster: ClusterAccess
     let metrics: BackupMetrics
     let log: Log
-
-    /// The jobs that the admin API started, oldest first; only the last can be running.
-    private var jobs: [JobProgress] = []
-    private var task: Task<Void, Never>?
-    private var scheduler: Task<Void, Never>?
+    let runner: JobRunner
+    private var backgroundTasks: [Task<Void, Never>] = []
 
     public init(
         _ node: LocalNode,
@@ -56,32 +64,65 @@ public actor BackupJobs {
         self.options = options
         self.metrics = metrics
         self.log = log
+        runner = JobRunner(options)
     }
-
-    nonisolated var clusterID: String { cluster.runtime.settings.cluster.hex }
 
     /// Takes a backup every `interval` while this node leads the cluster, and keeps `count` of them.
     public func schedule(every interval: Duration, keeping count: Int) {
-        scheduler = Task { @concurrent in
-            await BackupScheduler(self, interval: interval, keptCount: count).run()
-        }
+        backgroundTasks.append(
+            Task { @concurrent in
+                var scheduler = BackupScheduler(self, interval: interval, keptCount: count)
+                await scheduler.run()
+            }
+        )
+    }
+
+    /// Frees the space that a killed backup took in the data directory; other stores wait for a backup.
+    public func cleanUpAfterRestart() {
+        guard !options.isShared else { return }
+        backgroundTasks.append(
+            Task { @concurrent in try? await self.runner.cleanUpLostJobs(in: self.jobStore()) }
+        )
     }
 
     /// Interrupts the jobs; call it before the node's shards stop.
     public func stop() async {
-        let tasks = [scheduler, task].compactMap(\.self)
-        for task in tasks { task.cancel() }
-        for task in tasks { await task.value }
+        for task in backgroundTasks { task.cancel() }
+        await runner.stop()
+        for task in backgroundTasks { await task.value }
     }
 
-    public func job(_ id: String) -> BackupJob? { jobs.map(\.job).first { $0.id == id } }
+    /// A job of any node; nil if it is unknown.
+    public nonisolated func job(_ id: String) async throws -> BackupJob? {
+        if let local = await runner.localJobs.first(where: { $0.id == id }) { return local }
+        return try await runner.storedJob(id, in: jobStore(), opens: true)
+    }
+
+    /// The running and recent jobs of all nodes without their lists, oldest first.
+    public nonisolated func list() async throws -> [BackupJob] {
+        let store = try await jobStore()
+        let ids = try await store.ids(in: .running) + store.ids(in: .ended)
+        let local = await runner.localJobs.map(\.withoutLists)
+        let stored = try await Array(Set(ids).subtracting(local.map(\.id)))
+            .concurrentMap(limit: BackupLimits.parallelTransfers) { [runner] (id) -> [BackupJob] in
+                let job = try await runner.storedJob(id, in: store, opens: false)
+                return job.map { [$0.withoutLists] } ?? []
+            }
+        return (local + stored.joined()).sorted { $0.started ?? 0 < $1.started ?? 0 }
+    }
+
+    /// Asks a job of any node to stop, and returns it; it runs until it has cleaned up.
+    public nonisolated func cancel(_ id: String) async throws -> BackupJob? {
+        guard let job = try await job(id) else { return nil }
+        if job.state == .running, await !runner.cancel(id) {
+            try await jobStore().requestCancellation(of: id)
+        }
+        return job
+    }
 
     /// Starts a backup for a cluster admin at `host`.
     public func create(isFull: Bool, from host: String) async throws(BackupError) -> BackupJob {
-        let summary = newSummary(isScheduled: false)
-        return try await start(JobProgress(phase: "copying", backup: summary.id)) { [self] job in
-            try await create(summary, isFull: isFull, from: host, job)
-        }
+        try await startBackup(isScheduled: false, isFull: isFull, from: host).progress.job
     }
 
     /// Deletes one of this cluster's backups, and returns whether it existed.
@@ -89,7 +130,7 @@ public actor BackupJobs {
         do {
             let (readable, unreadable) = try await options.repository.summaries(of: [id])
             if let damaged = unreadable.first { throw damaged.error }
-            guard readable.first?.cluster == clusterID else { return false }
+            guard let found = readable.first, try await owner().mayOwn(found) else { return false }
             try await options.repository.delete([id])
             return true
         } catch {
@@ -98,60 +139,116 @@ public actor BackupJobs {
     }
 
     /// Starts a restore for a cluster admin at `host`.
-    public func restore(
+    public nonisolated func restore(
         _ request: RestoreRequest,
         from host: String
     ) async throws(BackupError) -> BackupJob {
-        try await start(JobProgress(phase: "checking", backup: request.backup)) { [self] job in
-            try await recording("RestoreBackup", request.backup, from: host) { cluster in
-                try await options.repository.withLease(isRequired: false) { _ in
-                    let wrapper = try options.wrapper()
+        try await checkReady()
+        let job = JobProgress(.restore, of: request.backup, on: options.nodeName)
+        try await runner.start(job, isScheduled: false, in: jobStore()) { [self] in
+            try await recording("RestoreBackup", job, from: host) { cluster in
+                try await options.repository.withLease(named: job.job.id, isRequired: false) { _ in
                     let reader = try await BackupReader(
                         request.backup,
                         in: options.repository,
-                        wrapper: wrapper
+                        wrapper: options.keys
                     )
                     try await Restorer(cluster: cluster, reader: reader, request: request, job: job)
                         .run()
                 }
             }
         }
+        return job.job
     }
 
-    nonisolated func newSummary(isScheduled: Bool) -> BackupSummary {
-        BackupSummary(cluster: clusterID, created: Date().milliseconds, isScheduled: isScheduled)
-    }
-
-    nonisolated func create(
-        _ summary: BackupSummary,
+    nonisolated func startBackup(
+        isScheduled: Bool,
         isFull: Bool = false,
-        from host: String = "",
-        _ job: JobProgress? = nil
-    ) async throws {
-        do {
-            try await recording("CreateBackup", summary.id, from: host) { cluster in
-                let finished = try await options.repository.withLease { lease in
-                    let writer = try await BackupWriter(
-                        summary,
-                        in: options.repository,
-                        lease: lease,
-                        wrapper: try options.wrapper(),
-                        isFull: isFull
-                    ) { job?.add(bytes: $0) }
-                    return try await BackupCreator(cluster: cluster, writer: writer).run()
+        from host: String = ""
+    ) async throws(BackupError) -> (progress: JobProgress, task: Task<Void, Never>) {
+        try await checkReady()
+        let owner = try await owner()
+        let store = JobStore(options.repository, of: owner)
+        let summary = BackupSummary(
+            cluster: owner.cluster,
+            identity: owner.identity,
+            created: Date().milliseconds,
+            isScheduled: isScheduled
+        )
+        let job = JobProgress(.backup, of: summary.id, on: options.nodeName)
+        let task = try await runner.start(job, isScheduled: isScheduled, in: store) { [self] in
+            // If this fails, the next backup tries again.
+            try? await runner.cleanUpLostJobs(in: store)
+            do {
+                try await recording("CreateBackup", job, from: host) { cluster in
+                    let finished = try await write(summary, isFull: isFull, of: cluster, job)
+                    metrics.noteCompleted(finished)
+                    job.record(finished)
                 }
-                metrics.noteCompleted(finished)
-                job?.record(finished)
+            } catch {
+                metrics.noteFailure()
+                throw error
             }
-        } catch {
-            metrics.noteFailure()
-            throw error
-        }
-        if !options.isShared {
-            job?.note(
+            guard !options.isShared else { return }
+            job.note(
                 "the backup is in the node's data directory: copy it elsewhere, or set --backup-store"
             )
         }
+        return (job, task)
+    }
+
+    private nonisolated func write(
+        _ summary: BackupSummary,
+        isFull: Bool,
+        of cluster: ClusterAccess,
+        _ job: JobProgress
+    ) async throws -> BackupSummary {
+        try await options.repository.withLease(named: job.job.id) { lease in
+            let writer = try await BackupWriter(
+                summary,
+                in: options.repository,
+                lease: lease,
+                wrapper: try options.wrapper(),
+                isFull: isFull,
+                runningSince: runner.startTime
+            ) { job.add(bytes: $0) }
+            do {
+                return try await BackupCreator(cluster: cluster, writer: writer, job: job).run()
+            } catch {
+                await runner.cleanups.run(for: Self.cleanupTimeout) {
+                    guard (try? await writer.abandon()) != true else { return }
+                    job.note(
+                        "its uploads may remain; to free them: martlet backup delete \(summary.id)"
+                    )
+                }
+                throw error
+            }
+        }
+    }
+
+    /// This cluster, once it has the identity that its feature level promises.
+    nonisolated func owner() async throws(BackupError) -> BackupOwner {
+        let deadline = ContinuousClock.now + Self.identityTimeout
+        while !Task.isCancelled, ContinuousClock.now < deadline {
+            if let image = await cluster.node.metadata(), let level = image.level,
+                image.identity != nil || level < .recovery
+            {
+                return BackupOwner(
+                    cluster: cluster.runtime.settings.cluster.hex,
+                    identity: image.identity
+                )
+            }
+            try? await Task.sleep(for: Self.identityPoll)
+        }
+        throw BackupError(
+            failure: "this node does not know the cluster's identity yet",
+            cause: "the cluster is starting, or has no quorum",
+            fix: "check the cluster, and try again: martlet cluster health"
+        )
+    }
+
+    private nonisolated func jobStore() async throws(BackupError) -> JobStore {
+        JobStore(options.repository, of: try await owner())
     }
 
     /// Throws unless the cluster can run jobs.
@@ -173,37 +270,14 @@ public actor BackupJobs {
         }
     }
 
-    private func start(
-        _ job: JobProgress,
-        _ body: @escaping @Sendable (JobProgress) async throws -> Void
-    ) async throws(BackupError) -> BackupJob {
-        try await checkReady()
-        if let running = jobs.last?.job, running.state == .running {
-            throw BackupError(
-                failure: "this node is still \(running.phase) backup \(running.backup)",
-                cause: "a node runs one job at a time, which continues without its client",
-                fix: "wait for it to finish, or use another node"
-            )
-        }
-        jobs = jobs.suffix(Self.rememberedJobsMax) + [job]
-        task = Task { @concurrent in
-            do {
-                try await body(job)
-                job.end(nil)
-            } catch {
-                job.end(BackupError(error))
-            }
-        }
-        return job.job
-    }
-
     /// Runs a job, and writes its outcome to the log and the audit log.
     private nonisolated func recording(
         _ action: String,
-        _ id: String,
+        _ job: JobProgress,
         from host: String,
         _ body: (ClusterAccess) async throws -> Void
     ) async throws {
+        let id = job.job.backup
         func record(_ error: BackupError?) async {
             let fields: [LogRecord.Field] = [.text("job", action), .text("backup", id)]
             log.tell(
@@ -231,7 +305,7 @@ public actor BackupJobs {
             try await body(ClusterAccess(node: cluster.node, runtime: cluster.runtime, host: host))
             await record(nil)
         } catch {
-            await record(BackupError(error))
+            await record(job.explain(error))
             throw error
         }
     }

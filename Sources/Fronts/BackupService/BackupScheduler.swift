@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import MartletBackup
 internal import MartletClientCore
+internal import MartletController
 internal import MartletModel
 internal import MartletNodeRuntime
 internal import MartletTelemetry
@@ -13,9 +14,15 @@ struct BackupScheduler {
     private static let pollMax = Duration.seconds(10)
     private static let retryMax = Duration.seconds(300)
 
+    /// How long objects without a manifest are kept, which is the time to copy a backup into the store.
+    private static let grace = Duration.seconds(24 * 3_600)
+
     private let jobs: BackupJobs
     private let interval: Duration
     private let keptCount: Int
+
+    /// The backups in the store, each read once; nil for those that are unreadable or not this cluster's.
+    private var known: [String: BackupSummary?] = [:]
 
     init(_ jobs: BackupJobs, interval: Duration, keptCount: Int) {
         self.jobs = jobs
@@ -24,26 +31,24 @@ struct BackupScheduler {
     }
 
     /// Returns when its task is cancelled.
-    func run() async {
-        // Manifests never change, so each is read once.
-        var known: [String: BackupSummary?] = [:]
+    mutating func run() async {
         var pause = min(interval / 4, Self.pollMax)
         while (try? await Task.sleep(for: pause)) != nil {
             pause = min(interval / 4, Self.pollMax)
             guard await leadsCluster() else { continue }
             do {
                 try await jobs.checkReady()
-                guard isDue(after: try await summaries(&known)) else { continue }
-                guard (try? await jobs.create(jobs.newSummary(isScheduled: true))) != nil else {
+                let owner = try await jobs.owner()
+                let existing = try await summaries(of: owner)
+                guard isDue(after: existing) else { continue }
+                let (progress, task) = try await jobs.startBackup(isScheduled: true)
+                await task.value
+                guard progress.job.state == .succeeded else {
                     // The job has logged and counted its failure.
-                    pause = min(interval, Self.retryMax)
+                    pause = progress.isCancelled ? interval : min(interval, Self.retryMax)
                     continue
                 }
-                let expired = try await summaries(&known).expired(
-                    of: jobs.clusterID,
-                    keeping: keptCount
-                )
-                try await jobs.options.repository.delete(expired)
+                try await expireBackups(of: owner)
             } catch {
                 guard !Task.isCancelled else { return }
                 jobs.metrics.noteFailure()
@@ -62,21 +67,47 @@ struct BackupScheduler {
         }
     }
 
+    private mutating func expireBackups(of owner: BackupOwner) async throws {
+        let expired = try await summaries(of: owner).expired(of: owner, keeping: keptCount)
+        let image = try await jobs.cluster.metadata()
+        guard image.deletionPause == nil, image.identity == owner.identity else { return }
+        let needed = Set(image.topics.compactMap(\.restoringBackup))
+        try await jobs.options.repository.delete(
+            expired.filter { !needed.contains($0) },
+            grace: Self.grace
+        )
+    }
+
     /// This cluster's readable backups, oldest first.
-    private func summaries(_ known: inout [String: BackupSummary?]) async throws -> [BackupSummary]
-    {
+    private mutating func summaries(of owner: BackupOwner) async throws -> [BackupSummary] {
         var current: [String: BackupSummary?] = [:]
         for id in try await jobs.options.repository.ids() {
             let summary =
-                if let cached = known[id] { cached } else {
-                    try await jobs.options.repository.summaries(of: [id]).readable.first
-                }
+                if let cached = known[id] { cached } else { try await ownSummary(id, of: owner) }
             current.updateValue(summary, forKey: id)
         }
         known = current
-        let own = current.values.compactMap(\.self).filter { $0.cluster == jobs.clusterID }
+        let own = current.values.compactMap(\.self)
         for summary in own { jobs.metrics.noteExisting(summary) }
         return own.sorted { $0.created < $1.created }
+    }
+
+    /// Returns nil unless there is evidence that this cluster took the backup, and not a predecessor.
+    private func ownSummary(_ id: String, of owner: BackupOwner) async throws -> BackupSummary? {
+        let repository = jobs.options.repository
+        guard let summary = try await repository.summaries(of: [id]).readable.first,
+            owner.mayOwn(summary)
+        else { return nil }
+        if summary.identity != nil { return summary }
+        if owner.identity == nil, summary.created >= jobs.runner.startTime { return summary }
+        // Topic IDs are random, and a restore assigns new ones.
+        let catalog = try? await BackupReader(id, in: repository, wrapper: jobs.options.keys)
+            .catalog()
+        let topics =
+            catalog?.tenants.flatMap(\.topics).filter { !SystemTopic.isReserved($0.name) } ?? []
+        let ids = Set(topics.map(\.id))
+        return try await jobs.cluster.metadata().topics.contains { ids.contains($0.id.text) }
+            ? summary : nil
     }
 
     private func leadsCluster() async -> Bool {

@@ -32,6 +32,15 @@ public struct LocalWrappingKey: Sendable {
         key = SymmetricKey(data: bytes)
     }
 
+    /// Takes back the bytes of `secret`.
+    public init?(secret: [UInt8]) {
+        guard secret.count == Keyring.keyBytes else { return nil }
+        key = SymmetricKey(data: secret)
+    }
+
+    /// The key itself, for its successor to wrap.
+    public var secret: [UInt8] { key.withUnsafeBytes { [UInt8]($0) } }
+
     /// Identifies the key without revealing it.
     public var fingerprint: String {
         let code = HMAC<SHA256>.authenticationCode(for: [UInt8]("fingerprint".utf8), using: key)

@@ -48,7 +48,7 @@ public struct Setting: Sendable, Hashable {
         objectStore, objectStoreEndpoint, objectStoreRegion, objectStoreAddressing, objectStoreCA,
         objectStoreCredentials,
         dnsDomain,
-        backupStore, backupInterval, backupKeep,
+        backupStore, backupInterval, backupKeep, backupOldKeyFile,
         quota, compactionMode, compactionRetention, txnOperations, requestBytes, progressInterval,
         heartbeat, electionTimeout, shards, memory, recordMemory, cacheMemory, cacheEviction,
         diskReserve, usageInterval,

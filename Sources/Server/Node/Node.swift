@@ -150,6 +150,7 @@ public final class Node: Sendable {
             throw error
         }
         self.listeners = listeners
+        await host.backups.cleanUpAfterRestart()
         if let schedule = configuration.backupSchedule {
             let interval = Duration.nanoseconds(schedule.intervalNanoseconds)
             await host.backups.schedule(every: interval, keeping: schedule.keptCount)

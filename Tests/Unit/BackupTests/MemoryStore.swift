@@ -105,11 +105,18 @@ extension BackupRepository {
     func backUp(
         at second: Int64,
         wrapper: NamedWrapper? = nil,
+        runningSince: Int64 = 0,
         _ fill: (BackupWriter, inout BackupCatalog.Tenant) async throws -> Void
     ) async throws -> BackupSummary {
         try await withLease { lease in
             let summary = BackupSummary(cluster: "c1", created: second * 1_000, isScheduled: true)
-            let writer = try await BackupWriter(summary, in: self, lease: lease, wrapper: wrapper)
+            let writer = try await BackupWriter(
+                summary,
+                in: self,
+                lease: lease,
+                wrapper: wrapper,
+                runningSince: runningSince
+            )
             var (catalog, tenant) = (BackupCatalog(), BackupCatalog.Tenant(name: "default"))
             try await fill(writer, &tenant)
             catalog.tenants = [tenant]

@@ -30,6 +30,7 @@ private struct ModelLog: PartitionSource {
     var start: Int64 = 0
     var end: Int64 = 0
     var seed: UInt64
+    var valuePrefix = "at"
 
     var stableEnd: Int64 { max(start, transactions.first { $0.marker == nil }?.first ?? end) }
 
@@ -68,7 +69,7 @@ private struct ModelLog: PartitionSource {
                 producerEpoch: ProducerEpoch(0),
                 baseSequence: 0
             )
-            builder.add(key: nil, value: ByteSlice("at \(end)"), timestamp: 0)
+            builder.add(key: nil, value: ByteSlice("\(valuePrefix) \(end)"), timestamp: 0)
             append(builder.batch, key: next(12), in: open)
         }
     }
@@ -124,10 +125,12 @@ private struct ModelLog: PartitionSource {
         _ log: inout ModelLog,
         _ mutability: PartitionCopier.Mutability,
         at second: Int64,
+        isRestarted: Bool = false,
         change: (inout ModelLog, _ attempt: Int) -> Void
     ) async throws -> (summary: BackupSummary, cut: ModelLog) {
         var cut = log
-        let summary = try await repository.backUp(at: second) { writer, tenant in
+        let summary = try await repository.backUp(at: second, runningSince: isRestarted ? .max : 0)
+        { writer, tenant in
             let previous = writer.parent.tenants.first?.topics[0].partitions[0]
             var copier = PartitionCopier(
                 writer,
@@ -206,6 +209,32 @@ private struct ModelLog: PartitionSource {
         let names = try await repository.manifest(second.id).objects.keys
         #expect(names.count { !$0.hasPrefix(first.id) } == 2, "one chunk and the catalog")
         #expect(try await offsets(in: second.id) == Array(0..<102))
+    }
+
+    /// After a restart even an equal last batch proves nothing; without one, a clone took the parent.
+    @Test(arguments: [true, false], [5, 10])
+    func aRolledBackLogIsCopiedAgain(isRestarted: Bool, newCount: Int) async throws {
+        var log = ModelLog(seed: 1)
+        log.grow(by: 60, producers: 1)
+        var lost = log
+        lost.valuePrefix = "no"
+        lost.grow(by: 9, producers: 1)
+        if isRestarted { lost.valuePrefix = log.valuePrefix }
+        lost.grow(by: 1, producers: 1)
+        _ = try await backUp(&lost, .appendOnly, at: 1) { _, _ in }
+        log.grow(by: newCount, producers: 1)
+        log.deleteRecords(before: 5)
+        let id = try await backUp(&log, .appendOnly, at: 2, isRestarted: isRestarted) { _, _ in }
+            .summary.id
+        let reader = try await BackupReader(id, in: repository, wrapper: nil)
+        var payloads: [ByteSlice] = []
+        try await reader.forEach(reader.catalog().chunks) {
+            payloads += try RecordBatch.all(in: $1).map(\.payload)
+        }
+        let expected = try log.entries.map { try RecordBatch($0.bytes).payload }
+        let shared = reader.manifest.objects.keys.count { !$0.hasPrefix(id) }
+        #expect(payloads == expected)
+        #expect(shared >= 8)
     }
 
     @Test func frequentBackupsDoNotAccumulateSmallChunks() async throws {

@@ -144,7 +144,35 @@ import Testing
     @Test func retentionSparesManualBackupsAndOtherClusters() {
         let kinds = [("old", true), ("new", true), ("new", false), ("new", true), ("new", true)]
         let all = kinds.map { BackupSummary(cluster: $0.0, created: 0, isScheduled: $0.1) }
-        #expect(all.expired(of: "new", keeping: 2) == [all[1].id])
+        #expect(all.expired(of: all[1].owner, keeping: 2) == [all[1].id])
+    }
+
+    @Test func retentionSparesPredecessorsAndTheLastCompleteBackups() {
+        var all = ["old", "new", "new", "new", "new"].map {
+            BackupSummary(cluster: "same", identity: $0, created: 0, isScheduled: true)
+        }
+        (all[3].omitted, all[4].omitted) = (1, 1)
+        #expect(all.expired(of: all[1].owner, keeping: 1) == [all[1].id, all[3].id])
+    }
+
+    @Test func aFullStoreCanBeEmptiedAndSharedChunksAreNoLeftovers() async throws {
+        let first = try await backUp(["shared"], at: 1)
+        let second = try await backUp(["shared"], at: 2)
+        store.state.withLock { $0.writesLeft = 0 }
+        try await repository.delete([first.id])
+        #expect(try await repository.discardUploads(of: first.id) == 0)
+        try await repository.delete([second.id])
+        #expect(store.keys == [])
+    }
+
+    @Test func slowCutsGetTheLongestPauseAndThenFailWithTheReason() throws {
+        var attempts = CutAttempts(tenant: "acme")
+        let slow = Duration.seconds(25)
+        for _ in 0..<2 { _ = try attempts.fail("commits", wasted: slow, cut: slow) }
+        let error = #expect(throws: BackupError.self) {
+            try attempts.fail("commits", wasted: slow, cut: slow)
+        }
+        #expect(attempts.pauseSeconds == 10 && error?.cause.contains("took 25 s") == true)
     }
 
     @Test func aNewerFormatIsNamed() throws {

@@ -22,8 +22,15 @@ extension BackupCommand {
             }
             let header = [
                 "ID", "CREATED", "CLUSTER", "KIND", "KEY", "KEYSPACES", "TOPICS", "BYTES", "NEW",
+                "IDENTITY",
             ]
             output.show(.list(summaries.map(\.output)), table: [header] + summaries.map(\.row))
+            for backup in summaries {
+                guard let count = backup.omitted else { continue }
+                Output.note(
+                    "backup \(backup.id) leaves out \(Count.of(count, "unfinished resource"))"
+                )
+            }
             for backup in unreadable { Output.warn("\(backup.error)") }
         }
     }
@@ -59,6 +66,9 @@ extension BackupCommand {
                 message: "backup \(id) is intact: \(Count.of(manifest.objectCount, "object")), "
                     + "\(manifest.summary.bytes) bytes"
             )
+            for resource in catalog?.tenants.flatMap({ $0.omitted ?? [] }) ?? [] {
+                Output.note("\(resource) is left out, because its restore or import was unfinished")
+            }
             if catalog == nil {
                 Output.note(
                     "only checksums were verified; add the --encryption-* options to test the key"
@@ -86,7 +96,15 @@ extension BackupCommand {
                 return output.show(value, message: "would delete backup \(id)")
             }
             try confirmation.ask("Permanently delete backup \(id)?")
-            let freed = try await store.withBackups { try await $0.delete([id]) }
+            let freed = try await store.withBackups { (repository) -> Int? in
+                // An interrupted backup has uploads, but no manifest.
+                if try await !repository.ids().contains(id),
+                    let freed = try await repository.discardUploads(of: id), freed > 0
+                {
+                    return freed
+                }
+                return try await repository.delete([id])
+            }
             output.show(
                 ["id": .text(id), "freed_bytes": .integer(freed ?? 0)],
                 message: "deleted backup \(id), and freed \(freed ?? 0) bytes"
@@ -100,7 +118,7 @@ extension BackupCommand {
 
 extension ObjectStoreOptions {
     /// Runs `body` with the store's backups, converting its errors to messages and exit codes.
-    fileprivate func withBackups<Value>(
+    func withBackups<Value>(
         _ body: (BackupRepository) async throws -> Value
     ) async throws -> Value {
         let repository = BackupRepository(try open())
@@ -133,7 +151,8 @@ extension BackupSummary {
     fileprivate var row: [String] {
         let kind = isScheduled ? "scheduled" : "manual"
         let numbers: [String] = [keyspaces, topics, bytes, uploadedBytes].map { "\($0)" }
-        return [id, UTCTime.text(created), cluster, kind, key?.wrappingKey ?? "-"] + numbers
+        let names: [String] = [id, UTCTime.text(created), cluster, kind, key?.wrappingKey ?? "-"]
+        return names + numbers + [String(identity?.prefix(8) ?? "-")]
     }
 
     fileprivate var output: OutputValue {
@@ -143,6 +162,7 @@ extension BackupSummary {
             "tenants": .integer(tenants), "keyspaces": .integer(keyspaces),
             "topics": .integer(topics),
             "bytes": .integer(bytes), "uploaded_bytes": .integer(uploadedBytes),
+            "identity": .optional(identity), "omitted": .integer(omitted ?? 0),
         ]
     }
 }

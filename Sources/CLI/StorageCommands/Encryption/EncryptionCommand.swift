@@ -49,6 +49,9 @@ struct EncryptionCommand: AsyncParsableCommand {
                 Output.message("wrapped by \(file.wrappingKeyDescription)")
                 let rows = keys.map { [$0.key.id, $0.key.created, $0.state] }
                 Table.show([["DATA KEY", "CREATED", "STATE"]] + rows)
+                Output.note(
+                    "this covers the data directory; for tiered records, run 'martlet object-store status'"
+                )
             }
         }
     }
@@ -88,33 +91,11 @@ struct EncryptionCommand: AsyncParsableCommand {
         @Option(help: "The node's data directory.")
         var dataDir: String
 
-        @Option(help: ArgumentHelp("The file with the new wrapping key.", valueName: "file"))
-        var newKeyFile: String?
-
-        @Option(help: ArgumentHelp("The new Vault transit key.", valueName: "mount/name"))
-        var newVaultKey: String?
-
         @OptionGroup var output: OutputOptions
-        @OptionGroup(title: "Current wrapping key") var key: WrappingKeyOptions
-
-        func validate() throws {
-            let count = [newKeyFile, newVaultKey].count { $0 != nil }
-            guard count == 2 || count == 0 && key.encryptionKeyFile != nil else { return }
-            throw ValidationError("give either --new-key-file or --new-vault-key")
-        }
+        @OptionGroup var keys: RewrapOptions
 
         func run() async throws {
-            let old = try key.source(
-                keyFile: key.encryptionKeyFile,
-                vaultKey: key.encryptionVaultKey,
-                usesVault: key.encryptionVaultKey != nil || newVaultKey == nil
-            )
-            guard let old else { throw EncryptionCommand.noKey }
-            let new = try key.source(
-                keyFile: newKeyFile,
-                vaultKey: newVaultKey,
-                usesVault: newVaultKey != nil
-            )
+            let (old, new) = try keys.sources()
             let file = try await EncryptionCommand.update(dataDir, from: old, to: new).file
             output.show(
                 [
@@ -127,10 +108,13 @@ struct EncryptionCommand: AsyncParsableCommand {
             if let new, new != old {
                 Output.note("put the new key in the node's settings before it is next started")
             }
+            Output.note(
+                "keep the old key until 'martlet backup rewrap' has rewrapped the existing backups"
+            )
         }
     }
 
-    private static let noKey = CLIError(
+    static let noKey = CLIError(
         failure: "no wrapping key is given",
         cause: "the data keys must be unwrapped first",
         fix: "add the node's --encryption-key-file, or its --encryption-vault-* settings"
@@ -168,7 +152,8 @@ struct EncryptionCommand: AsyncParsableCommand {
                     fix: "replace the node, which gives it a new keyring"
                 )
             }
-            let file = try await newKey.wrap(keyring, listed: current.file.dataKeys)
+            var file = try await newKey.wrap(keyring, listed: current.file.dataKeys)
+            try await newKey.remember(oldKey, of: current.file, in: &file)
             do throws(DataDirectoryError) {
                 try lock.replace(with: file.text)
             } catch {

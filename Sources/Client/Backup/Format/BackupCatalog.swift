@@ -36,6 +36,9 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         public var keyspaces: [Keyspace] = []
         public var topics: [Topic] = []
 
+        /// The resources that were being restored or imported, such as `topic acme/orders`; nil if none.
+        public var omitted: [String]?
+
         public init(name: String) { self.name = name }
     }
 
@@ -129,6 +132,15 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
 
         /// The SHA-256 of the plaintext, if later backups must compare it to share the chunk.
         var digest: String?
+
+        /// Nil for a snapshot, and in older backups.
+        var lastBatch: BatchMark?
+    }
+
+    /// What tells a record batch from another one at the same offset.
+    struct BatchMark: Codable, Sendable, Equatable {
+        var offset: Int64
+        var checksum: UInt32
     }
 
     var chunks: [Chunk] {

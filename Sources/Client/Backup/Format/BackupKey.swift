@@ -18,14 +18,17 @@ public struct WrappedKey: Codable, Sendable, Equatable {
     }
 }
 
+/// One or more keys that open backups.
+public protocol KeyUnwrapper: Sendable {
+    /// Throws if another key wrapped it; `backup` is the ID for the error's text.
+    func unwrap(_ key: WrappedKey, of backup: String) async throws -> [UInt8]
+}
+
 /// A key file or a Vault key.
-public protocol KeyWrapper: Sendable {
+public protocol KeyWrapper: KeyUnwrapper {
     /// Returns a new random data key.
     func makeSecret() -> [UInt8]
     func wrap(_ secret: [UInt8]) async throws -> WrappedKey
-
-    /// Throws if another key wrapped it; `backup` is the ID for the error's text.
-    func unwrap(_ key: WrappedKey, of backup: String) async throws -> [UInt8]
 }
 
 /// Encrypts objects with AES-256-GCM, as the nonce, the ciphertext and the tag.
@@ -35,7 +38,7 @@ struct BackupKey: Sendable {
     let secret: [UInt8]
 
     func seal(_ plaintext: ByteSlice, as name: String) throws -> ByteSlice {
-        let box = try AES.GCM.seal(plaintext.array, using: key(of: name))
+        let box = try plaintext.withUnsafeBytes { try AES.GCM.seal($0, using: key(of: name)) }
         guard let combined = box.combined else { preconditionFailure("the nonce is standard") }
         return ByteSlice([UInt8](combined))
     }

@@ -15,6 +15,9 @@ public struct BackupSummary: Codable, Sendable, Equatable {
     /// The ID of the cluster that took the backup, in hexadecimal.
     public var cluster: String
 
+    /// That cluster's random identity; nil if it had none yet.
+    public var identity: String?
+
     /// When the backup began, in milliseconds since 1970.
     public var created: Int64
 
@@ -25,6 +28,9 @@ public struct BackupSummary: Codable, Sendable, Equatable {
     public internal(set) var keyspaces = 0
     public internal(set) var topics = 0
 
+    /// The number of unfinished topics and keyspaces that it leaves out; nil if there are none.
+    public internal(set) var omitted: Int?
+
     /// The size of all its objects, and of those that no earlier backup had.
     public internal(set) var bytes = 0
     public internal(set) var uploadedBytes = 0
@@ -32,12 +38,13 @@ public struct BackupSummary: Codable, Sendable, Equatable {
     /// The name of the object that holds the `BackupCatalog`.
     var catalog = ""
 
-    public init(cluster: String, created: Int64, isScheduled: Bool) {
+    public init(cluster: String, identity: String? = nil, created: Int64, isScheduled: Bool) {
         let time = Date(timeIntervalSince1970: Double(created / 1_000)).formatted(.iso8601)
         let digits = time.filter(\.isNumber)
         let suffix = String(UInt64.random(in: 1 << 32..<2 << 32), radix: 16).dropFirst()
         id = "\(digits.prefix(8))-\(digits.dropFirst(8))-\(suffix)"
         self.cluster = cluster
+        self.identity = identity
         self.created = created
         self.isScheduled = isScheduled
     }

@@ -17,7 +17,7 @@ public protocol PartitionSource: Sendable {
 public struct PartitionCopier: Sendable {
     /// What can happen to the records of a topic after a backup has read them.
     public enum Mutability: Sendable {
-        /// Only retention removes records, so the parent's chunks are shared without reading the log.
+        /// Only retention removes records, so the parent's chunks can be shared without reading the log.
         case appendOnly
 
         /// A crash can replace the newest records; everything is read and compared.
@@ -39,6 +39,12 @@ public struct PartitionCopier: Sendable {
     /// The ends of the parent's chunks, ascending.
     private var boundaries: ArraySlice<Int64> = []
 
+    /// Whether the parent's records are read again, and its chunks shared only if they are equal.
+    private var comparesContent: Bool
+
+    /// The part of the parent that need not be read again, if the log still ends it with the same batch.
+    private var reusable: BackupCatalog.Partition?
+
     /// `previous` is the parent backup's partition with the same topic ID and index.
     public init(
         _ writer: BackupWriter,
@@ -49,20 +55,24 @@ public struct PartitionCopier: Sendable {
         self.writer = writer
         self.mutability = mutability
         self.chunkBytes = chunkBytes
+        comparesContent = mutability != .appendOnly || previous != nil
         guard let previous else { return }
         var usable = previous.chunks
         let small = usable.reversed().prefix { writer.inheritedSize(of: $0) ?? 0 < chunkBytes / 4 }
         if small.count > BackupLimits.smallChunksMax { usable.removeLast(small.count) }
-        guard mutability == .appendOnly else {
-            boundaries = usable.map(\.end)[...]
-            return
-        }
-        chunks = Array(
+        boundaries = usable.map(\.end)[...]
+        guard mutability == .appendOnly, writer.continuesParent else { return }
+        let chunks = Array(
             usable.prefix { $0.end <= previous.stableEnd && writer.inheritedSize(of: $0) != nil }
         )
         let hasAll = chunks.count == previous.chunks.count { $0.end <= previous.stableEnd }
-        start = previous.start
-        position = max(start, hasAll ? previous.stableEnd : chunks.last?.end ?? start)
+        let end = hasAll ? previous.stableEnd : chunks.last?.end ?? previous.start
+        reusable = BackupCatalog.Partition(
+            start: previous.start,
+            end: end,
+            stableEnd: end,
+            chunks: chunks
+        )
     }
 
     /// Copies the records before `stableEnd`, a last stable offset that was read before the cut.
@@ -73,6 +83,13 @@ public struct PartitionCopier: Sendable {
         logStart: Int64,
         stableEnd: Int64
     ) async throws -> Bool {
+        if let parent = reusable.take(), parent.start <= logStart, parent.end <= stableEnd,
+            let last = parent.chunks.last?.lastBatch, last.offset < stableEnd,
+            try await Self.finds(last, in: source)
+        {
+            (chunks, position) = (parent.chunks, parent.end)
+            (boundaries, comparesContent) = ([], false)
+        }
         start = max(start, logStart)
         position = max(position, start)
         chunks.removeAll { [start] in $0.end <= start }
@@ -103,7 +120,7 @@ public struct PartitionCopier: Sendable {
             throw BackupError(
                 failure: "a partition ends at offset \(end), before the \(position) already copied",
                 cause: "its log was truncated, or replaced by an older copy",
-                fix: "martlet backup create --full"
+                fix: "take the backup again"
             )
         }
         var scan = TransactionScan()
@@ -131,8 +148,19 @@ public struct PartitionCopier: Sendable {
         )
     }
 
+    private static func finds(
+        _ mark: BackupCatalog.BatchMark,
+        in source: some PartitionSource
+    ) async throws -> Bool {
+        guard let answer = try await source.fetch(from: mark.offset, committedOnly: true) else {
+            return false
+        }
+        return try CommittedBatches(answer, from: mark.offset, before: mark.offset + 1).batches
+            .first?.mark == mark
+    }
+
     private var newBuilder: ChunkBuilder {
-        ChunkBuilder(writer, comparesContent: mutability != .appendOnly, chunkBytes: chunkBytes)
+        ChunkBuilder(writer, comparesContent: comparesContent, chunkBytes: chunkBytes)
     }
 
     private mutating func append(
@@ -143,7 +171,7 @@ public struct PartitionCopier: Sendable {
             let passed = boundaries.prefix { $0 <= batch.header.baseOffset.number }
             boundaries = boundaries.dropFirst(passed.count)
             if !passed.isEmpty { try await builder.align(at: batch.header.baseOffset.number) }
-            try await builder.append(batch.bytes, upTo: batch.endOffset.number)
+            try await builder.append(batch)
         }
     }
 
@@ -178,6 +206,14 @@ public struct PartitionCopier: Sendable {
 }
 
 extension RecordBatch {
+    /// The position of a batch's CRC-32C, which covers its timestamps and records.
+    private static let checksumBytes = 17..<21
+
+    var mark: BackupCatalog.BatchMark {
+        let checksum = Self.checksumBytes.reduce(UInt32(0)) { $0 << 8 | UInt32(bytes[$1]) }
+        return BackupCatalog.BatchMark(offset: header.baseOffset.number, checksum: checksum)
+    }
+
     /// The batches of a chunk or a fetch response; an incomplete last one is left out.
     public static func all(in bytes: ByteSlice) throws(BatchError) -> [RecordBatch] {
         var (batches, rest) = ([RecordBatch](), bytes)

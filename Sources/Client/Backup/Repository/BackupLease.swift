@@ -6,13 +6,16 @@ internal import Synchronization
 ///
 /// It is not a lock: any number of jobs may run at once.
 public final class BackupLease: Sendable {
-    let key = BackupRepository.leases + String(UInt64.random(in: 0...UInt64.max), radix: 16)
+    let key: String
     private let store: any ObjectStore
 
     /// When the last successful write began; nil once the lease may have expired.
     private let renewed = Mutex<ContinuousClock.Instant?>(.now)
 
-    fileprivate init(_ store: any ObjectStore) { self.store = store }
+    fileprivate init(_ store: any ObjectStore, name: String) {
+        self.store = store
+        key = BackupRepository.leases + name
+    }
 
     /// Throws if the collector may have taken this job for failed.
     func check() throws(BackupError) {
@@ -38,14 +41,20 @@ public final class BackupLease: Sendable {
 }
 
 extension BackupRepository {
+    /// Deletes the lease of a job that is known to be dead.
+    public func breakLease(_ name: String) async throws {
+        try await store.delete(Self.leases + name)
+    }
+
     /// Runs `body` while no chunk is collected.
     ///
     /// Unless the lease `isRequired`, a store that refuses writes is no error.
     public func withLease<Value>(
+        named name: String = String(UInt64.random(in: 0...UInt64.max), radix: 16),
         isRequired: Bool = true,
         _ body: (BackupLease) async throws -> Value
     ) async throws -> Value {
-        let lease = BackupLease(store)
+        let lease = BackupLease(store, name: name)
         do {
             try await lease.renew()
         } catch {

@@ -14,7 +14,7 @@ public struct BackupReader: Sendable {
     public init(
         _ id: String,
         in repository: BackupRepository,
-        wrapper: (any KeyWrapper)?
+        wrapper: (any KeyUnwrapper)?
     ) async throws {
         self.repository = repository
         manifest = try await repository.manifest(id)
@@ -78,7 +78,12 @@ public struct BackupReader: Sendable {
             }
             guard !downloads.isEmpty else { return }
             let (chunk, task) = downloads.removeFirst()
-            try await body(chunk, try await task.value)
+            let bytes = try await withTaskCancellationHandler {
+                try await task.value
+            } onCancel: {
+                task.cancel()
+            }
+            try await body(chunk, bytes)
         }
     }
 

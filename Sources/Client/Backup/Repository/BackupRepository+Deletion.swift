@@ -6,11 +6,15 @@ internal import MartletObjectStorage
 extension BackupRepository {
     /// Deletes backups, and then every object that no remaining backup uses.
     ///
+    /// Objects that none of `ids` lists are kept until they are `grace` old, because they may belong
+    /// to a backup that is being copied into the store.
+    ///
     /// - Returns: The bytes freed, or nil if another job is running; a later call then frees them.
     /// - Throws: `BackupError` if a backup is missing, or if a remaining manifest is unreadable.
     @discardableResult
-    public func delete(_ ids: [String]) async throws -> Int? {
-        try await withLease { lease in
+    public func delete(_ ids: [String], grace: Duration = .zero) async throws -> Int? {
+        // A full store has no room for a lease.
+        try await withLease(isRequired: false) { lease in
             var released: Set<String> = []
             for id in ids {
                 guard BackupSummary.isValidID(id), try await store.head(Self.manifests + id) != nil
@@ -20,13 +24,32 @@ extension BackupRepository {
                 }
             }
             for id in ids { try await store.delete(Self.manifests + id) }
-            return try await collect(released, under: lease)
+            return try await collect(Self.data, under: lease) { name, age in
+                released.contains(name) || age > grace
+            }
         }
     }
 
-    private func collect(_ released: Set<String>, under lease: BackupLease) async throws -> Int? {
-        // Times are compared only with others of the store's own clock.
-        guard let began = try await store.head(lease.key)?.modifiedMilliseconds else { return nil }
+    /// Deletes what an interrupted backup uploaded; the result is that of `delete(_:grace:)`.
+    public func discardUploads(of id: String) async throws -> Int? {
+        guard BackupSummary.isValidID(id) else { return 0 }
+        let prefix = "\(Self.data)\(id)/"
+        return try await withLease(isRequired: false) { lease in
+            let freed = try await collect(prefix, under: lease) { _, _ in true }
+            // Only a directory keeps parts of a chunk, and a bucket may deny the listing.
+            if freed != nil { _ = try? await store.abortUploads(prefix: prefix, olderThan: .zero) }
+            return freed
+        }
+    }
+
+    /// Deletes the objects under `prefix` that no backup uses and that `isDue` selects.
+    private func collect(
+        _ prefix: String,
+        under lease: BackupLease,
+        isDue: (_ name: String, _ age: Duration) -> Bool
+    ) async throws -> Int? {
+        // Times are compared only with others of the store's own clock; without a lease nothing is old.
+        let began = try await store.head(lease.key)?.modifiedMilliseconds ?? 0
         var (known, used) = (Set<String>(), Set<String>())
         // The second round finds the jobs that started, or even finished, during the first.
         for _ in 0..<2 {
@@ -37,10 +60,10 @@ extension BackupRepository {
             }
         }
         var freed = 0
-        try await store.forEachObject(prefix: Self.data) { object in
+        try await store.forEachObject(prefix: prefix) { object in
             let name = String(object.key.dropFirst(Self.data.count))
             guard !used.contains(name),
-                released.contains(name) || object.modifiedMilliseconds < began
+                isDue(name, .milliseconds(began - object.modifiedMilliseconds))
             else { return }
             try await store.delete(object.key)
             freed += object.size
@@ -79,7 +102,10 @@ extension [BackupSummary] {
     /// The IDs of a cluster's scheduled backups beyond the newest `count`; `self` is oldest first.
     ///
     /// Another cluster's are never among them, so a new cluster cannot expire what it is to restore.
-    public func expired(of cluster: String, keeping count: Int) -> [String] {
-        filter { $0.cluster == cluster && $0.isScheduled }.dropLast(count).map(\.id)
+    /// Backups that leave something out do not displace complete ones.
+    public func expired(of owner: BackupOwner, keeping count: Int) -> [String] {
+        let own = filter { owner.mayOwn($0) && $0.isScheduled }
+        let complete = Set(own.filter { $0.omitted == nil }.suffix(count).map(\.id))
+        return own.dropLast(count).map(\.id).filter { !complete.contains($0) }
     }
 }

@@ -6,6 +6,7 @@ public import MartletObjectStorage
 ///     backups/manifests/ID     written last
 ///     backups/data/ID/NUMBER   chunks and catalogs, which later backups may share
 ///     backups/leases/NAME      jobs in progress
+///     backups/jobs/            see `JobStore`
 public struct BackupRepository: Sendable {
     static let manifests = "backups/manifests/"
     static let data = "backups/data/"
@@ -13,7 +14,13 @@ public struct BackupRepository: Sendable {
 
     let store: any ObjectStore
 
-    public init(_ store: any ObjectStore) { self.store = store }
+    /// The bytes that backups may still add, if the store shares a disk with the node's data.
+    let spareBytes: @Sendable () -> Int
+
+    public init(_ store: any ObjectStore, spareBytes: @escaping @Sendable () -> Int = { .max }) {
+        self.store = store
+        self.spareBytes = spareBytes
+    }
 
     public var location: String { store.location }
 

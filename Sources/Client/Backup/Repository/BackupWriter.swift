@@ -8,6 +8,10 @@ public actor BackupWriter {
     /// The catalog of the backup with which this one shares chunks; empty for a full backup.
     public nonisolated let parent: BackupCatalog
 
+    /// Whether the cluster has run since the parent was taken, so that no log can have been rolled back.
+    nonisolated let continuesParent: Bool
+    nonisolated let isEncrypted: Bool
+
     /// The parent's objects that are still in the store.
     private nonisolated let inherited: [String: BackupManifest.Object]
 
@@ -22,19 +26,24 @@ public actor BackupWriter {
     private var uploads: [Upload] = []
     private var objectCount = 0
 
+    /// A write that timed out may still take effect.
+    private var mayHaveManifest = false
+
     /// Begins a backup, which builds on the cluster's latest one unless it `isFull`.
     ///
     /// It is also full if that backup cannot be read, or is encrypted with another wrapping key.
+    /// `runningSince` is when this node started, in milliseconds since 1970.
     public init(
         _ summary: BackupSummary,
         in repository: BackupRepository,
         lease: BackupLease,
         wrapper: (any KeyWrapper)?,
         isFull: Bool = false,
+        runningSince: Int64,
         progress: @escaping @Sendable (Int) -> Void = { _ in }
     ) async throws {
         var summary = summary
-        let latest = try await repository.latest(of: summary.cluster)
+        let latest = try await repository.latest(of: summary.owner)
         if let latest, latest.key != nil, wrapper == nil, !isFull {
             throw BackupError(
                 failure: "the backup would not be encrypted, unlike \(latest.id)",
@@ -54,11 +63,18 @@ public actor BackupWriter {
         let known = (catalog?.chunks ?? []).filter { !absent.contains($0.object) }
         parent = catalog ?? BackupCatalog()
         inherited = objects.filter { !absent.contains($0.key) }
-        digests = Dictionary(known.compactMap { chunk in chunk.digest.map { ($0, chunk.object) } })
-        {
-            first,
-            _ in first
+        let contents = known.compactMap { (chunk) -> (String, String)? in
+            // Without encryption, the manifest's checksum is that of the plaintext.
+            let digest = key == nil ? objects[chunk.object]?.sha256 : chunk.digest
+            return digest.map { ($0, chunk.object) }
         }
+        digests = Dictionary(contents) { first, _ in first }
+        if let latest, latest.identity == summary.identity {
+            continuesParent = runningSince < latest.created && latest.created <= summary.created
+        } else {
+            continuesParent = false
+        }
+        isEncrypted = key != nil
         self.repository = repository
         self.lease = lease
         self.key = key
@@ -78,7 +94,10 @@ public actor BackupWriter {
 
     /// Starts an upload once fewer than the limit are in progress, and returns the object's name.
     func upload(_ plaintext: ByteSlice) async throws -> String {
-        while uploads.count >= BackupLimits.parallelTransfers { try await awaitUpload() }
+        while uploads.count >= BackupLimits.parallelTransfers || !hasRoom(for: plaintext.count) {
+            guard !uploads.isEmpty else { throw Self.noRoom }
+            try await awaitUpload()
+        }
         try Task.checkCancellation()
         objectCount += 1
         guard objectCount <= BackupLimits.objectsMax,
@@ -118,12 +137,39 @@ public actor BackupWriter {
         summary.tenants = catalog.tenants.count
         summary.keyspaces = catalog.tenants.reduce(0) { $0 + $1.keyspaces.count }
         summary.topics = catalog.tenants.reduce(0) { $0 + $1.topics.count }
+        let omitted = catalog.tenants.flatMap { $0.omitted ?? [] }
+        summary.omitted = omitted.isEmpty ? nil : omitted.count
         summary.bytes = objects.values.reduce(0) { $0 + $1.size }
         summary.uploadedBytes = objects.keys.reduce(0) { $0 + (uploaded[$1]?.size ?? 0) }
         try lease.check()
-        let manifest = BackupManifest(summary: summary, objects: objects)
-        try await repository.store.put(BackupRepository.manifests + summary.id, manifest.encoded())
+        try Task.checkCancellation()
+        let manifest = try BackupManifest(summary: summary, objects: objects).encoded()
+        mayHaveManifest = true
+        do throws(ObjectStoreError) {
+            try await repository.store.put(BackupRepository.manifests + summary.id, manifest)
+        } catch {
+            mayHaveManifest = error.isTransient || error.kind == .cancelled
+            throw error
+        }
         return summary
+    }
+
+    /// Deletes the uploads of a backup that has failed, and returns false if they must stay for now.
+    public func abandon() async throws -> Bool {
+        for upload in uploads { upload.cancel() }
+        for upload in uploads { _ = await upload.result }
+        let store = repository.store
+        guard !mayHaveManifest, try await store.head(BackupRepository.manifests + summary.id) == nil
+        else { return false }
+        for number in 0..<objectCount {
+            try await store.delete("\(BackupRepository.data)\(summary.id)/\(number + 1)")
+        }
+        return true
+    }
+
+    /// Uploads in progress count generously, because they may not have taken their space yet.
+    private func hasRoom(for bytes: Int) -> Bool {
+        bytes + uploads.count * 2 * BackupLimits.chunkBytes <= repository.spareBytes()
     }
 
     /// Several callers may wait for the same upload; the first one to resume records it.
@@ -139,6 +185,12 @@ public actor BackupWriter {
         uploaded[name] = object
     }
 
+    private static let noRoom = BackupError(
+        failure: "the backup does not fit in the node's data directory",
+        cause: "it would use the disk reserve, and producers would be rejected",
+        fix: "set --backup-store to another disk or a bucket, or delete older backups"
+    )
+
     private static let tooLarge = BackupError(
         failure: "the backup is too large",
         cause: "a backup holds \(BackupLimits.objectsMax) objects, and a catalog of 256 MiB",
@@ -148,12 +200,12 @@ public actor BackupWriter {
 
 extension BackupRepository {
     /// The cluster's newest readable backup.
-    fileprivate func latest(of cluster: String) async throws -> BackupSummary? {
+    fileprivate func latest(of owner: BackupOwner) async throws -> BackupSummary? {
         var latest: BackupSummary?
         for id in try await ids().reversed() {
             // IDs sort by the second, in which there may be several backups.
             if let latest, id.prefix(15) != latest.id.prefix(15) { break }
-            if let found = try await summaries(of: [id]).readable.first, found.cluster == cluster,
+            if let found = try await summaries(of: [id]).readable.first, owner.mayOwn(found),
                 found.created >= latest?.created ?? .min
             {
                 latest = found

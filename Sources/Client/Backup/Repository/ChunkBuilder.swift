@@ -1,4 +1,6 @@
 public import MartletBytes
+internal import MartletModel
+internal import MartletStreams
 
 /// Cuts a sequence of bytes into chunks, and uploads those that the parent backup lacks.
 public struct ChunkBuilder: Sendable {
@@ -9,6 +11,10 @@ public struct ChunkBuilder: Sendable {
     private let comparesContent: Bool
     private var buffer: [ByteSlice] = []
     private var byteCount = 0
+
+    /// The buffered bytes from before a boundary of the parent, which must not shift its later ones.
+    private var carriedCount = 0
+    private var lastBatch: BackupCatalog.BatchMark?
     public private(set) var chunks: [BackupCatalog.Chunk] = []
 
     public init(
@@ -17,7 +23,8 @@ public struct ChunkBuilder: Sendable {
         chunkBytes: Int = BackupLimits.chunkBytes
     ) {
         self.writer = writer
-        self.comparesContent = comparesContent
+        // A later backup may have to compare any chunk, and cannot use the checksum of ciphertext.
+        self.comparesContent = comparesContent || writer.isEncrypted
         self.chunkBytes = chunkBytes
     }
 
@@ -26,7 +33,12 @@ public struct ChunkBuilder: Sendable {
         // A slice would otherwise keep a whole response alive, most of which may be aborted records.
         buffer.append(bytes.compacted)
         byteCount += bytes.count
-        if byteCount >= chunkBytes { try await flush(at: end) }
+        if byteCount - carriedCount >= chunkBytes { try await flush(at: end) }
+    }
+
+    mutating func append(_ batch: RecordBatch) async throws {
+        lastBatch = batch.mark
+        try await append(batch.bytes, upTo: batch.endOffset.number)
     }
 
     /// Ends the chunk where one of the parent's ended, unless that leaves a small new chunk.
@@ -36,7 +48,10 @@ public struct ChunkBuilder: Sendable {
         guard
             byteCount >= chunkBytes / 4
                 || writer.inheritedObject(withDigest: joined.sha256Text) != nil
-        else { return }
+        else {
+            carriedCount = byteCount
+            return
+        }
         try await flush(at: end)
     }
 
@@ -44,13 +59,15 @@ public struct ChunkBuilder: Sendable {
     public mutating func flush(at end: Int64) async throws {
         guard byteCount > 0 else { return }
         let bytes = joined
-        (buffer, byteCount) = ([], 0)
+        (buffer, byteCount, carriedCount) = ([], 0, 0)
         let digest = comparesContent ? bytes.sha256Text : nil
         let object =
             if let known = digest.flatMap(writer.inheritedObject) { known } else {
                 try await writer.upload(bytes)
             }
-        chunks.append(BackupCatalog.Chunk(object: object, end: end, digest: digest))
+        chunks.append(
+            BackupCatalog.Chunk(object: object, end: end, digest: digest, lastBatch: lastBatch)
+        )
     }
 
     private var joined: ByteSlice { ByteSlices(buffer).joined }

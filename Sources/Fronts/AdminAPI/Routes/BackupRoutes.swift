@@ -8,7 +8,7 @@ internal import MartletController
 internal import MartletNodeClient
 internal import MartletSessions
 
-/// Starts backups and restores on this node, and shows their progress.
+/// Starts backups and restores on this node, and shows and cancels those of any node.
 ///
 /// Their jobs may access every tenant, so unlike other routes these authorize the caller themselves.
 enum BackupRoutes {
@@ -38,23 +38,41 @@ enum BackupRoutes {
                 ?? body.keyspace.map { "keyspace \($0)" } ?? "cluster"
             let suffix =
                 (body.newName.map { " as \($0)" } ?? "") + (body.dryRun == true ? " (dry run)" : "")
-            return try await start("StartRestore", subject + suffix, caller) {
+            let mode = body.replace == true ? " (replace)" : ""
+            return try await start("StartRestore", subject + mode + suffix, caller) {
                 try await jobs.restore(body, from: caller.host)
             }
+        }
+        table.add(.get, "backup-jobs") { _, caller in
+            let jobs = try await authorize(caller, to: "ListBackupJobs", jobs)
+            let items = try await find { try await jobs.list() }
+            return try .json(Page(items: items, total: items.count))
+        }
+        table.add(.delete, "backup-jobs/{name}") { request, caller in
+            let jobs = try await authorize(caller, to: "CancelBackupJob", jobs)
+            let id = try request.path()
+            let job = try await find { try await jobs.cancel(id) }
+            caller.audit("CancelBackupJob", "job \(job.id), backup \(job.backup)", .succeeded)
+            return try .json(job)
         }
         table.add(.get, "backup-jobs/{name}") { request, caller in
             // In an open cluster, the ACLs that a job restores may take the caller's rights away.
             if caller.metadata.tenancy.requiresAuthentication {
                 try requireAdmin(caller, to: "DescribeBackupJob")
             }
-            guard let job = try await jobs?.job(request.path()) else {
-                throw APIError(
-                    .notFound,
-                    "this node has no such job; a restart ends and forgets them"
-                )
-            }
-            return try .json(job)
+            let id = try request.path()
+            return try .json(await find { try await jobs?.job(id) })
         }
+    }
+
+    /// A store that cannot be read is never reported as an unknown job.
+    private static func find<Value>(_ body: () async throws -> Value?) async throws -> Value {
+        do {
+            if let value = try await body() { return value }
+        } catch {
+            throw APIError(.unavailable, "\(BackupError(error))")
+        }
+        throw APIError(.notFound, "neither this node nor its backup store has such a job")
     }
 
     private static func delete(_ id: String, _ jobs: BackupJobs, _ caller: Caller) async throws {

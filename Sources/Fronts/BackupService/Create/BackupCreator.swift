@@ -11,24 +11,21 @@ internal import MartletModel
 ///
 /// Transactions and consumer groups never span tenants, so each tenant has a cut of its own.
 struct BackupCreator: Sendable {
-    /// Tiered storage's prefix in the object store, which two clusters must never share.
-    private static let localSettings = ["remote.storage.namespace"]
-
     let cluster: ClusterAccess
     let writer: BackupWriter
+    let job: JobProgress
 
     func run() async throws -> BackupSummary {
         let image = try await cluster.metadata()
         var catalog = BackupCatalog()
         catalog.requiresAuthentication = image.tenancy.requiresAuthentication
-        catalog.settings = image.clusterSettings.byName.filter {
-            !Self.localSettings.contains($0.key)
-        }
+        catalog.settings = image.clusterSettings.portable
         let parents = Dictionary(writer.parent.tenants.map { ($0.name, $0) }) { first, _ in first }
         for record in image.tenancy.tenants {
             do {
                 catalog.tenants.append(try await copy(record, in: image, parents[record.name]))
             } catch {
+                try Task.checkCancellation()
                 // A tenant that is deleted meanwhile is left out.
                 guard try await cluster.metadata().tenancy[record.id] == nil else { throw error }
             }
@@ -46,20 +43,56 @@ struct BackupCreator: Sendable {
             try await cluster.withEtcd { try await $0.acls(tenant: record.name).acls }
         }.map(BackupCatalog.ACL.init)
         // Keyspaces come first, so that offsets which an application keeps there are within the cut.
+        let isRegistry = { (keyspace: KeyspaceRecord) in
+            TenantName.localName(of: keyspace.name) == SystemKeyspaceName.schemas.rawValue
+        }
+        try await copy(
+            image.keyspaces(of: record).filter { !isRegistry($0) },
+            of: record,
+            into: &tenant
+        )
+        var latest = image
+        if !image.topics(of: record).isEmpty {
+            var copier = TopicsCopier(
+                cluster,
+                writer,
+                job,
+                of: record,
+                parent: parent?.topics ?? []
+            )
+            let contents = try await copier.run()
+            (tenant.topics, tenant.groups) = (contents.topics, contents.groups)
+            tenant.shareGroups = contents.shareGroups
+            for name in contents.unfinished { omit("topic \(name)", from: &tenant) }
+            latest = try await cluster.metadata()
+        }
+        // Schemas come last, because each is registered before the first record that needs it.
+        try await copy(latest.keyspaces(of: record).filter(isRegistry), of: record, into: &tenant)
+        return tenant
+    }
+
+    private func omit(_ resource: String, from tenant: inout BackupCatalog.Tenant) {
+        tenant.omitted = (tenant.omitted ?? []) + [resource]
+        job.note("\(resource) is left out, because its restore or import is unfinished")
+    }
+
+    private func copy(
+        _ keyspaces: [KeyspaceRecord],
+        of record: TenantRecord,
+        into tenant: inout BackupCatalog.Tenant
+    ) async throws {
+        guard !keyspaces.isEmpty else { return }
         let importing = try await cluster.retrying {
             try await cluster.withEtcd(in: record.id) {
-                try await $0.keyspaces().filter(\.isImporting)
+                try await $0.keyspaces().filter(\.isImporting).map(\.group)
             }
         }
-        tenant.keyspaces = try await image.keyspaces(of: record)
-            .filter { keyspace in !importing.contains { $0.group == keyspace.group.number } }
+        for keyspace in keyspaces where importing.contains(keyspace.group.number) {
+            omit("keyspace \(keyspace.name)", from: &tenant)
+        }
+        tenant.keyspaces += try await keyspaces.filter { !importing.contains($0.group.number) }
             .concurrentMap(limit: BackupLimits.parallelTransfers) { try await copy($0, of: record) }
             .flatMap(\.self)
-        if !image.topics(of: record).isEmpty {
-            var copier = TopicsCopier(cluster, writer, of: record, parent: parent?.topics ?? [])
-            (tenant.topics, tenant.groups, tenant.shareGroups) = try await copier.run()
-        }
-        return tenant
     }
 
     /// Returns nothing if the keyspace is dropped meanwhile.
@@ -151,4 +184,7 @@ extension TenantRecord {
 
 extension [TopicSetting] {
     var byName: [String: String] { Dictionary(map { ($0.name, $0.value) }) { $1 } }
+
+    /// The settings without the cluster's own state, which another cluster must never share.
+    var portable: [String: String] { byName.filter { !InternalSetting.names.contains($0.key) } }
 }

@@ -17,10 +17,13 @@ struct TenantCut: Sendable {
     let shareGroups: [BackupCatalog.Group]
 
     /// Reads a cut, and pauses the tenant's commits for at most `pauseSeconds`.
-    struct Reader {
+    struct Reader: Sendable {
         private typealias Stamps = [GroupID: (leader: NodeID, stamp: CommitStamp)]
 
         private static let parallelGroups = 32
+
+        /// The requests that a slow coordinator gets even after the pause is over.
+        private static let holdTriesMin = 3
 
         let cluster: ClusterAccess
         let kafka: KafkaClient
@@ -53,6 +56,9 @@ struct TenantCut: Sendable {
                 throw error
             }
             let released = await cluster.perform(.release, token: token, at: coordinators)
+            guard released.count == coordinators.count else {
+                throw Interference("a coordinator did not confirm the cut in time")
+            }
             guard released.mapValues(\.stamp) == found.stamps.mapValues(\.stamp) else {
                 throw Interference("a transaction committed, or a coordinator changed its leader")
             }
@@ -62,28 +68,29 @@ struct TenantCut: Sendable {
         /// A commit that was under way when the hold began changes a stamp, and the read is repeated.
         private func readWhileHeld() async throws -> (cut: TenantCut, stamps: Stamps) {
             let deadline = ContinuousClock.now + .seconds(Int(pauseSeconds))
-            var stamps = await hold()
+            var stamps = try await hold(until: deadline)
             repeat {
-                guard stamps.count == coordinators.count else {
-                    try await Task.sleep(for: .milliseconds(5))
-                    stamps = await hold()
-                    continue
-                }
                 let cut = try await read(at: Set(stamps.values.map(\.leader)))
-                let after = await hold()
+                let after = try await hold(until: deadline)
                 if after.mapValues(\.stamp) == stamps.mapValues(\.stamp) { return (cut, stamps) }
                 stamps = after
             } while ContinuousClock.now < deadline
-            throw Interference(
-                "a coordinator is unavailable, or its commits did not complete in time"
-            )
+            throw Interference("transactions committed while the offsets were read")
         }
 
-        private func hold() async -> Stamps {
-            await cluster.perform(
-                .hold(tenant.id, seconds: pauseSeconds),
-                token: token,
-                at: coordinators
+        /// Gets every coordinator's stamp; one that answers late does not void those of the others.
+        private func hold(until deadline: ContinuousClock.Instant) async throws -> Stamps {
+            var (stamps, tries) = (Stamps(), 0)
+            repeat {
+                let missing = coordinators.filter { stamps[$0] == nil }
+                let step = CommitBarrier.Step.hold(tenant.id, seconds: pauseSeconds)
+                stamps.merge(await cluster.perform(step, token: token, at: missing)) { $1 }
+                if stamps.count == coordinators.count { return stamps }
+                tries += 1
+                try await Task.sleep(for: .milliseconds(5 * min(tries, 20)))
+            } while tries < Self.holdTriesMin || ContinuousClock.now < deadline
+            throw Interference(
+                "a coordinator is unavailable, or its commits did not complete in time"
             )
         }
 
@@ -91,13 +98,13 @@ struct TenantCut: Sendable {
         private func read(at leaders: Set<NodeID>) async throws -> TenantCut {
             let image = try await cluster.metadata(for: tenant.id)
             _ = try await kafka.metadata(of: [])
-            var (groups, shareGroups) = ([BackupCatalog.Group](), [BackupCatalog.Group]())
-            for leader in leaders {
-                let broker = image.node(leader)?.broker.number ?? -1
-                groups += try await self.groups(at: broker)
-                shareGroups += try await ShareProgress(kafka: kafka).read(at: broker)
+            let brokers: [Int32] = leaders.map { image.node($0)?.broker.number ?? -1 }
+            let found = try await brokers.concurrentMap(limit: Self.parallelGroups) { broker in
+                async let shared = ShareProgress(kafka: kafka).read(at: broker)
+                return (try await self.groups(at: broker), try await shared)
             }
-            let ends = try await kafka.offsets(of: .end, in: image.topics(of: tenant))
+            let (groups, shareGroups) = (found.flatMap(\.0), found.flatMap(\.1))
+            let ends = try await kafka.offsets(of: .end, in: image.wholeTopics(of: tenant))
             return TenantCut(image: image, ends: ends, groups: groups, shareGroups: shareGroups)
         }
 

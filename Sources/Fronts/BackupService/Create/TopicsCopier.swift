@@ -11,14 +11,19 @@ internal import MartletModel
 struct TopicsCopier {
     typealias Contents = (
         topics: [BackupCatalog.Topic], groups: [BackupCatalog.Group],
-        shareGroups: [BackupCatalog.Group]?
+        shareGroups: [BackupCatalog.Group]?, unfinished: [String]
     )
-
-    private static let attemptsMax = 20
 
     /// The bulk is brought up to date until a round is this short, so that little is left after the cut.
     private static let shortRound = Duration.seconds(5)
     private static let roundsMax = 3
+
+    /// How far the current attempt has come; the instants are the start of its cut.
+    private enum Stage {
+        case bulk
+        case cut(ContinuousClock.Instant)
+        case rest(ContinuousClock.Instant)
+    }
 
     /// A partition's group ID is never reused, unlike its topic's name.
     private struct Copy: Sendable {
@@ -46,44 +51,53 @@ struct TopicsCopier {
 
     private let cluster: ClusterAccess
     private let writer: BackupWriter
+    private let job: JobProgress
     private let tenant: TenantRecord
 
     /// By topic ID.
     private let parent: [String: [BackupCatalog.Partition]]
     private var copiers: [GroupID: PartitionCopier] = [:]
+    private var stage = Stage.bulk
 
     init(
         _ cluster: ClusterAccess,
         _ writer: BackupWriter,
+        _ job: JobProgress,
         of tenant: TenantRecord,
         parent: [BackupCatalog.Topic]
     ) {
         self.cluster = cluster
         self.writer = writer
+        self.job = job
         self.tenant = tenant
         self.parent = Dictionary(parent.map { ($0.id, $0.partitions) }) { first, _ in first }
     }
 
     mutating func run() async throws -> Contents {
         let (cluster, tenant) = (self.cluster, self.tenant)
-        var cause = ""
-        for attempt in 1...Self.attemptsMax {
+        var attempts = CutAttempts(tenant: tenant.name)
+        while true {
+            let (began, bytes) = (ContinuousClock.now, job.job.bytes)
+            let cause: String
+            stage = .bulk
             do {
                 return try await cluster.withKafka(in: tenant.id) { kafka in
-                    try await self.attempt(kafka, pauseSeconds: UInt8(min(2 * attempt, 10)))
+                    try await self.attempt(kafka, pauseSeconds: attempts.pauseSeconds)
                 }
             } catch let interference as Interference {
                 cause = interference.cause
             } catch let error as KafkaClientError {
                 cause = BackupError(error).cause
             }
-            try await Task.sleep(for: .milliseconds(100 * attempt))
+            try Task.checkCancellation()
+            let (wasted, cut): (Duration, Duration?) =
+                switch stage {
+                case .bulk: (job.job.bytes > bytes ? .zero : began.duration(to: .now), nil)
+                case .cut(let start): (start.duration(to: .now), start.duration(to: .now))
+                case .rest(let start): (start.duration(to: .now), nil)
+                }
+            try await Task.sleep(for: attempts.fail(cause, wasted: wasted, cut: cut))
         }
-        throw BackupError(
-            failure: "no consistent copy of the topics of tenant \(tenant.name) could be taken",
-            cause: cause,
-            fix: "check the cluster, and try again: martlet cluster health"
-        )
     }
 
     private mutating func attempt(
@@ -98,6 +112,8 @@ struct TopicsCopier {
             if began.duration(to: .now) < Self.shortRound { break }
         }
         let coordinators = image.coordinators.map(\.group)
+        let cutStart = ContinuousClock.now
+        stage = .cut(cutStart)
         let cut = try await TenantCut.Reader(
             cluster,
             kafka,
@@ -105,6 +121,7 @@ struct TopicsCopier {
             coordinators: coordinators,
             pauseSeconds: pauseSeconds
         ).read()
+        stage = .rest(cutStart)
         let partitions = try await copies(in: cut.image, kafka)
             .concurrentMap(limit: BackupLimits.parallelTransfers) { [cluster, tenant] item in
                 let end = cut.ends[item.source.partition] ?? 0
@@ -113,14 +130,14 @@ struct TopicsCopier {
                         return partition
                     }
                 } catch let error as BackupError {
-                    try await Self.checkUnchanged(cut.image.topics(of: tenant), cluster)
+                    try await Self.checkUnchanged(cut.image.wholeTopics(of: tenant), cluster)
                     throw error
                 }
                 throw Interference(
                     "topic \(item.source.partition.topic) lost records during the copy"
                 )
             }
-        let latest = try await Self.checkUnchanged(cut.image.topics(of: tenant), cluster)
+        let latest = try await Self.checkUnchanged(cut.image.wholeTopics(of: tenant), cluster)
         guard latest.coordinators.map(\.group) == coordinators else {
             throw Interference("the coordinators were created during the copy")
         }
@@ -142,7 +159,7 @@ struct TopicsCopier {
 
     /// Every partition keeps its progress, even if another one fails.
     private mutating func catchUp(_ kafka: KafkaClient, _ image: MetadataImage) async throws {
-        let topics = image.topics(of: tenant)
+        let topics = image.wholeTopics(of: tenant)
         let starts = try await kafka.offsets(of: .start, in: topics)
         let ends = try await kafka.offsets(of: .committedEnd, in: topics)
         let results = try await copies(in: image, kafka)
@@ -169,7 +186,7 @@ struct TopicsCopier {
 
     /// In the order of the topics and their partitions.
     private func copies(in image: MetadataImage, _ kafka: KafkaClient) -> [Copy] {
-        image.topics(of: tenant).flatMap { topic in
+        image.wholeTopics(of: tenant).flatMap { topic in
             let previous = parent[topic.id.text] ?? []
             let mutability = PartitionCopier.Mutability(of: topic, in: image)
             return topic.partitions.enumerated().map { index, partition in
@@ -196,14 +213,18 @@ struct TopicsCopier {
     private func contents(of cut: TenantCut, _ all: ArraySlice<BackupCatalog.Partition>) -> Contents
     {
         var rest = all
-        let topics = cut.image.topics(of: tenant).map { record in
+        let topics = cut.image.wholeTopics(of: tenant).map { record in
             var topic = BackupCatalog.Topic(
                 name: TenantName.localName(of: record.name),
                 id: record.id.text
             )
             topic.replicas = record.replicationFactor
-            topic.settings = record.settings.byName
-            topic.settings[KafkaClient.importSourceSetting] = nil
+            topic.settings = record.settings.portable
+            if topic.settings.removeValue(forKey: KafkaClient.importSourceSetting) != nil {
+                job.note(
+                    "topic \(record.name) is a mirror's copy, and may lack records of its source"
+                )
+            }
             topic.partitions = Array(rest.prefix(record.partitions.count))
             rest = rest.dropFirst(record.partitions.count)
             return topic
@@ -222,12 +243,31 @@ struct TopicsCopier {
             return offsets.isEmpty ? nil : BackupCatalog.Group(id: group.id, offsets: offsets)
         }
         let shareGroups = cut.shareGroups.compactMap(withinCut)
-        return (topics, cut.groups.compactMap(withinCut), shareGroups.isEmpty ? nil : shareGroups)
+        let unfinished = cut.image.topics(of: tenant).filter { $0.restoringBackup != nil }
+        return (
+            topics, cut.groups.compactMap(withinCut), shareGroups.isEmpty ? nil : shareGroups,
+            unfinished.map(\.name)
+        )
+    }
+}
+
+extension TopicRecord {
+    /// The ID of the backup from which this topic is being restored; nil once it is complete.
+    var restoringBackup: String? {
+        let parts = setting(KafkaClient.importSourceSetting)?.split(separator: ":") ?? []
+        return parts.count > 1 && parts[0] == "backup" ? String(parts[1]) : nil
+    }
+}
+
+extension MetadataImage {
+    /// The tenant's topics without those whose restore is unfinished.
+    func wholeTopics(of tenant: TenantRecord) -> [TopicRecord] {
+        topics(of: tenant).filter { $0.restoringBackup == nil }
     }
 }
 
 extension TopicID {
-    fileprivate var text: String { "\(String(high, radix: 16))-\(String(low, radix: 16))" }
+    var text: String { "\(String(high, radix: 16))-\(String(low, radix: 16))" }
 }
 
 extension PartitionCopier.Mutability {

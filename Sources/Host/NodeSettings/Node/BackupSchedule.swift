@@ -36,4 +36,10 @@ extension Setting {
         default: "14",
         "How many scheduled backups are kept; older ones are deleted."
     )
+    static let backupOldKeyFile = Setting(
+        "backup-old-key-file",
+        "file",
+        arity: .list,
+        "An earlier wrapping key, used only to read the backups that it wrapped. Repeatable."
+    )
 }

@@ -81,6 +81,9 @@ public struct NodeConfiguration: Sendable {
     /// Nil unless the cluster backs itself up.
     public var backupSchedule: BackupSchedule?
 
+    /// The paths of earlier wrapping keys, which only read backups.
+    public var oldBackupKeyFiles: [String] = []
+
     /// The nodes that joined a cluster that this node founded alone, from `node.json`.
     public var joiners: [PeerEntry] = []
 

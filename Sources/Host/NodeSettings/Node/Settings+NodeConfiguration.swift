@@ -39,6 +39,7 @@ extension Settings {
         node.sharedObjectStore = try ObjectStoreSettings(.objectStore, in: self)
         node.ownBackupStore = try ObjectStoreSettings(.backupStore, in: self)
         node.backupSchedule = try BackupSchedule(self)
+        for file in items(.backupOldKeyFile) { node.oldBackupKeyFiles.append(try path(file)) }
         let stores = [node.sharedObjectStore, node.ownBackupStore]
         try ObjectStoreSettings.checkS3Settings(self, areUsedBy: stores)
         node.wrappingKey = try wrappingKeySource()

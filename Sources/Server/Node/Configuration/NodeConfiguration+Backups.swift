@@ -1,13 +1,30 @@
 internal import MartletBackup
 internal import MartletBackupService
 internal import MartletNodeSettings
+internal import MartletTelemetry
 
 extension NodeConfiguration {
-    /// Opens the backup store without contacting it; the wrapping key is read again for each job.
+    /// Opens the backup store without contacting it; the wrapping keys are read again for each job.
     func backupOptions() throws(CLIError) -> BackupJobs.Options {
-        BackupJobs.Options(BackupRepository(try backupStore.open()), isShared: backupStore.isShared)
-        {
-            [wrappingKey] in try wrappingKey.map { try BackupKeyWrapper($0) }
+        for path in oldBackupKeyFiles {
+            _ = try WrappingKey(.file(path), dataDirectory: dataDirectory)
         }
+        let keys = BackupKeyRing(
+            current: wrappingKey,
+            oldKeyFiles: oldBackupKeyFiles,
+            dataDirectory: dataDirectory
+        )
+        let reserve = backupStore.isShared ? 0 : DiskLayout(self, shardCount: 1).reserveBytes
+        return BackupJobs.Options(
+            BackupRepository(try backupStore.open()) { [dataDirectory] in
+                guard reserve > 0, let disk = DiskStatistics(of: dataDirectory) else { return .max }
+                // Rejected producers resume only at an eighth above the reserve.
+                return Int(clamping: disk.usableBytes) - reserve - reserve / 8
+            },
+            isShared: backupStore.isShared,
+            nodeName: name,
+            keys: wrappingKey == nil && oldBackupKeyFiles.isEmpty ? nil : keys,
+            wrapper: { [wrappingKey] in try wrappingKey.map { try BackupKeyWrapper($0) } }
+        )
     }
 }

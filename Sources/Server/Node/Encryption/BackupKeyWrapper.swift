@@ -49,7 +49,9 @@ public struct BackupKeyWrapper: KeyWrapper {
             throw BackupError(
                 failure: "this is the wrong key for backup \(backup)",
                 cause: "its data key is wrapped by \(file.wrappingKeyDescription)",
-                fix: "use the --encryption-* settings that the node had when it took the backup"
+                fix:
+                    "use that key, which a node also takes as --backup-old-key-file, or change the "
+                    + "backup's key with 'martlet backup rewrap'"
             )
         }
     }

@@ -5,7 +5,7 @@ internal import MartletSystemEnvironment
 
 /// The content of `keyring.json`: a data directory's wrapped data keys, and what is needed to list them.
 ///
-/// Only `wrapped` is authenticated. The other fields serve `martlet encryption status` and error messages.
+/// Only the wrapped keys are authenticated. The other fields serve `martlet encryption status` and error messages.
 public struct KeyringFile: Codable, Sendable {
     public enum Wrapper: String, Codable, Sendable {
         case keyFile = "key-file"
@@ -30,6 +30,9 @@ public struct KeyringFile: Codable, Sendable {
     /// Oldest first.
     public let dataKeys: [DataKey]
     let wrapped: String
+
+    /// The key files that wrapped this keyring earlier, each wrapped like it; nil if there are none.
+    var formerKeys: [String]?
 
     init(wrapper: Wrapper, wrappingKey: String, dataKeys: [DataKey], wrapped: String) {
         self.wrapper = wrapper

@@ -1,3 +1,4 @@
+internal import FoundationEssentials
 public import MartletBackup
 internal import MartletClientCore
 internal import MartletObjectStorage
@@ -6,11 +7,21 @@ internal import Synchronization
 /// A job's state, which its tasks update and the admin API reads.
 final class JobProgress: Sendable {
     private let state: Mutex<BackupJob>
+    private let cancelled = Atomic(false)
 
-    init(phase: String, backup: String) {
+    init(_ kind: BackupJob.Kind, of backup: String, on node: String) {
         let id = String(UInt64.random(in: 0...UInt64.max), radix: 16)
-        state = Mutex(BackupJob(id: id, phase: phase, backup: backup))
+        var job = BackupJob(id: id, phase: kind == .backup ? "copying" : "checking", backup: backup)
+        (job.kind, job.node, job.started) = (kind, node, Date().milliseconds)
+        state = Mutex(job)
     }
+
+    /// Whether an admin cancelled the job; its task is also cancelled when the node stops.
+    var isCancelled: Bool { cancelled.load(ordering: .acquiring) }
+
+    func markCancelled() { cancelled.store(true, ordering: .releasing) }
+
+    func update(_ body: (inout BackupJob) -> Void) { state.withLock { body(&$0) } }
 
     var job: BackupJob { state.withLock { $0 } }
 
@@ -40,8 +51,9 @@ final class JobProgress: Sendable {
         }
     }
 
-    func end(_ error: BackupError?) {
-        state.withLock { ($0.state, $0.error) = (error == nil ? .succeeded : .failed, error) }
+    /// Explains an error in the job's task, where a cancellation can surface as any error.
+    func explain(_ error: any Error) -> BackupError {
+        isCancelled ? .cancelled : BackupError(Task.isCancelled ? CancellationError() : error)
     }
 }
 

@@ -1,0 +1,202 @@
+"""Backups across rebuilds, rollbacks and key rotations, and jobs that are cancelled, fail or are killed."""
+
+import hashlib
+import json
+import os
+import shutil
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from confluent_kafka import Producer
+
+from harness import consume, create_topic, produce, run, wait_until
+from harness.admin import AdminAPI
+from harness.cluster import MARTLET
+
+OPEN = ["--admin-api", "anonymous"]
+
+
+def ask(node, *words, **options):
+    return run(
+        MARTLET, "backup", *words, "-o", "json", "--endpoints", node.http, "--timeout", "30", **options
+    )
+
+
+def create(node):
+    return json.loads(ask(node, "create").stdout)
+
+
+def listed(store):
+    return {
+        each["id"]
+        for each in json.loads(run(MARTLET, "backup", "list", "-o", "json", "--object-store", store).stdout)
+    }
+
+
+def restored(cluster, backup, name):
+    ask(cluster.nodes[0], "restore", backup["id"], "--topic", "orders", "--as", name)
+    return [message.value() for message in consume(cluster, name)]
+
+
+def restart(cluster, *flags, data=None):
+    """Restart a single node with other flags, and optionally with the directory `data` as its disk."""
+    (node,) = cluster.nodes
+    node.stop()
+    if data:
+        shutil.rmtree(node.data)
+        data.mkdir(exist_ok=True)
+        shutil.move(data, node.data)
+    node.flags = [*OPEN, *flags]
+    cluster.start()
+
+
+def remove_identity(manifest):
+    """Make a manifest look like one of a version without identities."""
+    head, *objects, _ = manifest.read_text().splitlines()
+    summary = json.loads(head)
+    del summary["identity"]
+    body = "\n".join([json.dumps(summary), *objects, ""])
+    manifest.write_text(body + hashlib.sha256(body.encode()).hexdigest() + "\n")
+
+
+def test_the_schedule_expires_only_its_own_clusters_backups(make_cluster, tmp_path):
+    store = tmp_path / "store"
+    flags = ["--backup-store", store, "--backup-interval", "1s", "--backup-keep", "2"]
+    cluster = make_cluster(1)
+    (node,) = cluster.nodes
+
+    def take(count):
+        wait_until(lambda: node.metric("martlet_backups_completed_total") >= count, "scheduled backups")
+        node.stop()
+        return listed(store)
+
+    create_topic(cluster, "orders")
+    restart(cluster, *flags)
+    released = min(take(1))
+    remove_identity(store / "backups/manifests" / released)
+    cluster.start()
+    before = take(3)
+    assert released not in before
+    remove_identity(store / "backups/manifests" / min(before))
+    shutil.rmtree(node.data)
+    cluster.start()
+    create_topic(cluster, "orders")
+    assert before < take(3)
+
+
+def test_backups_survive_a_rollback_and_key_rotations(make_cluster, tmp_path):
+    store, keys = tmp_path / "store", [tmp_path / f"{number}.key" for number in range(3)]
+    for key in keys:
+        key.write_text(os.urandom(32).hex())
+    flags = ["--backup-store", store, "--encryption-key-file"]
+    cluster = make_cluster(1, start=False)
+    (node,) = cluster.nodes
+    node.flags = [*OPEN, *flags, keys[0]]
+    cluster.start()
+    produce(cluster, create_topic(cluster, "bulk"), [os.urandom(200_000)])
+    create_topic(cluster, "orders")
+    node.stop()
+    shutil.copytree(node.data, tmp_path / "snapshot")
+    cluster.start()
+    produce(cluster, "orders", [b"lost"])
+    create(node)
+    restart(cluster, *flags, keys[0], data=tmp_path / "snapshot")
+    produce(cluster, "orders", [b"kept"])
+    backup = create(node)
+    assert backup["uploaded_bytes"] < 100_000
+
+    def rewrap(*words, old, new, **options):
+        return run(
+            MARTLET, *words, "--encryption-key-file", keys[old], "--new-key-file", keys[new], **options
+        )
+
+    for old in (0, 1):
+        rewrap("encryption", "rewrap", "--data-dir", node.data, old=old, new=old + 1)
+    restart(cluster, *flags, keys[2])
+    assert restored(cluster, backup, "remembered") == [b"kept"]
+    assert not any(b"remembered" in path.read_bytes() for path in store.rglob("*") if path.is_file())
+
+    restart(cluster, *flags, keys[2], "--backup-old-key-file", keys[1], data=tmp_path / "empty")
+    assert "wrong key" in ask(node, "restore", backup["id"], check=False).stderr
+    assert rewrap("backup", "rewrap", "--object-store", store, old=1, new=2, check=False).returncode == 1
+    for _ in range(2):
+        rewrap("backup", "rewrap", "--object-store", store, old=0, new=1)
+    assert restored(cluster, backup, "rewrapped") == [b"kept"]
+
+
+def test_the_default_store_names_unfinished_topics_and_spares_the_disk_reserve(make_cluster):
+    cluster = make_cluster(1, start=False)
+    (node,) = cluster.nodes
+    node.flags = OPEN
+    cluster.start()
+    create_topic(cluster, "half", config={"import.source": "backup:1:1"})
+    backup = create(node)
+    assert "topic half is left out" in backup["notes"][0]
+    assert ask(node, "restore", backup["id"], "--topic", "half", "--as", "whole", check=False).returncode == 1
+    restart(cluster, "--disk-reserve-bytes", str(1 << 50))
+    assert "disk reserve" in ask(node, "create", check=False).stderr
+
+
+def test_every_record_has_its_schema(make_cluster, tmp_path):
+    source, target = (make_cluster(1, flags=[*OPEN, "--backup-store", tmp_path]) for _ in range(2))
+    produce(source, create_topic(source, "bulk"), [os.urandom(500_000)] * 30)
+    create_topic(source, "orders")
+    stop, ids = threading.Event(), []
+
+    def deploy():
+        api, producer = (
+            AdminAPI(f"http://{source.nodes[0].http}"),
+            Producer(source.kafka_config({"linger.ms": 0})),
+        )
+        while not stop.is_set():
+            schema = json.dumps({"schema": json.dumps({"type": "fixed", "name": "F", "size": len(ids) + 1})})
+            body = api.send(
+                "POST", f"/subjects/s{len(ids)}/versions", schema, {"Content-Type": "application/json"}
+            )[2]
+            producer.produce("orders", schema_id := str(json.loads(body)["id"]))
+            producer.flush(60)
+            ids.append(schema_id)
+
+    with ThreadPoolExecutor() as pool:
+        deployment = pool.submit(deploy)
+        try:
+            wait_until(lambda: ids or deployment.done(), "the first record")
+            backup = create(source.nodes[0])
+        finally:
+            stop.set()
+        deployment.result()
+    ask(target.nodes[0], "restore", backup["id"])
+    newest = max(int(message.value()) for message in consume(target, "orders"))
+    assert AdminAPI(f"http://{target.nodes[0].http}").send("GET", f"/schemas/ids/{newest}")[0] == 200
+
+
+@pytest.mark.parametrize("end", ["cancelled", pytest.param("lost", marks=pytest.mark.long)])
+def test_any_node_sees_a_job_which_leaves_nothing_behind(make_cluster, s3, tmp_path, end):
+    proxy, key = s3.proxy(), tmp_path / "wrapping.key"
+    key.write_text(os.urandom(32).hex())
+    cluster = make_cluster(3, flags=[*OPEN, *proxy.flags(end), "--encryption-key-file", key])
+    runner, other, _ = cluster.nodes
+    apis = [AdminAPI(f"http://{node.http}") for node in cluster.nodes]
+    produce(cluster, create_topic(cluster, "orders"), [b"an order"])
+    proxy.mode = lambda verb, path: "stall" if verb == "PUT" and path.endswith("/2") else "pass"
+    job = apis[0].post("backups", {})
+    uploads = f"{end}/backups/data/{job['backup']}/"
+    wait_until(lambda: len(s3.objects(uploads)) == 2, "the other uploads")
+    (seen,) = wait_until(lambda: json.loads(ask(other, "jobs").stdout), "the job's record")
+    assert (seen["id"], seen["state"], seen["node"]) == (job["id"], "running", runner.name)
+    if end == "cancelled":
+        ask(other, "cancel", job["id"])
+        assert not s3.objects(uploads)
+    else:
+        runner.kill()
+        cluster.start()
+    proxy.mode = "pass"
+    backup = create(runner)
+    assert end in apis[2].get(f"backup-jobs/{job['id']}")["error"]["failure"]
+    assert not s3.objects(uploads)
+
+    job = apis[0].post("restores", {"backup": backup["id"], "topic": "orders", "new_name": "copy"})
+    wait_until(lambda: apis[0].get(f"backup-jobs/{job['id']}")["state"] != "running", "the restore")
+    assert apis[1].get(f"backup-jobs/{job['id']}")["resources"] == ["topic copy"]
+    assert "already succeeded" in ask(other, "cancel", job["id"], check=False).stderr
