@@ -51,9 +51,19 @@ public final class MirrorMonitor: Sendable {
         var problems: [Int32: String] = [:]
         var records = 0
         var bytes = 0
+
+        /// Since when it has had problems without a break.
+        var failingSince: ContinuousClock.Instant?
+
+        var lag: Int64 {
+            lags.values.map { lag -> Int64 in lag.sourceEnd &- (lag.copied ?? 0) }.saturatingSum
+        }
     }
 
     private let entries = Mutex<[Subject: Entry]>([:])
+
+    /// The last comparison of both clusters; nil if it failed.
+    private let comparison = Mutex<MirrorReport?>(nil)
     private let log: @Sendable (Event) -> Void
 
     public init(log: @escaping @Sendable (Event) -> Void) { self.log = log }
@@ -71,6 +81,7 @@ public final class MirrorMonitor: Sendable {
         let isNews = entries.withLock { entries in
             let known = entries[subject]?.problems ?? [:]
             entries[subject, default: Entry()].problems[partition] = problem
+            if known.isEmpty { entries[subject]?.failingSince = .now }
             return known.isEmpty || error is MirrorError && known[partition] != problem
         }
         if isNews { warn(subject, (partition < 0 ? "" : "partition \(partition): ") + problem) }
@@ -95,6 +106,8 @@ public final class MirrorMonitor: Sendable {
     }
 
     func forget(_ subject: Subject) { entries.withLock { $0[subject] = nil } }
+
+    func observe(_ report: MirrorReport?) { comparison.withLock { $0 = report } }
 
     func observe(sourceEnd: Int64, of subject: Subject, partition: Int32 = -1) {
         changeLag(of: subject, partition) {
@@ -129,11 +142,11 @@ public final class MirrorMonitor: Sendable {
         let copies = all.filter { $0.key.kind == .topic || $0.key.kind == .keyspace }
         let now = ContinuousClock.now
         var text = ""
-        func add(
+        func add<Row>(
             _ name: String,
             _ help: String,
-            _ rows: [(key: Subject, value: Entry)],
-            _ value: (Entry) -> Int64
+            _ rows: [(key: Subject, value: Row)],
+            _ value: (Row) -> Int64
         ) {
             let type = name.hasSuffix("_total") ? "counter" : "gauge"
             text += "# HELP \(name) \(help)\n# TYPE \(name) \(type)\n"
@@ -146,11 +159,17 @@ public final class MirrorMonitor: Sendable {
                 text += "\(value(entry))\n"
             }
         }
-        add("martlet_mirror_lag", "Offsets or revisions that are not copied yet.", copies) {
-            $0.lags.values.map { lag -> Int64 in lag.sourceEnd &- (lag.copied ?? 0) }.saturatingSum
+        add(
+            "martlet_mirror_lag",
+            "Offsets or revisions that are not copied yet.",
+            copies.filter { !$0.value.lags.isEmpty }
+        ) {
+            $0.lag
         }
         add("martlet_mirror_lag_seconds", "The age of the newest complete copy.", copies) {
-            $0.lags.values.map { (now - $0.completeAt).components.seconds }.max() ?? 0
+            let failingSince = $0.problems.isEmpty ? now : $0.failingSince ?? now
+            return (now - $0.lags.values.map(\.completeAt).reduce(failingSince, min)).components
+                .seconds
         }
         add("martlet_mirror_records_total", "Records or key changes copied.", copies) {
             Int64($0.records)
@@ -158,6 +177,22 @@ public final class MirrorMonitor: Sendable {
         add("martlet_mirror_bytes_total", "Bytes copied.", copies) { Int64($0.bytes) }
         add("martlet_mirror_problems", "Partitions or tasks that are failing or blocked.", all) {
             Int64($0.problems.count)
+        }
+        let report = comparison.withLock { $0 }
+        let differences = Dictionary(grouping: report?.differences ?? [], by: \.subject).sorted {
+            $0.key < $1.key
+        }
+        add(
+            "martlet_mirror_differences",
+            "Differences that the last comparison found.",
+            differences
+        ) { Int64($0.count) }
+        let isCaughtUp =
+            report?.isCaughtUp == true
+            && copies.allSatisfy { $0.value.lag == 0 && $0.value.problems.isEmpty }
+        let whole = [(key: Subject(.task, "mirror"), value: isCaughtUp)]
+        add("martlet_mirror_caught_up", "Whether a switch would lose nothing.", whole) {
+            $0 ? 1 : 0
         }
         return text
     }

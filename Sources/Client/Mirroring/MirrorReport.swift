@@ -1,7 +1,26 @@
 internal import MartletClientCore
 
 /// The state of a target's copies, read from the two clusters and not from a running mirror.
+///
+/// Its `differences` decide the status, the metrics and whether a planned promotion may proceed.
 public struct MirrorReport: Sendable {
+    /// How much is compared.
+    public enum Depth: Sendable {
+        /// Identities, positions, group offsets and settings, which is cheap enough for polling.
+        case positions
+
+        /// Also all keys, and each partition's last record.
+        case contents
+    }
+
+    /// A reason why switching to the target could lose something.
+    public struct Difference: Sendable, CustomStringConvertible {
+        let subject: MirrorMonitor.Subject
+        let reason: String
+
+        public var description: String { "\(subject): \(reason)" }
+    }
+
     public enum State: String, Sendable {
         /// The source has it, and the target does not yet.
         case pending
@@ -45,6 +64,23 @@ public struct MirrorReport: Sendable {
         /// Whether there is a copy that a promotion would change.
         public var isPromotable = false
         var isTranslated = false
+        var isBeingPromoted = false
+
+        /// What differs apart from the lag and the state.
+        public var mismatches: [String] = []
+
+        fileprivate var differences: [String] {
+            guard state != .promoted, !isBeingPromoted else { return [] }
+            guard state == .mirrored else {
+                return [problem ?? "the copy is \(state.rawValue)"] + mismatches
+            }
+            guard let lag, recordedAt == nil else {
+                return ["the source's end is unknown"] + mismatches
+            }
+            return
+                (lag == 0 ? [] : ["\(kind == .topic ? "offsets" : "revisions") not copied: \(lag)"])
+                + mismatches
+        }
 
         /// Offsets or revisions that are not copied; nil if that is unknown.
         public var lag: Int64? {
@@ -53,13 +89,33 @@ public struct MirrorReport: Sendable {
         }
     }
 
-    /// A consumer group or share group with offsets that are not copied yet.
+    /// A consumer group or share group whose offsets or settings differ on the target.
     public struct Group: Sendable {
         public let name: String
         public let partitionsBehind: Int
 
         /// Whether it has members on the target, so that its offsets are left alone.
         public let isActive: Bool
+
+        /// Partitions in which it would skip records that it has not read on the source.
+        public let partitionsAhead: Int
+
+        /// The names of a share group's settings that differ.
+        let settings: [String]
+
+        /// What differs apart from the partitions that are behind.
+        public var mismatches: [String] {
+            let ahead =
+                "it is further on the target, and would skip records: reset it there, or exclude it"
+            return (partitionsAhead > 0 ? [ahead] : [])
+                + settings.map { "its setting \($0) differs" }
+        }
+
+        /// A group with members on the target has already switched.
+        fileprivate var differences: [String] {
+            isActive
+                ? [] : (partitionsBehind > 0 ? ["its offsets are not copied yet"] : []) + mismatches
+        }
     }
 
     public var copies: [Copy] = []
@@ -68,31 +124,58 @@ public struct MirrorReport: Sendable {
     /// Why the source could not be read; nil if it could.
     public var sourceProblem: String?
 
+    /// Whether the source responded, if only with a rejection; a promotion is then not a failover.
+    public private(set) var isSourceUp = false
+
+    /// What behaves differently after a switch, without standing in its way.
+    public var warnings: [String] = []
+
+    /// Everything that differs or could not be compared.
+    public var differences: [Difference] {
+        var all: [Difference] = []
+        for copy in copies {
+            let subject = MirrorMonitor.Subject(copy.kind == .topic ? .topic : .keyspace, copy.name)
+            all += copy.differences.map { Difference(subject: subject, reason: $0) }
+        }
+        for group in groups {
+            all += group.differences.map {
+                Difference(subject: .init(.group, group.name), reason: $0)
+            }
+        }
+        return all
+    }
+
     /// Whether the target has everything that the source had when it was read.
     public var isCaughtUp: Bool {
-        sourceProblem == nil && !copies.isEmpty && groups.allSatisfy(\.isActive)
-            && copies.allSatisfy { $0.state == .promoted || $0.state == .mirrored && $0.lag == 0 }
+        sourceProblem == nil && !copies.isEmpty && differences.isEmpty
+            && !copies.contains(where: \.isBeingPromoted)
     }
 
     /// Reads both clusters, of which only the target must be reachable.
-    public init(_ settings: MirrorSettings) async throws {
+    public init(_ settings: MirrorSettings, depth: Depth = .contents) async throws {
         let selectsAll = settings.topics == nil && settings.keyspaces.isEmpty
         if let port = settings.target.kafka, selectsAll || settings.topics != nil {
             try await port.withKafka {
-                try await TopicInspector(settings: settings, target: $0).inspect(into: &self)
+                try await TopicInspector(settings: settings, target: $0, depth: depth).inspect(
+                    into: &self
+                )
             }
         }
         if let port = settings.target.etcd, selectsAll || !settings.keyspaces.isEmpty {
-            try await KeyspaceInspector(settings: settings, target: port).inspect(into: &self)
+            try await KeyspaceInspector(settings: settings, target: port, depth: depth).inspect(
+                into: &self
+            )
         }
     }
 }
 
 extension MirrorReport {
     /// Runs `body` with the source's port, and returns nil after recording why that failed.
+    ///
+    /// `body` may set its second argument as soon as the source has responded.
     mutating func readSource<Value>(
         _ port: ClusterAddress.Port?,
-        _ body: (ClusterAddress.Port) async throws -> Value
+        _ body: (ClusterAddress.Port, inout Bool) async throws -> Value
     ) async -> Value? {
         guard sourceProblem == nil else { return nil }
         guard let port else {
@@ -100,8 +183,11 @@ extension MirrorReport {
             return nil
         }
         do {
-            return try await body(port)
+            let value = try await body(port, &isSourceUp)
+            isSourceUp = true
+            return value
         } catch {
+            if !error.isOutage { isSourceUp = true }
             sourceProblem = explain(error)
             return nil
         }

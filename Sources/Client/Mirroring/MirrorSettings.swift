@@ -18,6 +18,9 @@ public struct MirrorSettings: Sendable {
     /// Whether a partition continues after records that the source deleted before they were copied.
     public var skipsLostRecords = false
 
+    /// Whether a keyspace's copy is overwritten although a restore of its source cannot be ruled out.
+    public var resyncsKeyspaces = false
+
     /// The region of a target that cannot enforce placement itself, as Kafka and etcd cannot.
     public var targetRegion: String?
 
@@ -36,6 +39,9 @@ public struct ClusterAddress: Sendable {
         let endpoints: [Endpoint]
         let access: @Sendable () throws -> ClientAccess
 
+        /// How a Kafka port's password is proved.
+        public var mechanism = BrokerSettings.PasswordMechanism.scramSHA256
+
         /// `access` is called for each reconnection, so that it can read a renewed token.
         public init(_ endpoints: [Endpoint], access: @escaping @Sendable () throws -> ClientAccess)
         {
@@ -43,8 +49,21 @@ public struct ClusterAddress: Sendable {
             self.access = access
         }
 
-        func withKafka<Value>(_ body: (KafkaClient) async throws -> Value) async throws -> Value {
-            try await KafkaClient.withConnection(to: endpoints, access(), body)
+        public func withKafka<Value>(
+            _ body: (KafkaClient) async throws -> Value
+        ) async throws -> Value {
+            var settings = BrokerSettings()
+            settings.passwordMechanism = mechanism
+            let client = KafkaClient(endpoints, try access(), settings)
+            do {
+                _ = try await client.metadata(of: [])
+                let value = try await body(client)
+                await client.close()
+                return value
+            } catch {
+                await client.close()
+                throw error
+            }
         }
 
         func withEtcd<Value>(
@@ -71,7 +90,7 @@ public struct ClusterAddress: Sendable {
 }
 
 /// Selects names by patterns in which `*` stands for any text.
-public struct NameFilter: Sendable, Equatable {
+public struct NameFilter: Sendable, Hashable, Codable {
     private let included: [String]
     private let excluded: [String]
 
@@ -87,6 +106,9 @@ public struct NameFilter: Sendable, Equatable {
         included.contains { Self.matches(name, $0) }
             && !excluded.contains { Self.matches(name, $0) }
     }
+
+    /// An estimate of its size as JSON.
+    var byteCount: Int { (included + excluded).reduce(0) { $0 + $1.utf8.count + 3 } }
 
     private static func matches(_ name: String, _ pattern: String) -> Bool {
         let parts = pattern.utf8.split(

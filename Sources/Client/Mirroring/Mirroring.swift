@@ -12,3 +12,12 @@ public func runMirror(_ settings: MirrorSettings, reportingTo monitor: MirrorMon
         }
     }
 }
+
+/// Compares both clusters for the monitor's metrics until it is cancelled, for at most a tenth of the time.
+public func runComparisons(_ settings: MirrorSettings, reportingTo monitor: MirrorMonitor) async {
+    while !Task.isCancelled {
+        let start = ContinuousClock.now
+        monitor.observe(try? await MirrorReport(settings))
+        await pause(max(settings.refreshInterval * 6, (ContinuousClock.now - start) * 9))
+    }
+}

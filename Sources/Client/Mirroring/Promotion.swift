@@ -1,3 +1,4 @@
+internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
 
@@ -64,6 +65,7 @@ public struct Promotion {
                     try await fence(partition, of: topic, on: client)
                 }
             }
+            try await applyDeferredSettings(of: topic, on: client)
         } else {
             // The status tells a mirror that the topic is promoted, and not somebody else's.
             let first = TopicPartition(copy.name, 0)
@@ -86,11 +88,32 @@ public struct Promotion {
         return result
     }
 
+    /// Applies them only once, so that a repeated promotion does not undo an operator's later changes.
+    private static func applyDeferredSettings(
+        of topic: TopicDescription,
+        on client: KafkaClient
+    ) async throws {
+        let first = TopicPartition(topic.name, 0)
+        guard let stored = try await client.groupOffsets(PartitionStatus.group, in: first)[first],
+            let deferred = PartitionStatus(decoding: stored.metadata ?? .empty)?.notes?.deferred,
+            !deferred.isEmpty,
+            let checkpoint = try await client.groupOffsets(PartitionCheckpoint.group, in: first)[
+                first
+            ],
+            try PartitionCheckpoint.decode(checkpoint).hasFinalSettings != true
+        else { return }
+        try await client.setTopic(topic.name, deferred.map { ($0.key, $0.value) })
+        _ = try await repeating {
+            try await fence(first, of: topic, on: client, hasFinalSettings: true)
+        }
+    }
+
     /// Aborts the mirror's open transaction, and marks the checkpoint; returns its position.
     private static func fence(
         _ partition: TopicPartition,
         of topic: TopicDescription,
-        on client: KafkaClient
+        on client: KafkaClient,
+        hasFinalSettings: Bool = false
     ) async throws -> Int64 {
         let none = PartitionCheckpoint(
             source: "",
@@ -101,6 +124,7 @@ public struct Promotion {
             let (position, stored) = try await producer.resume(topic) ?? (0, none)
             var checkpoint = stored
             checkpoint.isPromoted = true
+            if hasFinalSettings { checkpoint.hasFinalSettings = true }
             try await producer.commit(at: position) { _ in checkpoint }
             return position
         }
@@ -117,7 +141,7 @@ public struct Promotion {
             guard case .copy(let target) = try await KeyspaceTarget.inspect(client) else {
                 return nil
             }
-            guard acceptsIncomplete || [.following, .promoting].contains(target.checkpoint.phase)
+            guard acceptsIncomplete || target.checkpoint.isWhole
             else {
                 throw MirrorError.blocked("keyspace '\(copy.name)' is not completely copied")
             }

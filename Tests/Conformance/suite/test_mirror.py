@@ -1,6 +1,6 @@
 """`martlet mirror` between two secured clusters with a node down each, and with etcd.
 
-Apache Kafka's broker is not available, so a Martlet cluster also stands in for it.
+A Martlet cluster stands in for Apache Kafka.
 """
 
 import json
@@ -107,6 +107,8 @@ def test_the_guide_to_leaving_kafka(operator, east, west):
     commit(east, "billing", "orders", 42)
 
     with Runbook(west.cluster, "docs/operations/migrate-from-kafka.md") as runbook:
+        runbook.run("import-acls", env=operator.env)
+        runbook.run("preflight", env=operator.env)
         mirror = operator.start_from(runbook)
         operator.catch_up(*BOTH, "--topics", "*")
         admin.create_partitions([NewPartitions("orders", 2)])["orders"].result(60)
@@ -214,7 +216,9 @@ def test_keyspaces_are_copied_from_and_to_etcd(operator, tmp_path, east, west):
         assert keys(last) == keys(middle)
         last.put(b"foreign", b"1")
         wait_for_log(onward, "another client has written to the target")
-        operator.cli("mirror", "promote", *outward, "--timeout", "30")
+        refused = operator.cli("mirror", "promote", *outward, "--timeout", "30", check=False)
+        assert "nothing was promoted" in refused.stderr
+        operator.cli("mirror", "promote", *outward, "--timeout", "30", "--force")
         onward.finish()
         for client in (middle, last):
             attached = client.lease.LeaseTimeToLive(rpc.LeaseTimeToLiveRequest(ID=lease, keys=True))

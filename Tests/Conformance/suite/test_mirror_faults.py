@@ -67,7 +67,7 @@ def test_a_translated_queue_skips_no_record(operator, east, west):
     assert drain(west, "workers", "orders", 3) == [(record[4], 1) for record in backlog]
 
 
-def test_a_queue_only_moves_forward_and_only_without_members(operator, east, west):
+def test_a_queue_follows_a_rewind_and_moves_only_without_members(operator, east, west):
     for topic in ("orders", "other"):
         create_topic(east, topic)
     produce(east, "orders", [b"one", b"two"])
@@ -82,11 +82,10 @@ def test_a_queue_only_moves_forward_and_only_without_members(operator, east, wes
         wait_for_queue(west, "workers", 2)
 
     queue(east, "reset", "workers", "--topic", "orders", "--to", "start")
-    # The second change is copied in a round that began after the reset, and the third after its end.
     for limit in ("8", "9", ""):
         queue(east, "settings", "workers", f"share.delivery.count.limit={limit}")
         wait_for_queue_settings(west, "workers", {"share.delivery.count.limit": limit} if limit else {})
-    wait_for_queue(west, "workers", 2)
+    wait_for_queue(west, "workers", 0)
     for name in ("excluded", "unrelated"):
         assert name not in queue(west, "list").stdout
         wait_for_queue_settings(west, name, {})
@@ -97,7 +96,7 @@ def test_a_queue_only_moves_forward_and_only_without_members(operator, east, wes
         produce(east, "orders", [b"three"])
         queue(east, "reset", "workers", "--topic", "orders", "--to", "end")
         wait_for_log(mirror, "group 'workers': its offsets are not copied")
-        behind = {"name": "workers", "partitions_behind": 1, "active_on_target": True}
+        behind = {"name": "workers", "partitions_behind": 1, "partitions_ahead": 0, "active_on_target": True}
         assert operator.status(*selection)["groups"] == [behind]
     wait_for_queue(west, "workers", 3)
 

@@ -39,6 +39,7 @@ struct OffsetMapTests {
         #expect(try checkpoint.encoded.count <= 4_096)
         #expect(PartitionCheckpoint(decoding: try checkpoint.encoded) == checkpoint)
         for record in records { #expect(map.translate(record.source) <= record.target) }
+        for record in records { #expect(map.upperBound(record.source) >= record.target) }
         for record in records.suffix(8) { #expect(map.translate(record.source) == record.target) }
         #expect(CopyPosition(copied: source, map: map).translate(source + 100) == target)
         #expect(CopyPosition(copied: 7).translate(9) == 7)
@@ -129,9 +130,51 @@ struct SelectionTests {
         )
         #expect(
             changes(isTranslating: true) == [
-                "flush.ms=", "message.timestamp.type=CreateTime", "retention.ms=-1",
+                "flush.ms=", "message.timestamp.before.max.ms=\(Int64.max)",
+                "message.timestamp.type=CreateTime", "retention.ms=-1",
             ]
         )
+        // Kafka 3.5 has one limit on timestamps, and takes larger batches than Martlet.
+        let old = topic([
+            ("message.timestamp.difference.max.ms", "7", 4), ("max.message.bytes", "52428800", 4),
+        ])
+        let martlet = topic([
+            ("durability", "synced", 5), ("max.message.bytes", "33554432", 1),
+            ("message.timestamp.before.max.ms", "7", 1),
+            ("message.timestamp.after.max.ms", "3600000", 5),
+        ])
+        let plan = TopicSettingsPlan(source: old, isTranslating: false)
+        let (mismatches, warnings) = plan.compare(with: martlet, TopicNotes())
+        #expect(plan.changes(to: martlet).map(\.name) == ["message.timestamp.after.max.ms"])
+        #expect([mismatches.count, warnings.count] == [1, 1])
+    }
+}
+
+struct HistoryCheckTests {
+    /// The copy is at revision 10, its last put at 9, and it has one more key, which the source lacks.
+    @Test func aCompactedSourceMustProveItsHistory() {
+        let cases: [(created: Int64, modified: Int64, copied: ByteSlice?, HistoryCheck.Verdict)] = [
+            (2, 9, "v", .continues), (9, 12, "old", .continues),
+            (2, 8, "v", .unknown(keysAtRisk: 1)), (2, 12, "old", .unknown(keysAtRisk: 2)),
+            (11, 12, nil, .unknown(keysAtRisk: 1)), (2, 9, "newer", .diverged),
+            (2, 12, nil, .diverged),
+        ]
+        let checkpoint = KeyspaceCheckpoint(
+            source: "",
+            name: "",
+            phase: .following,
+            revision: 10,
+            lastPut: 9
+        )
+        for (created, modified, copied, verdict) in cases {
+            var check = HistoryCheck(checkpoint, isExact: false)
+            check.add(nil, KeyValue(key: "gone"))
+            check.add(
+                KeyValue(key: "k", createRevision: created, modRevision: modified, value: "v"),
+                copied.map { KeyValue(key: "k", value: $0) }
+            )
+            #expect(check.verdict == verdict)
+        }
     }
 }
 

@@ -15,7 +15,10 @@ struct MirrorCommand: AsyncParsableCommand {
               martlet mirror status --source east --target west
               martlet mirror promote --target west
             """,
-        subcommands: [MirrorRun.self, MirrorStatus.self, MirrorPromote.self]
+        subcommands: [
+            MirrorRun.self, MirrorStatus.self, MirrorPromote.self, MirrorPreflight.self,
+            MirrorImportACLs.self,
+        ]
     )
 }
 
@@ -53,8 +56,8 @@ struct MirrorStatus: AsyncParsableCommand {
         throw CommandFailure(
             .timedOut,
             failure: "the target has not caught up within \(wait) s",
-            cause:
-                "the source is still written to or unreachable, or the mirror is stopped or blocked",
+            cause: report.summary
+                ?? "the source is still written to or unreachable, or the mirror is stopped or blocked",
             fix: "stop the source's clients, and check the log of 'martlet mirror run'"
         )
     }
@@ -67,8 +70,15 @@ struct MirrorStatus: AsyncParsableCommand {
     ) async throws -> MirrorReport {
         while true {
             do {
-                let report = try await MirrorReport.read(settings, target)
-                if report.isCaughtUp || ContinuousClock.now >= deadline { return report }
+                let isLast = ContinuousClock.now >= deadline
+                let isWorthComparing =
+                    isLast
+                    ? true
+                    : try await MirrorReport.read(settings, target, depth: .positions).isCaughtUp
+                if isWorthComparing {
+                    let report = try await MirrorReport.read(settings, target)
+                    if report.isCaughtUp || isLast { return report }
+                }
             } catch {
                 guard let failure = error as? CommandFailure, failure.exitCode != .denied,
                     ContinuousClock.now < deadline
@@ -84,12 +94,16 @@ struct MirrorPromote: AsyncParsableCommand {
         commandName: "promote",
         abstract: "End the mirroring, and make the target's copies writable.",
         discussion: """
-            It needs only the target, fences a mirror that is still running, and cannot be undone.
+            If the source is given and responds, it refuses unless the target has caught up. A failover
+            needs only the target. It fences a mirror that is still running, and cannot be undone.
             Without --topics and --keyspaces, it promotes every copy on the target.
             """
     )
 
-    @Flag(help: "Also promote a keyspace whose copy is incomplete.")
+    @Flag(
+        help:
+            "Promote although the target differs from the source, or a keyspace's copy is incomplete."
+    )
     var force = false
 
     @OptionGroup var options: MirrorOptions
@@ -114,9 +128,21 @@ struct MirrorPromote: AsyncParsableCommand {
                 fix: "let the mirror finish, select other copies, or add --force"
             )
         }
-        if confirmation.dryRun { return report.show(as: output.format) }
+        let isPlanned = report.isSourceUp && !force
+        if confirmation.dryRun {
+            if isPlanned, let summary = report.summary {
+                Output.warn("the promotion would be refused: \(summary)")
+            }
+            return report.show(as: output.format)
+        }
+        if isPlanned { try requireNoDifference(report) }
         if confirmation.isInteractive, output.format == .table { report.show(as: .table) }
         try confirmation.ask("Promote \(chosen.count) topics and keyspaces? This cannot be undone.")
+        // The source may have taken writes while the question was open.
+        if isPlanned, confirmation.isInteractive {
+            try requireNoDifference(await MirrorReport.read(settings, target))
+        }
+        let compared = report
         let others = report.copies.filter { !$0.isPromotable && $0.state != .promoted }
         do {
             report.copies =
@@ -125,6 +151,17 @@ struct MirrorPromote: AsyncParsableCommand {
             Output.warn("the promotion is not complete: run the command again")
             throw try await target.explain(error)
         }
-        report.show(as: output.format, lagTitle: "NOT COPIED")
+        report.show(as: output.format, promotedFrom: compared)
+    }
+
+    private func requireNoDifference(_ report: MirrorReport) throws {
+        guard let summary = report.summary else { return }
+        report.show(as: output.format)
+        throw CommandFailure(
+            failure: "the target has not caught up; nothing was promoted",
+            cause: summary,
+            fix:
+                "stop the source's clients and run 'martlet mirror status --wait 120', or accept the loss with --force"
+        )
     }
 }

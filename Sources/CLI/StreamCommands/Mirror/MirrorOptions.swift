@@ -152,6 +152,9 @@ struct MirrorSourceOptions: ParsableArguments {
     )
     var sourceTokenFile: String?
 
+    @Option(name: .customLong("source-sasl-mechanism"), help: MirrorSide.Mechanism.help)
+    var sourceMechanism: MirrorSide.Mechanism?
+
     func side(timeoutSeconds: Int) throws(CLIError) -> MirrorSide {
         let flags: [Context.Field: String?] = [
             .kafkaEndpoints: sourceKafka, .etcdEndpoints: sourceEtcd, .cacert: sourceAuthority,
@@ -162,6 +165,7 @@ struct MirrorSourceOptions: ParsableArguments {
         return try MirrorSide(
             "source",
             context: sourceContext,
+            mechanism: sourceMechanism,
             flags: flags,
             timeoutSeconds: timeoutSeconds
         )
@@ -235,6 +239,9 @@ struct MirrorTargetOptions: ParsableArguments {
     )
     var targetTokenFile: String?
 
+    @Option(name: .customLong("target-sasl-mechanism"), help: MirrorSide.Mechanism.help)
+    var targetMechanism: MirrorSide.Mechanism?
+
     func side(timeoutSeconds: Int) throws(CLIError) -> MirrorSide {
         let flags: [Context.Field: String?] = [
             .kafkaEndpoints: targetKafka, .etcdEndpoints: targetEtcd, .cacert: targetAuthority,
@@ -245,6 +252,7 @@ struct MirrorTargetOptions: ParsableArguments {
         return try MirrorSide(
             "target",
             context: targetContext,
+            mechanism: targetMechanism,
             flags: flags,
             timeoutSeconds: timeoutSeconds
         )

@@ -3,17 +3,30 @@ import MartletMirroring
 import MartletUserInput
 
 extension MirrorReport {
-    static func read(_ settings: MirrorSettings, _ target: MirrorSide) async throws -> MirrorReport
-    {
+    static func read(
+        _ settings: MirrorSettings,
+        _ target: MirrorSide,
+        depth: Depth = .contents
+    ) async throws -> MirrorReport {
         do {
-            return try await MirrorReport(settings)
+            return try await MirrorReport(settings, depth: depth)
         } catch {
             throw try await target.explain(error)
         }
     }
 
-    func show(as format: OutputFormat, lagTitle: String = "LAG") {
-        value.show(as: format) {
+    /// The first differences in one line; nil if there is none.
+    var summary: String? {
+        let all = differences.map(\.description)
+        guard !all.isEmpty else { return nil }
+        return all.prefix(3).joined(separator: "; ")
+            + (all.count > 3 ? "; and \(all.count - 3) more" : "")
+    }
+
+    /// After a promotion, `earlier` is the report before it, which has the differences that were accepted.
+    func show(as format: OutputFormat, promotedFrom earlier: MirrorReport? = nil) {
+        let lagTitle = earlier == nil ? "LAG" : "NOT COPIED"
+        value(judgedBy: earlier ?? self).show(as: format) {
             guard !copies.isEmpty else {
                 return Output.message("the target has no mirrored topics or keyspaces")
             }
@@ -24,10 +37,14 @@ extension MirrorReport {
             )
         }
         for copy in copies {
-            if let problem = copy.problem {
+            for problem in [copy.problem].compactMap(\.self) + copy.mismatches {
                 Output.warn("\(copy.kind.rawValue) '\(copy.name)': \(problem)")
             }
         }
+        for group in groups {
+            for mismatch in group.mismatches { Output.warn("group '\(group.name)': \(mismatch)") }
+        }
+        for warning in warnings { Output.warn(warning) }
         if let sourceProblem {
             Output.warn(
                 "the source was not read (\(sourceProblem)); it may have taken more writes than the mirror saw"
@@ -35,19 +52,22 @@ extension MirrorReport {
         }
     }
 
-    private var value: OutputValue {
+    private func value(judgedBy compared: MirrorReport) -> OutputValue {
         let groups = groups.map { group -> OutputValue in
             [
                 "name": .text(group.name), "partitions_behind": .integer(group.partitionsBehind),
                 "active_on_target": .flag(group.isActive),
+                "partitions_ahead": .integer(group.partitionsAhead),
             ]
         }
         return [
-            "caught_up": .flag(isCaughtUp),
+            "caught_up": .flag(compared.isCaughtUp),
             "source_problem": .optional(sourceProblem),
             "topics": .list(copies.filter { $0.kind == .topic }.map(\.value)),
             "keyspaces": .list(copies.filter { $0.kind == .keyspace }.map(\.value)),
             "groups": .list(groups),
+            "differences": .list(compared.differences.map { .text($0.description) }),
+            "warnings": .list(warnings.map { .text($0) }),
         ]
     }
 }

@@ -23,6 +23,9 @@ struct MirrorRun: AsyncParsableCommand {
     @Flag(help: "Continue after records that the source deleted before they were copied.")
     var skipLostRecords = false
 
+    @Flag(help: "Overwrite a keyspace's copy even if a restore of its source cannot be ruled out.")
+    var resyncKeyspaces = false
+
     @Option(
         help: ArgumentHelp(
             "The region of a Kafka or etcd target, for data that is restricted to regions.",
@@ -65,6 +68,7 @@ struct MirrorRun: AsyncParsableCommand {
         if !options.keyspaces.isEmpty { try source.require(.etcd, for: "for keyspaces") }
         settings.translatesOffsets = translateOffsets
         settings.skipsLostRecords = skipLostRecords
+        settings.resyncsKeyspaces = resyncKeyspaces
         settings.targetRegion = targetRegion
         settings.refreshInterval = .milliseconds(Int(refreshInterval * 1_000))
         // Every write is atomic on the target, so there is nothing to finish.
@@ -77,6 +81,7 @@ struct MirrorRun: AsyncParsableCommand {
             tasks.addTask { await runMirror(settings, reportingTo: monitor) }
             if let address = metricsAddress.flatMap({ Address($0) }) {
                 tasks.addTask { try await Self.serveMetrics(of: monitor, at: address) }
+                tasks.addTask { await runComparisons(settings, reportingTo: monitor) }
             }
             try await tasks.next()
             tasks.cancelAll()

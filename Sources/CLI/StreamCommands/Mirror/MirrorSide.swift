@@ -1,26 +1,53 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
+import MartletKafkaWire
 import MartletMirroring
 import MartletUserInput
 
 /// One cluster of a mirror: a context, with the flags that override its fields.
 struct MirrorSide {
+    /// A SASL mechanism for passwords, by its name in any case.
+    struct Mechanism: ExpressibleByArgument {
+        private static let named: [String: BrokerSettings.PasswordMechanism] = [
+            "SCRAM-SHA-256": .scramSHA256, "SCRAM-SHA-512": .scramSHA512, "PLAIN": .plain,
+        ]
+
+        static var allValueStrings: [String] { named.keys.sorted() }
+
+        static var help: ArgumentHelp {
+            ArgumentHelp(
+                "How the Kafka port checks the password. (default: SCRAM-SHA-256)",
+                valueName: "name"
+            )
+        }
+
+        let value: BrokerSettings.PasswordMechanism
+
+        init?(argument: String) {
+            guard let value = Self.named[argument.uppercased()] else { return nil }
+            self.value = value
+        }
+    }
+
     /// `source` or `target`, as in the flags.
     let role: String
     private var context: Context
     private let timeoutSeconds: Int
     private let password: String?
+    private let mechanism: BrokerSettings.PasswordMechanism
 
     /// Only a context that is named is used, so that the two sides never default to the same cluster.
     init(
         _ role: String,
         context name: String?,
+        mechanism: Mechanism? = nil,
         flags: [Context.Field: String?],
         timeoutSeconds: Int,
         store: ContextStore = ContextStore()
     ) throws(CLIError) {
         self.role = role
+        self.mechanism = mechanism?.value ?? .scramSHA256
         self.timeoutSeconds = timeoutSeconds
         password = store.environment["MARTLET_\(role.uppercased())_PASSWORD"]
         let saved = name == nil ? nil : try store.select(name)
@@ -39,6 +66,13 @@ struct MirrorSide {
         if given[.user] != nil { (context[.tokenFile], context[.passwordFile]) = (nil, nil) }
         if given[.tokenFile] != nil { context[.user] = nil }
         for (field, value) in given { context[field] = value }
+        if mechanism != nil, context[.user] == nil {
+            throw CLIError(
+                failure: "--\(role)-sasl-mechanism needs a user",
+                cause: "it selects how a password is checked",
+                fix: "add --\(role)-user NAME; for OAUTHBEARER, use only --\(role)-token-file"
+            )
+        }
     }
 
     func has(_ service: Service) -> Bool { context[service.contextField] != nil }
@@ -78,20 +112,35 @@ struct MirrorSide {
     }
 
     func address() throws(CLIError) -> ClusterAddress {
-        ClusterAddress(kafka: try port(.kafka), etcd: try port(.etcd))
+        if mechanism == .plain, let kafka = try connection(.kafka), kafka.access.tls == nil {
+            Output.warn(
+                "PLAIN sends the \(role)'s password unencrypted: use TLS, with --\(role)-cacert"
+            )
+        }
+        return ClusterAddress(kafka: try port(.kafka), etcd: try port(.etcd))
     }
 
     private func port(_ service: Service) throws(CLIError) -> ClusterAddress.Port? {
         guard let connection = try connection(service) else { return nil }
         let (settings, access) = (connection.settings, connection.access)
-        return ClusterAddress.Port(connection.addresses) {
+        var port = ClusterAddress.Port(connection.addresses) {
             guard access.token != nil else { return access }
             return try settings.access()
         }
+        port.mechanism = mechanism
+        return port
     }
 
     /// Converts a client's error to a message and an exit code.
     func explain(_ error: any Error) async throws -> any Error {
+        if case .refused(.unsupportedSASLMechanism, let reason)? = error as? KafkaClientError {
+            return CommandFailure(
+                .denied,
+                failure: "cannot log in to the \(role)",
+                cause: reason,
+                fix: "choose a mechanism with --\(role)-sasl-mechanism"
+            )
+        }
         if let error = error as? KafkaClientError, let connection = try connection(.kafka) {
             return await KafkaOptions.explain(error, connection)
         }
@@ -111,9 +160,7 @@ struct MirrorSide {
     /// An unreachable port passes.
     func checkLogins() async throws {
         do {
-            if let kafka = try connection(.kafka) {
-                try await KafkaClient.withConnection(to: kafka.addresses, kafka.access) { _ in }
-            }
+            try await port(.kafka)?.withKafka { _ in }
             if let etcd = try connection(.etcd) {
                 try await EtcdClient.withConnection(to: etcd.addresses, etcd.access) { _ in }
             }

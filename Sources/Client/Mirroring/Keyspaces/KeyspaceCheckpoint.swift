@@ -56,6 +56,27 @@ struct KeyspaceCheckpoint: StoredJSON, Equatable {
     var targetRevision: Int64 = 0
     var probe: Probe?
 
+    /// A revision after which the copy has no value from the source; nil in older checkpoints.
+    var lastPut: Int64?
+
+    /// The random identity of a Martlet source, which changes when it is rebuilt or restored.
+    var incarnation: String?
+
+    /// The mirror's patterns with `*`, by which a report finds keyspaces that have no copy yet.
+    var patterns: [String]?
+
+    /// The latest source revision of which the copy may have a part.
+    var newestRevision: Int64 {
+        switch phase {
+        case .following, .promoting: revision
+        case .partial: revision + 1
+        case .copying: max(revision, sourceRevision)
+        }
+    }
+
+    /// Whether the keys are exactly those of the source at `revision`.
+    var isWhole: Bool { phase == .following || phase == .promoting }
+
     var isValid: Bool { [revision, sourceRevision, time, targetRevision].allSatisfy(\.isPosition) }
 }
 

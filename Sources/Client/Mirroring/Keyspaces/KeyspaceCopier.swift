@@ -77,8 +77,24 @@ struct KeyspaceCopier: Sendable {
         _ described: KeyspaceDescription
     ) async throws -> KeyspaceTarget {
         switch try await usableContent(client) {
-        case .copy(let target):
-            _ = try await described.verify(target.checkpoint, on: source)
+        case .copy(var target):
+            let head = try await described.verify(target.checkpoint, on: source)
+            try await HistoryCheck.run(
+                source,
+                at: head,
+                against: target,
+                acceptsUnknown: settings.resyncsKeyspaces
+            )
+            // Before any write, because the target may be full.
+            var compaction = CompactionFollower(
+                source: source,
+                target: client,
+                monitor: monitor,
+                name: targetName
+            )
+            await compaction.advance()
+            let current = labelled(target.checkpoint, described)
+            if current != target.checkpoint { try await target.write([], current) }
             return target
         case .empty(let revision):
             let identity = described.identity(try await source.currentHeader())
@@ -90,10 +106,22 @@ struct KeyspaceCopier: Sendable {
             return try await KeyspaceTarget.claim(
                 client,
                 at: revision,
-                as: KeyspaceCheckpoint(source: identity, name: sourceName)
+                as: labelled(KeyspaceCheckpoint(source: identity, name: sourceName), described)
             )
         case .promoted, .unrelated: throw CheckpointConflict()
         }
+    }
+
+    private func labelled(
+        _ checkpoint: KeyspaceCheckpoint,
+        _ source: KeyspaceDescription
+    ) -> KeyspaceCheckpoint {
+        var result = checkpoint
+        let patterns = settings.keyspaces.filter(\.isPattern).map(\.source)
+        (result.incarnation, result.patterns) = (
+            source.incarnation, patterns.isEmpty ? nil : patterns
+        )
+        return result
     }
 
     /// Clusters that were founded with the same member names can share an ID, but not a random lease.
@@ -168,7 +196,16 @@ struct KeyspaceCopier: Sendable {
         var needsFullCopy = target.checkpoint.phase == .copying
         while true {
             do {
-                if needsFullCopy { try await FullCopy.run(&writer) }
+                if needsFullCopy {
+                    // The keys were checked on this connection, which a rollback would have closed.
+                    let head = try await described.verify(writer.target.checkpoint, on: source)
+                    // A restore in place keeps it open, and changes the identity.
+                    // Another node may not have applied it yet, but a keyspace's own user cannot list here.
+                    var current = try? await KeyspaceDescription.all(on: source)[sourceName]
+                    if current == nil { current = try await enforceResidency() }
+                    try described.requireSame(as: current)
+                    try await FullCopy.run(&writer, at: head)
+                }
                 try await follow(source, described, &writer)
             } catch {
                 guard error.isCompaction else { throw error }
@@ -176,7 +213,11 @@ struct KeyspaceCopier: Sendable {
                     subject,
                     "the source has compacted revisions that were not copied: comparing all keys"
                 )
-                needsFullCopy = true
+                // A write that was cancelled with the watch may have been applied.
+                guard case .copy(let current) = try await usableContent(target.client) else {
+                    throw CheckpointConflict()
+                }
+                (writer.target, needsFullCopy) = (current, true)
             }
         }
     }
@@ -225,7 +266,7 @@ struct KeyspaceCopier: Sendable {
         }
     }
 
-    /// Notices what a silent watch would not: a dead connection, a promotion, and new restrictions.
+    /// Notices what a silent watch would not: a dead connection, a promotion, a compaction and new restrictions.
     private func supervise(
         _ source: EtcdClient,
         _ described: KeyspaceDescription,
@@ -233,6 +274,12 @@ struct KeyspaceCopier: Sendable {
         _ initial: KeyspaceTarget
     ) async throws {
         var checkedAt = ContinuousClock.now
+        var compaction = CompactionFollower(
+            source: source,
+            target: initial.client,
+            monitor: monitor,
+            name: targetName
+        )
         while true {
             let known = feed.latest
             let revision = try await source.currentHeader().revision
@@ -240,11 +287,10 @@ struct KeyspaceCopier: Sendable {
             feed.observe(latest: revision)
             monitor.observe(sourceEnd: revision, of: subject)
             _ = try await usableContent(initial.client)
+            await compaction.advance()
             // It logs in to both clusters, so it is done less often.
             if ContinuousClock.now - checkedAt > settings.refreshInterval * 6 {
-                guard try await enforceResidency().summary?.group == described.summary?.group else {
-                    throw MirrorError.keyspaceReplaced
-                }
+                try described.requireSame(as: await enforceResidency())
                 checkedAt = .now
             }
             try await Task.sleep(for: .seconds(1))

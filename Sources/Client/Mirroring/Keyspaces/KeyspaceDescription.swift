@@ -26,16 +26,35 @@ struct KeyspaceDescription: Sendable {
         ) { $1 }
     }
 
-    /// Names the cluster and this incarnation of the keyspace.
+    /// Nil for etcd, and for a Martlet cluster that has no random identity yet.
+    var incarnation: String? { summary.flatMap { $0.identity.isEmpty ? nil : $0.identity } }
+
+    /// Names the cluster and the keyspace's group, which a rebuilt cluster can repeat.
     func identity(_ header: ResponseHeader) -> String {
         "\(String(header.clusterID, radix: 16))/\(summary?.group ?? 0)"
     }
 
-    /// Checks that this keyspace, which `client` reads, has the history of the checkpoint; returns its revision.
+    /// The next attempt finds out whether it was replaced, or has gained an identity by an upgrade.
+    func requireSame(as current: KeyspaceDescription?) throws {
+        guard current?.summary?.group == summary?.group, current?.incarnation == incarnation else {
+            throw MirrorError.blocked("the source's identity has changed")
+        }
+    }
+
+    /// Checks that this keyspace, which `client` reads, can have the checkpoint's history; returns its revision.
+    ///
+    /// It reads one key. `HistoryCheck` compares the others.
     func verify(_ checkpoint: KeyspaceCheckpoint, on client: EtcdClient) async throws -> Int64 {
         let header = try await client.currentHeader()
-        guard identity(header) == checkpoint.source else { throw MirrorError.keyspaceReplaced }
-        guard header.revision >= checkpoint.revision else { throw MirrorError.keyspaceRewound }
+        guard incarnation != nil || checkpoint.incarnation == nil || summary == nil else {
+            throw MirrorError.blocked("the source does not report the keyspace's identity")
+        }
+        guard identity(header) == checkpoint.source,
+            checkpoint.incarnation == nil || checkpoint.incarnation == incarnation
+        else { throw MirrorError.keyspaceReplaced }
+        guard header.revision >= checkpoint.newestRevision else {
+            throw MirrorError.keyspaceRewound
+        }
         guard let probe = checkpoint.probe else { return header.revision }
         do {
             let request = RangeRequest(
@@ -71,9 +90,17 @@ extension MirrorError {
     )
 
     static let keyspaceReplaced = MirrorError.blocked(
-        "the target is a copy of another keyspace, so the source's was created again or is in another "
+        "the target is a copy of another keyspace, so the source's was created again, restored or is in another "
             + "cluster: promote the copy, or copy to another keyspace"
     )
+
+    static func keyspaceUnverified(keys: Int) -> MirrorError {
+        .blocked(
+            "the source has compacted the copy's revision, so a restore cannot be ruled out, and catching up "
+                + "would delete or overwrite keys (\(keys)): if it was not restored, run the mirror with "
+                + "--resync-keyspaces; otherwise promote the copy"
+        )
+    }
 
     static let keyspaceRewound = MirrorError.blocked(
         "the source has lost revisions that are copied, as after a restore: promote the copy, or copy to "

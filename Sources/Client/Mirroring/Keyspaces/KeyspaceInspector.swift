@@ -1,9 +1,11 @@
 internal import MartletClientCore
+internal import MartletKeyspaceModel
 
 /// Reports on the keyspaces of a target.
 struct KeyspaceInspector {
     let settings: MirrorSettings
     let target: ClusterAddress.Port
+    let depth: MirrorReport.Depth
 
     func inspect(into report: inout MirrorReport) async throws {
         let rules = settings.keyspaces
@@ -28,13 +30,14 @@ struct KeyspaceInspector {
         }
         let selected = Dictionary(contents.filter { !rules.isEmpty || $0.1.isMirror }) { $1 }
         guard !rules.isEmpty || !selected.isEmpty else { return }
-        let sources = await report.readSource(settings.source.etcd) { port in
+        let sources = await report.readSource(settings.source.etcd) { port, _ in
             try await port.withEtcd { try await KeyspaceDescription.all(on: $0) }
         }
-        let wanted = rules.resolved(among: sources?.keys.sorted() ?? [])
+        let stored = selected.values.flatMap(\.patterns).compactMap { KeyspaceRule($0) }
+        let wanted = (rules.isEmpty ? stored : rules).resolved(among: sources?.keys.sorted() ?? [])
         for name in Set(selected.keys).union(wanted.keys).sorted() {
             var copy = MirrorReport.Copy(kind: .keyspace, name: name, state: .pending)
-            switch selected[name] {
+            switch contents.first(where: { $0.0 == name })?.1 {
             case .copy(let found): await describe(&copy, found, sources, &report)
             case .promoted: copy.state = .promoted
             case .unrelated:
@@ -66,11 +69,13 @@ struct KeyspaceInspector {
         if let sources, sources[checkpoint.name] == nil { problem = .keyspaceMissing }
         if let described = sources?[checkpoint.name] {
             let outcome = await report.readSource(settings.source.etcd) {
-                (port) async throws -> Result<Int64, MirrorError> in
+                [name = copy.name] (port, _) async throws -> Result<Int64, MirrorError> in
                 do {
                     return .success(
                         try await port.withEtcd(keyspace: checkpoint.name) {
-                            try await described.verify(checkpoint, on: $0)
+                            let head = try await described.verify(checkpoint, on: $0)
+                            if depth == .contents { try await compareKeys(of: name, with: $0) }
+                            return head
                         }
                     )
                 } catch {
@@ -84,17 +89,44 @@ struct KeyspaceInspector {
             if case .failure(let error) = outcome { problem = error }
         }
         if checkpoint.phase == .promoting {
+            copy.isBeingPromoted = true
             problem = .blocked("a promotion was interrupted: run it again")
         } else if (try? found.checkUntouched()) == nil {
             problem = .keyspaceWritten
         }
         copy.problem = problem?.description
-        let isWhole = checkpoint.phase == .following || checkpoint.phase == .promoting
-        copy.state = !isWhole ? .incomplete : problem == nil ? .mirrored : .blocked
+        copy.state = !checkpoint.isWhole ? .incomplete : problem == nil ? .mirrored : .blocked
+    }
+
+    /// Throws `MirrorError` if the keys differ, cannot be compared, or cannot be written.
+    private func compareKeys(of name: String, with source: EtcdClient) async throws {
+        do {
+            try await target.withEtcd(keyspace: name) { client in
+                guard case .copy(let current) = try await KeyspaceTarget.inspect(client) else {
+                    return
+                }
+                let head = try await source.currentHeader().revision
+                try await HistoryCheck.run(
+                    source,
+                    at: head,
+                    against: current,
+                    acceptsUnknown: settings.resyncsKeyspaces
+                )
+                guard try await client.raisedAlarms().isEmpty else {
+                    throw MirrorError.blocked("the target rejects writes: see 'etcdctl alarm list'")
+                }
+            }
+        } catch let error as ClientError {
+            throw MirrorError.blocked("its keys could not be compared: \(error)")
+        }
     }
 }
 
 extension KeyspaceTarget.Content {
+    fileprivate var patterns: [String] {
+        if case .copy(let target) = self { target.checkpoint.patterns ?? [] } else { [] }
+    }
+
     fileprivate var isMirror: Bool {
         switch self {
         case .copy, .promoted: true

@@ -23,7 +23,7 @@ struct KeyspaceTarget {
     private var writtenAt: Int64
 
     /// The target's revision in its last response.
-    private var revision: Int64
+    private(set) var revision: Int64
 
     static func inspect(_ client: EtcdClient) async throws -> Content {
         let reads = [MirrorKeys.checkpoint, KeyspaceCheckpoint.promotedKey].map {
@@ -196,6 +196,24 @@ extension EtcdClient {
 
     func count(from key: ByteSlice, before end: ByteSlice) async throws -> Int64 {
         try await range(RangeRequest(key: key, rangeEnd: end, countOnly: true)).count
+    }
+
+    /// Whether a revision that is not in the future can no longer be read.
+    func hasCompacted(_ revision: Int64) async throws -> Bool {
+        do {
+            _ = try await range(
+                RangeRequest(key: .zeroKey, revision: max(revision, 1), countOnly: true)
+            )
+            return false
+        } catch {
+            guard error.isCompaction else { throw error }
+            return true
+        }
+    }
+
+    func raisedAlarms() async throws -> [AlarmMember] {
+        let response: AlarmResponse = try await call(.alarm, AlarmRequest(action: .get))
+        return response.alarms
     }
 
     /// The header of a linearizable read.

@@ -63,6 +63,8 @@ struct KeyspaceWriter {
         }) {
             next.probe = KeyspaceCheckpoint.Probe(key: Data(put.key.array), revision: last.number)
         }
+        next.lastPut =
+            revisions.last { $0.changes.contains { $0.value != nil } }?.number ?? next.lastPut
         // A transaction may write a key only once.
         let latest = Dictionary(revisions.flatMap(\.changes).map { ($0.key, $0) }) { $1 }
         let changes = latest.values.sorted { $0.key < $1.key }

@@ -51,6 +51,18 @@ enum Limits {
     /// The longest key that a checkpoint stores to recognize its source's history.
     static let probeKeyBytesMax = 512
 
+    /// Bytes of a mirror's topic patterns that are stored in the 4,096 bytes of an offset's metadata.
+    static let storedSelectionBytesMax = 1_500
+
+    /// The pause after which a partition's logs are compared again; no source is rolled back faster.
+    static let unverifiedPauseMax = Duration.milliseconds(500)
+
+    /// The age in milliseconds at which a report mentions that a mirror's status is old.
+    static let statusMillisecondsMax: Int64 = 60_000
+
+    /// The shortest time without news of a source partition that counts as a pause in copying.
+    static let lapseMillisecondsMin: Int64 = 5_000
+
     /// Characters of a problem that are stored on the target.
     static let storedProblemLengthMax = 500
 }

@@ -38,6 +38,11 @@ extension Error {
         if case .refused(let code, _)? = self as? KafkaClientError { code } else { nil }
     }
 
+    /// Whether a cluster was unreachable or had no quorum.
+    var isOutage: Bool {
+        (self as? KafkaClientError)?.isRetriable ?? (self as? ClientError)?.isTransient ?? false
+    }
+
     /// Whether an etcd server rejected a request with a message that contains `text`.
     func isEtcdRejection(_ text: String) -> Bool {
         guard case .refused(_, let message)? = self as? ClientError else { return false }

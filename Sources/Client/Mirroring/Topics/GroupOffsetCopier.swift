@@ -1,12 +1,13 @@
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import Synchronization
 
 /// Copies the committed offsets of consumer groups, and the start offsets of share groups.
 ///
-/// An offset on the target only moves forward, never past the copied records, and never while its group
-/// has members there.
-struct GroupOffsetCopier: Sendable {
+/// An offset on the target never moves past the copied records, nor while its group has members there.
+/// It moves back only if it was rewound on the source, and nothing else has moved it on the target.
+final class GroupOffsetCopier: Sendable {
     /// A group of the source.
     struct Group: Sendable, Hashable {
         let id: ByteSlice
@@ -21,9 +22,34 @@ struct GroupOffsetCopier: Sendable {
     typealias Offsets = [TopicPartition: GroupOffset]
     typealias Positions = [TopicPartition: CopyPosition]
 
-    let source: KafkaClient
-    let target: KafkaClient
-    let filter: NameFilter
+    /// A group's offsets in the copied partitions that it consumes.
+    struct Comparison: Sendable {
+        var original: Offsets = [:]
+        var present: Offsets = [:]
+
+        /// The original offsets, translated for the target.
+        var wanted: Offsets = [:]
+
+        /// Partitions in which the group would skip records on the target.
+        var ahead: [TopicPartition] = []
+
+        var missing: Offsets { wanted.filter { $0.value.offset > present[$0.key]?.offset ?? -1 } }
+    }
+
+    private typealias Matches = [TopicPartition: (source: Int64, target: Int64)]
+
+    private let source: KafkaClient
+    private let target: KafkaClient
+    private let filter: NameFilter
+
+    /// The offsets of each group when both sides last agreed.
+    private let matches = Mutex<[ByteSlice: Matches]>([:])
+
+    init(source: KafkaClient, target: KafkaClient, filter: NameFilter) {
+        self.source = source
+        self.target = target
+        self.filter = filter
+    }
 
     /// The selected groups, by name.
     func groups() async throws -> [Group] {
@@ -43,22 +69,27 @@ struct GroupOffsetCopier: Sendable {
             .sorted { $0.id < $1.id }
     }
 
-    /// The copied partitions that a group consumes, and the offsets in them that the target lacks.
-    func compare(
-        _ group: Group,
-        _ positions: Positions
-    ) async throws -> (consumed: [TopicPartition], missing: Offsets) {
-        let original = try await offsets(of: group, on: source, positions)
-        guard !original.isEmpty else { return ([], [:]) }
-        let present = try await offsets(of: group, on: target, positions)
-        var missing: Offsets = [:]
-        for (partition, committed) in original where committed.offset >= 0 {
-            guard let offset = positions[partition]?.translate(committed.offset),
-                offset > present[partition]?.offset ?? -1
-            else { continue }
-            missing[partition] = GroupOffset(offset: offset, metadata: committed.metadata)
+    func compare(_ group: Group, _ positions: Positions) async throws -> Comparison {
+        var result = Comparison(original: try await offsets(of: group, on: source, positions))
+        guard !result.original.isEmpty else { return result }
+        result.present = try await offsets(of: group, on: target, positions)
+        func ahead(of original: Offsets) -> [TopicPartition] {
+            result.present.compactMap { partition, present in
+                guard let offset = original[partition]?.offset, offset >= 0 else { return nil }
+                return positions[partition]?.skips(from: offset, at: present.offset) == true
+                    ? partition : nil
+            }
         }
-        return (Array(original.keys), missing)
+        if !group.isActive, !ahead(of: result.original).isEmpty {
+            // A newer commit may have been copied between the two reads.
+            result.original = try await offsets(of: group, on: source, positions)
+            result.ahead = ahead(of: result.original)
+        }
+        for (partition, committed) in result.original where committed.offset >= 0 {
+            guard let offset = positions[partition]?.translate(committed.offset) else { continue }
+            result.wanted[partition] = GroupOffset(offset: offset, metadata: committed.metadata)
+        }
+        return result
     }
 
     /// Copies all groups once; one that fails does not hold up the others.
@@ -68,11 +99,12 @@ struct GroupOffsetCopier: Sendable {
         guard !known.isEmpty else { return }
         let (positions, groups) = (known, try await self.groups())
         monitor.retain(Set(groups.map(\.name)), of: .group)
-        _ = try await groups.concurrentMap(limit: Limits.concurrentCallsMax) { group in
+        let ids = Set(groups.map(\.id))
+        matches.withLock { $0 = $0.filter { ids.contains($0.key) } }
+        _ = try await groups.concurrentMap(limit: Limits.concurrentCallsMax) { [self] group in
             let subject = MirrorMonitor.Subject(.group, group.name)
             do {
-                // A topic may have been promoted since.
-                try await copy(group, positions) { trackers[$0]?.state.position != nil }
+                try await copy(group, positions, trackers)
                 monitor.resolve(subject)
             } catch {
                 monitor.report(error, of: subject)
@@ -83,22 +115,52 @@ struct GroupOffsetCopier: Sendable {
     private func copy(
         _ group: Group,
         _ positions: Positions,
-        isMirrored: (TopicPartition) -> Bool
+        _ trackers: PartitionTrackers
     ) async throws {
         guard ByteSlice(group.name) == group.id else {
             throw MirrorError.blocked("its ID is not valid UTF-8")
         }
         let comparison = try await compare(group, positions)
-        let missing = comparison.missing.filter { isMirrored($0.key) }
-        guard !group.isActive || missing.isEmpty else {
+        // A topic may have been promoted since.
+        let isMirrored = { (partition: TopicPartition) in trackers[partition]?.state.position != nil
+        }
+        var changes = comparison.missing.filter { isMirrored($0.key) }
+        guard !group.isActive else {
+            if changes.isEmpty { return }
             throw MirrorError.blocked(
                 "its offsets are not copied while it has members on the target"
             )
         }
-        guard group.isShareGroup else { return try await target.commitOffsets(missing, group.name) }
-        guard !group.isActive, comparison.consumed.contains(where: isMirrored) else { return }
-        try await ShareGroupCopier(group.name, from: source, to: target)
-            .copy(startOffsets: missing.mapValues(\.offset))
+        var matched = matches.withLock { $0[group.id] } ?? [:]
+        for (partition, wanted) in comparison.wanted {
+            guard let offset = comparison.original[partition]?.offset,
+                let state = trackers[partition]?.state,
+                let position = state.position
+            else { continue }
+            let present = comparison.present[partition]?.offset
+            if let last = matched[partition], offset < last.source, present == last.target {
+                // A source that was rolled back has earlier offsets too.
+                try await SourceCheck(source: source, target: target).run(
+                    partition,
+                    of: state.original,
+                    position
+                )
+                changes[partition] = wanted
+            }
+            if changes[partition] != nil || present == wanted.offset {
+                matched[partition] = (offset, wanted.offset)
+            }
+        }
+        var problems: [String] = []
+        if !group.isShareGroup {
+            try await target.commitOffsets(changes, group.name)
+        } else if comparison.original.keys.contains(where: isMirrored) {
+            problems = try await ShareGroupCopier(group.name, from: source, to: target).copy(
+                startOffsets: changes.mapValues(\.offset)
+            )
+        }
+        matches.withLock { [matched] in $0[group.id] = matched }
+        guard problems.isEmpty else { throw MirrorError.blocked(problems.joined(separator: "; ")) }
     }
 
     /// A group's offsets in the copied partitions; -1 where a share group has not fetched yet.

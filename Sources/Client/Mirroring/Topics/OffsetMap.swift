@@ -42,6 +42,14 @@ struct OffsetMap: Sendable, Equatable, Codable {
         return run.target + min(offset - run.source, run.count)
     }
 
+    /// The target offset above which a consumer certainly skips a record that follows `offset`.
+    func upperBound(_ offset: Int64) -> Int64 {
+        guard let run = runs.first(where: { $0.count > 0 && offset < $0.source + $0.count }) else {
+            return .max
+        }
+        return run.target + max(0, offset - run.source)
+    }
+
     init(from decoder: any Decoder) throws {
         let rows = try [[Int64]](from: decoder)
         guard (1...Limits.offsetRunsMax).contains(rows.count),
@@ -62,6 +70,14 @@ struct CopyPosition: Sendable, Equatable {
 
     /// Nil if offsets are preserved.
     var map: OffsetMap?
+
+    /// The last copied record, if offsets are translated; otherwise the copy itself has it.
+    var lastRecord: RecordFingerprint?
+
+    /// Whether starting at `position` on the target skips records that follow `offset` on the source.
+    func skips(from offset: Int64, at position: Int64) -> Bool {
+        position > map?.upperBound(offset) ?? offset
+    }
 
     /// The offset to commit on the target, which is never past the copied records.
     func translate(_ offset: Int64) -> Int64 {

@@ -13,6 +13,9 @@ struct PartitionCopier: Sendable {
         /// The next offset to fetch.
         var position: Int64
         var fetchBytes = Limits.fetchBytes.lowerBound
+
+        /// When the source was last known to have the copy's history.
+        var verifiedAt = ContinuousClock.now
     }
 
     let tracker: PartitionTracker
@@ -114,10 +117,24 @@ struct PartitionCopier: Sendable {
             )
         }
         let copied = try await sink.flush().copied
-        if let last = try await sink.lastRecord() {
-            try await source.verify(last, before: copied, isCompacted: tracker.state.isCompacted)
+        let session = Session(source: source, sink: sink, position: copied)
+        try await verify(session)
+        return session
+    }
+
+    private func verify(_ session: Session) async throws {
+        if let last = try await session.sink.lastRecord() {
+            let state = tracker.state
+            let isProven = try await session.source.verify(
+                last,
+                before: session.position,
+                isCompacted: state.isCompacted
+            )
+            guard isProven || !state.hasDiverged else {
+                throw MirrorError.truncated(at: session.position)
+            }
         }
-        return Session(source: source, sink: sink, position: copied)
+        tracker.markVerified()
     }
 
     /// Copies until a fetch reaches the source's committed end; `end` may be out of date.
@@ -132,18 +149,32 @@ struct PartitionCopier: Sendable {
                 isBehind ? min(4 * bytes, range.upperBound) : max(bytes / 2, range.lowerBound)
         }
         publish(try await session.sink.flush())
+        tracker.markCaughtUp()
     }
 
     /// Overlaps each write with the next fetch, and returns whether the source has more.
     private func takeTurn(_ session: inout Session) async throws -> Bool {
+        // A source whose disks were rolled back can return with the same leader epoch.
+        if ContinuousClock.now - session.verifiedAt > Limits.unverifiedPauseMax,
+            session.fetchBytes < Limits.fetchBytes.upperBound
+        {
+            try await verify(session)
+        }
+        defer { session.verifiedAt = .now }
         var isBehind = true
         let count = session.fetchBytes == Limits.fetchBytes.upperBound ? Limits.fetchesPerTurn : 1
         for _ in 0..<count where isBehind && !tracker.state.isStopped {
             let fetched = try await fetch(&session)
             publish(try await session.sink.flush())
             try await session.sink.write(fetched.batches, upTo: fetched.nextOffset)
+            let records = fetched.batches.reduce(0) { $0 + Int($1.header.recordCount) }
+            if session.position > 0, records < fetched.nextOffset - session.position,
+                tracker.observeGap()
+            {
+                monitor.warn(tracker.subject, MirrorError.missedTombstones.description)
+            }
             monitor.count(
-                records: fetched.batches.reduce(0) { $0 + Int($1.header.recordCount) },
+                records: records,
                 bytes: fetched.batches.reduce(0) { $0 + $1.bytes.count },
                 of: tracker.subject
             )

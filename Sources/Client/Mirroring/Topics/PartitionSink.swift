@@ -66,7 +66,28 @@ struct ImportSink: PartitionSink {
     }
 
     func lastRecord() async throws -> RecordFingerprint? {
-        var end = await importer.endOffset
+        try await ImportedLog(target: target, partition: partition).lastRecord(
+            before: importer.endOffset
+        )
+    }
+
+    func write(_ batches: [RecordBatch], upTo end: Int64) async throws {
+        try await importer.write(batches, upTo: end)
+    }
+
+    func flush() async throws -> CopyPosition {
+        try await importer.flush()
+        return CopyPosition(copied: await importer.endOffset)
+    }
+}
+
+/// Reads a partition that has its source's offsets.
+struct ImportedLog {
+    let target: KafkaClient
+    let partition: TopicPartition
+
+    func lastRecord(before copied: Int64) async throws -> RecordFingerprint? {
+        var end = copied
         for _ in 0..<Limits.trailingGapsSearchedMax where end > 0 {
             let last: CommittedBatches
             do {
@@ -101,14 +122,5 @@ struct ImportSink: PartitionSink {
             bytesMax: 1
         )
         return try whole.batches.first?.decodedRecords().last?.offset.next.number ?? base
-    }
-
-    func write(_ batches: [RecordBatch], upTo end: Int64) async throws {
-        try await importer.write(batches, upTo: end)
-    }
-
-    func flush() async throws -> CopyPosition {
-        try await importer.flush()
-        return CopyPosition(copied: await importer.endOffset)
     }
 }

@@ -4,7 +4,7 @@ internal import Synchronization
 
 /// What the tasks of a mirror share about one partition.
 final class PartitionTracker: Sendable {
-    /// A source partition's leader and committed end.
+    /// A source partition's leader and high watermark.
     struct Source: Sendable, Equatable {
         var leader: Int32
         var epoch: Int32
@@ -20,12 +20,23 @@ final class PartitionTracker: Sendable {
         /// Nil until the copy has been compared with the source, and after they have diverged.
         var position: CopyPosition?
         var isCompacted: Bool
+
+        /// The source's topic at the last refresh.
+        var original: TopicDescription
+        var notes = TopicNotes()
+
+        /// It outlives the mirror, and only a match of the last copied record clears it.
         var hasDiverged = false
+
+        /// Whether copying has paused for longer than the source keeps tombstones, and has not caught up since.
+        var hasLapsed = false
+        var mayLackTombstones = false
         var isStopped = false
     }
 
     let partition: TopicPartition
     let sourceID: KafkaUUID
+    let targetID: KafkaUUID
 
     /// Yields when the copier may have work, and ends when it must stop.
     let wakeUps: AsyncStream<Void>
@@ -33,14 +44,24 @@ final class PartitionTracker: Sendable {
     private let continuation: AsyncStream<Void>.Continuation
     private let protected: Mutex<State>
 
-    init(_ partition: TopicPartition, of source: TopicDescription) {
+    init(
+        _ partition: TopicPartition,
+        of source: TopicDescription,
+        copy: TopicDescription,
+        resuming status: PartitionStatus?
+    ) {
         self.partition = partition
         sourceID = source.metadata.topicID
+        targetID = copy.metadata.topicID
         (wakeUps, continuation) = AsyncStream.makeStream(
             of: Void.self,
             bufferingPolicy: .bufferingNewest(1)
         )
-        protected = Mutex(State(isCompacted: source.isCompacted))
+        var state = State(isCompacted: source.isCompacted, original: source)
+        state.observedAt = status?.time ?? 0
+        state.hasDiverged = status?.hasDiverged ?? false
+        state.mayLackTombstones = status?.mayLackTombstones ?? false
+        protected = Mutex(state)
     }
 
     var state: State { protected.withLock { $0 } }
@@ -51,19 +72,45 @@ final class PartitionTracker: Sendable {
         let hasWork = protected.withLock { state in
             let isChanged = state.source != source
             state.source = source
-            state.observedAt = wallTime()
+            let now = wallTime()
+            if state.isCompacted, state.observedAt > 0,
+                now - state.observedAt > Limits.lapseMillisecondsMin,
+                let kept = state.original["delete.retention.ms"].flatMap({ Int64($0) }),
+                now - state.observedAt > kept
+            {
+                state.hasLapsed = true
+            }
+            state.observedAt = now
             return isChanged || state.position?.copied != source.end
         }
         if hasWork { continuation.yield() }
     }
 
     /// Also wakes an idle copier, which may have to renew its checkpoint.
-    func refresh(isCompacted: Bool) {
-        protected.withLock { $0.isCompacted = $0.isCompacted || isCompacted }
+    func refresh(_ original: TopicDescription, _ notes: TopicNotes) {
+        protected.withLock {
+            $0.isCompacted = $0.isCompacted || original.isCompacted
+            ($0.original, $0.notes) = (original, notes)
+        }
         continuation.yield()
     }
 
     func update(_ position: CopyPosition?) { protected.withLock { $0.position = position } }
+
+    /// Notes offsets without records, and returns true if they are the first that may have held tombstones.
+    func observeGap() -> Bool {
+        protected.withLock { state in
+            guard state.hasLapsed, !state.mayLackTombstones else { return false }
+            state.mayLackTombstones = true
+            return true
+        }
+    }
+
+    func markCaughtUp() {
+        protected.withLock { if $0.position?.copied == $0.source?.end { $0.hasLapsed = false } }
+    }
+
+    func markVerified() { protected.withLock { $0.hasDiverged = false } }
 
     func markDiverged() { protected.withLock { ($0.position, $0.hasDiverged) = (nil, true) } }
 

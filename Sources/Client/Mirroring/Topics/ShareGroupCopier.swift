@@ -15,8 +15,8 @@ struct ShareGroupCopier {
 
     /// Copies the settings first, so that a group whose offsets have arrived has its dead-letter topic.
     ///
-    /// - Throws: `MirrorError.blocked` if a setting is rejected, after everything else is copied.
-    func copy(startOffsets: [TopicPartition: Int64]) async throws {
+    /// - Returns: Why settings were rejected; everything else is copied.
+    func copy(startOffsets: [TopicPartition: Int64]) async throws -> [String] {
         let problems = try await copySettings()
         let offsets = startOffsets.map {
             CommittedOffset(topic: $0.key.topic, partition: $0.key.index, offset: $0.value)
@@ -24,7 +24,13 @@ struct ShareGroupCopier {
         for chunk in offsets.chunks(of: Limits.itemsPerRequestMax) {
             try await target.reset(name, to: chunk)
         }
-        guard problems.isEmpty else { throw MirrorError.blocked(problems.joined(separator: "; ")) }
+        return problems
+    }
+
+    /// The names of the settings that differ.
+    func differingSettings() async throws -> [String] {
+        let (wanted, current) = (try await settings(on: source), try await settings(on: target))
+        return Set(wanted.keys).union(current.keys).sorted().filter { wanted[$0] != current[$0] }
     }
 
     /// Returns the rejections, and throws the errors that the next attempt may not have.

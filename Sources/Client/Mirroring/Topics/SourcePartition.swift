@@ -57,8 +57,13 @@ struct SourcePartition {
 
     /// Checks that `last` is still the source's last record before `position`.
     ///
-    /// Retention may have deleted it, and so may compaction.
-    func verify(_ last: RecordFingerprint, before position: Int64, isCompacted: Bool) async throws {
+    /// Returns false if that cannot be told, because retention or compaction may have deleted it.
+    @discardableResult
+    func verify(
+        _ last: RecordFingerprint,
+        before position: Int64,
+        isCompacted: Bool
+    ) async throws -> Bool {
         let found: CommittedBatches
         do {
             found = try await fetch(
@@ -68,17 +73,18 @@ struct SourcePartition {
             )
         } catch {
             guard error.kafkaCode == .offsetOutOfRange else { throw error }
-            return
+            return false
         }
         let records = try found.batches.prefix(2).flatMap { try $0.decodedRecords() }
             .map(RecordFingerprint.init).filter { $0.offset < position }
         // A new leader may not have committed the record yet.
-        guard !records.isEmpty || found.nextOffset > last.offset else { return }
+        guard !records.isEmpty || found.nextOffset > last.offset else { return false }
         // Either side may have compacted records that the other still has.
         let isSame =
             isCompacted
             ? records.allSatisfy { $0.offset != last.offset || $0 == last } : records == [last]
         guard isSame else { throw MirrorError.truncated(at: position) }
+        return records.contains(last)
     }
 
     private func offset(at timestamp: Int64) async throws -> Int64 {

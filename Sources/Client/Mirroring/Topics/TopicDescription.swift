@@ -23,6 +23,41 @@ struct TopicDescription: Sendable {
         settings.first { $0.name == setting }?.value.flatMap { $0.isEmpty ? nil : $0 }
     }
 
+    /// The values in effect, with Kafka 3's single limit on timestamps applied to its successors (KIP-937).
+    var effectiveSettings: [String: String] {
+        var values: [String: String] = [:]
+        for setting in settings { values[setting.name] = setting.value }
+        let (own, unlimited) = (ownSettings, TopicSettingsPlan.unlimited)
+        guard let both = values[TopicSettingsPlan.timestampDifference] else { return values }
+        for name in TopicSettingsPlan.timestampLimits {
+            let inherits =
+                isOnMartlet
+                ? own[TopicSettingsPlan.timestampDifference] != nil && own[name] == nil
+                : values[name, default: unlimited] == unlimited
+            if inherits { values[name] = both }
+        }
+        return values
+    }
+
+    /// The values that are set on the topic itself.
+    var ownSettings: [String: String] {
+        Dictionary(settings.filter { $0.origin == .topic }.map { ($0.name, $0.value ?? "") }) { $1 }
+    }
+
+    func supports(_ setting: String) -> Bool { settings.contains { $0.name == setting } }
+
+    /// Whether retention applies to it.
+    var isTrimmed: Bool { self["cleanup.policy"]?.firstRange(of: "delete") != nil }
+
+    /// The timestamp before which records are past `retention.ms`; nil if none are.
+    var expiryTime: Int64? {
+        guard isTrimmed, let age = self["retention.ms"].flatMap({ Int64($0) }), age >= 0 else {
+            return nil
+        }
+        let time = wallTime() - age
+        return time > 0 ? time : nil
+    }
+
     var importSource: String? { self[KafkaClient.importSourceSetting] }
 
     var isOnMartlet: Bool { self["durability"] != nil }
@@ -40,10 +75,17 @@ struct TopicDescription: Sendable {
         matching filter: NameFilter,
         on client: KafkaClient
     ) async throws -> [String: TopicDescription] {
+        try await all(on: client, where: filter.matches)
+    }
+
+    static func all(
+        on client: KafkaClient,
+        where isSelected: (String) -> Bool
+    ) async throws -> [String: TopicDescription] {
         let response = try await client.metadata(of: nil)
         var topics: [String: TopicDescription] = [:]
         for topic in response.topics where !topic.isInternal {
-            guard let name = topic.name?.text, !name.hasPrefix("__"), filter.matches(name) else {
+            guard let name = topic.name?.text, !name.hasPrefix("__"), isSelected(name) else {
                 continue
             }
             let identity = "\(identityPrefix)\(response.clusterID ?? "")/\(topic.topicID)"

@@ -1,50 +1,51 @@
 internal import MartletClientCore
 internal import MartletKafkaWire
 
-/// Reports on the topics of a target.
+/// Reads the topics and groups of both clusters for a report.
 struct TopicInspector {
-    /// The selected topics of the source, read after the target's so that lag is never understated.
-    private struct Source {
-        var topics: [String: TopicDescription]
-        var starts: [TopicPartition: Int64]
-        var ends: [TopicPartition: Int64]
-        var groups: [MirrorReport.Group]
-    }
-
     let settings: MirrorSettings
     let target: KafkaClient
+    let depth: MirrorReport.Depth
 
     func inspect(into report: inout MirrorReport) async throws {
         let ledger = try await TopicLedger(on: target)
-        var copies = try await TopicDescription.all(
+        let existing = try await TopicDescription.all(
             matching: settings.topics ?? NameFilter(["*"]),
             on: target
         )
         // Without a selection, a topic that a restore is filling is left out too.
-        if settings.topics == nil {
-            copies = try copies.filter {
-                try ledger.role(of: $0.value) != .unrelated
+        let copies = try existing.filter {
+            try settings.topics != nil
+                || ledger.role(of: $0.value) != .unrelated
                     && $0.value.importSource?.hasPrefix(TopicDescription.identityPrefix) != false
-            }
         }
-        let filter = settings.topics ?? NameFilter(Array(copies.keys))
         guard settings.topics != nil || !copies.isEmpty else { return }
         let positions = try await self.positions(of: Array(copies.values), ledger)
-        let source = await report.readSource(settings.source.kafka) { port in
-            try await port.withKafka { try await read($0, filter, positions) }
-        }
-        report.groups = source?.groups ?? []
-        for name in Set(copies.keys).union(filter.literals).union(
-            source?.topics.keys.map { $0 } ?? []
-        ).sorted() {
-            var copy = MirrorReport.Copy(kind: .topic, name: name, state: .pending)
-            do {
-                try describe(&copy, copies[name], ledger, positions, source)
-            } catch {
-                guard error is MirrorError else { throw error }
-                (copy.state, copy.problem) = (.blocked, explain(error))
+        let mirrored = copies.values.filter { $0.partitions.contains { positions[$0] != nil } }
+        let filters: Set<NameFilter> =
+            settings.topics.map { [$0] }
+            ?? Set(mirrored.compactMap { ledger.notes(of: $0.name).selection })
+        var comparison = TopicComparison(
+            ledger: ledger,
+            positions: positions,
+            starts: try await target.allOffsets(.start, in: mirrored)
+        )
+        comparison.source = await report.readSource(settings.source.kafka) { port, isUp in
+            try await port.withKafka { client in
+                isUp = true
+                let topics = try await TopicDescription.all(on: client) { name in
+                    copies[name] != nil || filters.contains { $0.matches(name) }
+                }
+                return try await read(topics, on: client, positions)
             }
-            report.copies.append(copy)
+        }
+        report.groups = comparison.source?.groups ?? []
+        report.warnings += comparison.source?.warnings ?? []
+        let sourceNames = comparison.source.map { Array($0.topics.keys) } ?? []
+        for name in Set(copies.keys).union(settings.topics?.literals ?? []).union(sourceNames)
+            .sorted()
+        {
+            try comparison.add(name, existing[name], to: &report)
         }
     }
 
@@ -61,90 +62,100 @@ struct TopicInspector {
             where !checkpoint.state.isPromoted {
                 positions[TopicPartition(topic.name, index)] = CopyPosition(
                     copied: checkpoint.copied,
-                    map: checkpoint.state.map
+                    map: checkpoint.state.map,
+                    lastRecord: checkpoint.state.lastRecord
                 )
             }
         }
         return positions
     }
 
+    /// The source is read after the target, and its ends last, so that lag is never understated.
     private func read(
-        _ client: KafkaClient,
-        _ filter: NameFilter,
+        _ topics: [String: TopicDescription],
+        on client: KafkaClient,
         _ positions: [TopicPartition: CopyPosition]
-    ) async throws -> Source {
-        let topics = try await TopicDescription.all(matching: filter, on: client)
+    ) async throws -> TopicComparison.Source {
+        var source = TopicComparison.Source(topics: topics)
+        let all = Array(topics.values)
+        source.starts = try await client.allOffsets(.start, in: all)
+        if depth == .contents {
+            source.divergences = try await divergences(all, on: client, positions)
+        }
         let copier = GroupOffsetCopier(source: client, target: target, filter: settings.groups)
         let groups = try await copier.groups().concurrentMap(limit: Limits.concurrentCallsMax) {
-            group in
-            let missing = try await copier.compare(group, positions).missing
-            return MirrorReport.Group(
+            [target] group -> (MirrorReport.Group, GroupOffsetCopier.Offsets) in
+            let found = try await copier.compare(group, positions)
+            let hasSettings = group.isShareGroup && !group.isActive && !found.original.isEmpty
+            let settings =
+                hasSettings
+                ? try await ShareGroupCopier(group.name, from: client, to: target)
+                    .differingSettings() : []
+            let row = MirrorReport.Group(
                 name: group.name,
-                partitionsBehind: missing.count,
-                isActive: group.isActive
+                partitionsBehind: found.missing.count,
+                isActive: group.isActive,
+                partitionsAhead: found.ahead.count,
+                settings: settings
             )
+            return (row, found.original)
         }
-        return Source(
-            topics: topics,
-            starts: try await client.allOffsets(.start, in: Array(topics.values)),
-            ends: try await client.allOffsets(.committedEnd, in: Array(topics.values)),
-            groups: groups.filter { $0.partitionsBehind > 0 }
-        )
+        source.groups = groups.map(\.0).filter { $0.partitionsBehind > 0 || !$0.mismatches.isEmpty }
+        if depth == .contents {
+            source.warnings = try await expiringBacklogs(of: groups, source, on: client)
+        }
+        source.ends = try await client.allOffsets(.end, in: all)
+        source.stableEnds = try await client.allOffsets(.committedEnd, in: all)
+        return source
     }
 
-    private func describe(
-        _ copy: inout MirrorReport.Copy,
-        _ topic: TopicDescription?,
-        _ ledger: TopicLedger,
-        _ positions: [TopicPartition: CopyPosition],
-        _ source: Source?
-    ) throws {
-        let original = source?.topics[copy.name]
-        guard let topic else {
-            if source != nil, original == nil { throw MirrorError.topicMissing }
-            return
+    private func divergences(
+        _ topics: [TopicDescription],
+        on client: KafkaClient,
+        _ positions: [TopicPartition: CopyPosition]
+    ) async throws -> [String: MirrorError] {
+        let check = SourceCheck(source: client, target: target)
+        let partitions = topics.flatMap { topic in
+            topic.partitions.map { (partition: $0, topic: topic) }
         }
-        let origin: String
-        switch try ledger.role(of: topic) {
-        case .unrelated: throw MirrorError.topicExists
-        case .promoted(let isTranslated):
-            (copy.state, copy.isTranslated) = (.promoted, isTranslated)
-            return
-        case .copy(let identity, let isTranslated):
-            (copy.state, copy.isTranslated, copy.isPromotable) = (.mirrored, isTranslated, true)
-            origin = identity
-        }
-        let isCurrent = original?.identity == origin
-        let partitions =
-            (isCurrent ? original : topic)?.partitions.sorted { $0.index < $1.index } ?? []
-        let statuses = partitions.compactMap { ledger.statuses[$0] }
-        copy.positions = partitions.map {
-            MirrorReport.Position(
-                partition: $0.index,
-                copied: positions[$0]?.copied ?? 0,
-                sourceEnd: isCurrent ? source?.ends[$0] : ledger.statuses[$0]?.sourceEnd
-            )
-        }
-        copy.recordedAt = isCurrent ? nil : statuses.map(\.time).min()
-        copy.problem = statuses.compactMap(\.problem).first
-        guard let source else { return }
-        guard isCurrent else {
-            throw original == nil ? MirrorError.topicMissing : MirrorError.topicReplaced
-        }
-        if statuses.contains(where: \.hasDiverged) {
-            throw MirrorError.diverged(copy.problem ?? "")
-        }
-        for partition in partitions {
-            guard let copied = positions[partition]?.copied else {
-                copy.state = .pending
-                continue
-            }
-            if let start = source.starts[partition], copied > 0, copied < start {
-                throw MirrorError.lost(copied..<start)
-            }
-            if let end = source.ends[partition], copied > end {
-                throw MirrorError.truncated(at: copied)
+        let found = try await partitions.concurrentMap(limit: Limits.concurrentCallsMax) {
+            one -> (String, MirrorError)? in
+            guard let position = positions[one.partition], position.copied > 0 else { return nil }
+            do {
+                try await check.run(one.partition, of: one.topic, position)
+                return nil
+            } catch {
+                return (
+                    one.topic.name,
+                    error as? MirrorError
+                        ?? .blocked("its records could not be compared: \(explain(error))")
+                )
             }
         }
+        return Dictionary(found.compactMap(\.self)) { first, _ in first }
+    }
+
+    /// Names the groups with unread records that only the source's segments keep from expiring.
+    private func expiringBacklogs(
+        of groups: [(MirrorReport.Group, GroupOffsetCopier.Offsets)],
+        _ source: TopicComparison.Source,
+        on client: KafkaClient
+    ) async throws -> [String] {
+        let consumed = Set(groups.flatMap { $0.1.keys.map(\.topic) }).sorted()
+        return try await consumed.concurrentMap(limit: Limits.concurrentCallsMax) {
+            topic -> [String] in
+            guard let time = source.topics[topic]?.expiryTime else { return [] }
+            let kept = try await client.offsets(of: .time(time), in: topic)
+            return groups.filter { _, offsets in
+                kept.contains { index, first in
+                    let partition = TopicPartition(topic, index)
+                    return max(offsets[partition]?.offset ?? .max, source.starts[partition] ?? 0)
+                        < first
+                }
+            }.map {
+                "group '\($0.0.name)' has not read records of '\(topic)' that are past retention.ms, and can "
+                    + "expire right after the promotion: raise it on the source first"
+            }
+        }.flatMap(\.self)
     }
 }

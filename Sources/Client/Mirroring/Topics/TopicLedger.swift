@@ -1,6 +1,18 @@
 internal import MartletBytes
 internal import MartletClientCore
 
+/// What reports and promotions need to know about how a mirror copies a topic.
+struct TopicNotes: Codable, Equatable, Sendable {
+    /// The mirror's topics, by which a report finds those that have no copy yet; nil if it is too long.
+    var selection: NameFilter?
+
+    /// The settings that the promotion applies.
+    var deferred: [String: String] = [:]
+
+    /// The names of the settings that the target has rejected.
+    var rejected: [String] = []
+}
+
 /// What a mirror last knew about a source partition, for reports while the source is unreachable.
 struct PartitionStatus: StoredJSON, Equatable {
     /// The group in whose offset metadata it is stored.
@@ -14,6 +26,12 @@ struct PartitionStatus: StoredJSON, Equatable {
     var isTranslated: Bool
     var problem: String?
     var hasDiverged = false
+
+    /// True if the source may have compacted tombstones that were never copied.
+    var mayLackTombstones: Bool?
+
+    /// Only in a topic's first partition.
+    var notes: TopicNotes?
 
     var isValid: Bool { sourceEnd.isPosition && time.isPosition }
 }
@@ -31,6 +49,9 @@ struct PartitionCheckpoint: StoredJSON, Equatable {
     var map: OffsetMap
     var lastRecord: RecordFingerprint?
     var isPromoted = false
+
+    /// True in a topic's first partition once the promotion has applied `TopicNotes.deferred`.
+    var hasFinalSettings: Bool?
 
     var isValid: Bool { lastRecord?.offset.isPosition ?? true }
 
@@ -77,6 +98,10 @@ struct TopicLedger: Sendable {
         return found
     }
 
+    func notes(of topic: String) -> TopicNotes {
+        statuses[TopicPartition(topic, 0)]?.notes ?? TopicNotes()
+    }
+
     func role(of topic: TopicDescription) throws -> Role {
         if let failure = topic.failure { throw failure }
         if let source = topic.importSource { return .copy(of: source, isTranslated: false) }
@@ -99,6 +124,11 @@ extension MirrorError {
     )
 
     static let topicMissing = MirrorError.blocked("the source has no such topic")
+
+    static let missedTombstones = MirrorError.blocked(
+        "it was not copied for longer than delete.retention.ms, so the copy may keep deleted keys: delete it "
+            + "to copy the topic again"
+    )
 
     static func lost(_ offsets: Range<Int64>) -> MirrorError {
         .blocked(

@@ -74,6 +74,11 @@ struct TopicMirror: Sendable {
             tasks.addTask {
                 await periodically("storing the status") { try await storeStatus(trackers, target) }
             }
+            tasks.addTask {
+                await periodically("applying retention") {
+                    try await RetentionFollower(source: source, target: target).trim(trackers)
+                }
+            }
             while !Task.isCancelled {
                 var progress = Progress.steady
                 var copiers: [PartitionCopier] = []
@@ -142,8 +147,7 @@ struct TopicMirror: Sendable {
                     progress = .changed
                     continue
                 }
-                if session.running[name] == nil { warnOfMissedTombstones(source, ledger) }
-                copiers += start(source, copy, &session)
+                copiers += start(source, copy, ledger, &session)
                 monitor.resolve(subject)
             } catch {
                 if error is MirrorError { stop(name, &session) }
@@ -160,23 +164,11 @@ struct TopicMirror: Sendable {
         return !names.isEmpty && names == session.promoted ? .finished : progress
     }
 
-    /// The source forgets a tombstone after `delete.retention.ms`, whether it was copied or not.
-    private func warnOfMissedTombstones(_ source: TopicDescription, _ ledger: TopicLedger) {
-        guard source.isCompacted,
-            let retention = source["delete.retention.ms"].flatMap({ Int64($0) }),
-            let seen = source.partitions.compactMap({ ledger.statuses[$0]?.time }).min(),
-            wallTime() - seen > retention
-        else { return }
-        monitor.warn(
-            MirrorMonitor.Subject(.topic, source.name),
-            "it was not copied for longer than delete.retention.ms, so the copy may keep deleted keys"
-        )
-    }
-
     /// Returns copiers for the partitions that have none.
     private func start(
         _ source: TopicDescription,
         _ copy: TopicDescription,
+        _ ledger: TopicLedger,
         _ session: inout Session
     ) -> [PartitionCopier] {
         if session.running[source.name] != [source.identity, copy.identity] {
@@ -185,12 +177,19 @@ struct TopicMirror: Sendable {
         session.running[source.name] = [source.identity, copy.identity]
         session.promoted.remove(source.name)
         var copiers: [PartitionCopier] = []
+        let notes = session.reconciler.notes(source, copy)
         for partition in source.partitions {
             if let tracker = session.trackers[partition] {
-                tracker.refresh(isCompacted: source.isCompacted)
+                tracker.refresh(source, notes)
                 continue
             }
-            let tracker = PartitionTracker(partition, of: source)
+            let tracker = PartitionTracker(
+                partition,
+                of: source,
+                copy: copy,
+                resuming: ledger.statuses[partition]
+            )
+            tracker.refresh(source, notes)
             session.trackers.add(tracker)
             copiers.append(
                 PartitionCopier(
@@ -227,7 +226,9 @@ struct TopicMirror: Sendable {
                 problem: problem.map {
                     String($0.unicodeScalars.prefix(Limits.storedProblemLengthMax))
                 },
-                hasDiverged: state.hasDiverged
+                hasDiverged: state.hasDiverged,
+                mayLackTombstones: state.mayLackTombstones ? true : nil,
+                notes: tracker.partition.index == 0 ? state.notes : nil
             )
             let offset = state.position?.translate(source.end) ?? 0
             offsets[tracker.partition] = GroupOffset(offset: offset, metadata: try status.encoded)

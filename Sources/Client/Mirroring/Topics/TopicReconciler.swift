@@ -52,6 +52,17 @@ struct TopicReconciler {
         return false
     }
 
+    func notes(_ source: TopicDescription, _ copy: TopicDescription) -> TopicNotes {
+        TopicNotes(
+            selection: settings.topics.flatMap {
+                $0.byteCount <= Limits.storedSelectionBytesMax ? $0 : nil
+            },
+            deferred: TopicSettingsPlan(source: source, isTranslating: settings.translatesOffsets)
+                .deferred(on: copy),
+            rejected: rejected[source.name]?.keys.sorted() ?? []
+        )
+    }
+
     mutating func retain(_ topics: Set<String>) {
         rejected = rejected.filter { topics.contains($0.key) }
     }

@@ -1,49 +1,102 @@
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletRecords
 
-/// Decides which settings a topic's copy gets.
+/// Decides which settings a topic's copy gets, and whether it has them.
 struct TopicSettingsPlan {
     static let regions = "placement.regions"
-
-    /// Copied even where the source has them from its brokers, because other defaults would lose records.
-    private static let essential: Set = [
-        "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
-        "min.compaction.lag.ms", "max.message.bytes", "message.timestamp.type",
+    static let timestampDifference = "message.timestamp.difference.max.ms"
+    static let timestampLimits = [
+        "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
     ]
+    static let unlimited = "\(Int64.max)"
+    private static let sizeLimit = "max.message.bytes"
+
+    /// Copied even where the source has them from its brokers, because other defaults would lose or reject records.
+    private static let essential = Set<String>([
+        "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
+        "min.compaction.lag.ms", "max.compaction.lag.ms", sizeLimit, "message.timestamp.type",
+    ]).union(timestampLimits)
 
     /// Settings that describe a cluster's brokers or storage, and not the topic's data.
-    private static let local = NameFilter([
+    static let local = NameFilter([
         KafkaClient.importSourceSetting, "min.insync.replicas", "replication.factor", "placement.*",
         "*.replication.throttled.replicas", "unclean.leader.election.enable", "remote.*",
         "local.retention.*", "confluent.*",
     ])
 
+    /// The values until the promotion of a copy that is written with transactions.
+    ///
+    /// Its broker takes the mirror for a producer, and would expire, reject or restamp old records.
+    private static let whileTranslating = [
+        "retention.ms": "-1", "retention.bytes": "-1", "message.timestamp.type": "CreateTime",
+        timestampDifference: unlimited, timestampLimits[0]: unlimited,
+        timestampLimits[1]: unlimited,
+    ]
+
+    /// The values that the promoted topic should have.
+    let wanted: [String: String]
     private let isTranslating: Bool
-    private var wanted: [String: String] = [:]
 
     init(source: TopicDescription, isTranslating: Bool) {
         self.isTranslating = isTranslating
-        for setting in source.settings where isCopied(setting.name) {
-            guard setting.origin == .topic || Self.essential.contains(setting.name) else {
-                continue
-            }
-            wanted[setting.name] = setting.value
+        let own = source.ownSettings
+        wanted = source.effectiveSettings.filter {
+            !Self.local.matches($0.key) && (own[$0.key] != nil || Self.essential.contains($0.key))
         }
-        // A broker would replace the timestamps of produced records.
-        if isTranslating { wanted["message.timestamp.type"] = "CreateTime" }
     }
 
-    /// The changes that make `target` match, by name; nil removes a setting.
+    /// The changes that `target` needs now, by name; nil removes a setting.
     func changes(to target: TopicDescription) -> [(name: String, value: String?)] {
-        let own = target.settings.filter { $0.origin == .topic && isCopied($0.name) }
-        let current = Dictionary(own.map { ($0.name, $0.value ?? "") }) { $1 }
-        return Set(current.keys).union(wanted.keys).sorted().filter { current[$0] != wanted[$0] }
-            .map { ($0, wanted[$0]) }
+        let current = target.ownSettings.filter { !Self.local.matches($0.key) }
+        var values = values(on: target)
+        for (name, value) in Self.whileTranslating
+        where isTranslating && (values[name] != nil || target.supports(name)) {
+            values[name] = value
+        }
+        return Set(current.keys).union(values.keys).sorted().filter { current[$0] != values[$0] }
+            .map { ($0, values[$0]) }
     }
 
-    /// A producer's old records would violate the limits on timestamps.
-    private func isCopied(_ name: String) -> Bool {
-        let isTimestampLimit = name.hasPrefix("message.timestamp.") && name.hasSuffix(".max.ms")
-        return !Self.local.matches(name) && !(isTranslating && isTimestampLimit)
+    /// The values that `target` gets at its promotion.
+    func deferred(on target: TopicDescription) -> [String: String] {
+        wanted.filter {
+            isTranslating && Self.whileTranslating[$0.key] != nil && target.supports($0.key)
+        }
+    }
+
+    /// Describes the settings that would differ after a promotion.
+    ///
+    /// One that the target cannot have is only a warning, unless it decides which records are kept or accepted.
+    func compare(
+        with target: TopicDescription,
+        _ notes: TopicNotes
+    ) -> (mismatches: [String], warnings: [String]) {
+        let actual = target.effectiveSettings.merging(notes.deferred) { $1 }
+        let attainable = values(on: target)
+        var (mismatches, warnings): ([String], [String]) = ([], [])
+        for (name, value) in wanted.sorted(by: { $0.key < $1.key })
+        where !Self.isSame(value, actual[name]) {
+            let text =
+                "\(name) is \(value) on the source, and \(actual[name] ?? "unknown") on the target"
+            let isUnattainable =
+                !target.supports(name) || attainable[name] == actual[name]
+                || notes.rejected.contains(name) && !Self.essential.contains(name)
+            if isUnattainable { warnings.append(text) } else { mismatches.append(text) }
+        }
+        return (mismatches, warnings)
+    }
+
+    /// The wanted values, within Martlet's limit on batches.
+    private func values(on target: TopicDescription) -> [String: String] {
+        guard target.isOnMartlet, let size = wanted[Self.sizeLimit].flatMap({ Int($0) }) else {
+            return wanted
+        }
+        return wanted.merging([Self.sizeLimit: "\(min(size, RecordLimits.batchBytesMax))"]) { $1 }
+    }
+
+    /// Kafka describes numbers in its own spelling, such as 0.0 for 0.
+    private static func isSame(_ value: String, _ other: String?) -> Bool {
+        value == other || Double(value) != nil && Double(value) == other.flatMap { Double($0) }
     }
 }

@@ -67,7 +67,7 @@ struct TransactionalSink: PartitionSink {
             try await producer.commit(at: copied) { [checkpoint] _ in checkpoint }
             committedAt = .now
         }
-        return CopyPosition(copied: copied, map: checkpoint.map)
+        return CopyPosition(copied: copied, map: checkpoint.map, lastRecord: checkpoint.lastRecord)
     }
 
     /// Writes the records with their batches' codecs, and returns the checkpoint after them.

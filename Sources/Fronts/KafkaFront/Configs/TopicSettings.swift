@@ -175,9 +175,12 @@ struct TopicSettingDefinition: Sendable {
             name: "max.message.bytes",
             kind: .int,
             initial: "1048588",
-            documentation: "The largest batch, both as sent and after any recompression.",
-            objection: number(0...Int64(RecordLimits.batchBytesMax)),
-            apply: { $1.batchBytesMax = Int($0) ?? $1.batchBytesMax }
+            documentation:
+                "The largest batch, both as sent and after any recompression; never above 32 MiB.",
+            objection: number(0...Int64(Int32.max)),
+            apply: {
+                $1.batchBytesMax = min(Int($0) ?? $1.batchBytesMax, RecordLimits.batchBytesMax)
+            }
         ),
         TopicSettingDefinition(
             name: "message.timestamp.after.max.ms",

@@ -1,0 +1,86 @@
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletKeyspaceModel
+
+/// Decides from all keys whether a source continues the history that a copy has.
+///
+/// Identities cannot: etcd keeps its ID through a restore, and any cluster through a rollback of its disks.
+struct HistoryCheck {
+    enum Verdict: Equatable {
+        case continues
+
+        /// The source contradicts the copy.
+        case diverged
+
+        /// Nothing proves either, and catching up would delete or overwrite this many keys.
+        case unknown(keysAtRisk: Int)
+    }
+
+    private let checkpoint: KeyspaceCheckpoint
+
+    /// Whether the source is read at the copy's revision, so that every key must be equal.
+    private let isExact: Bool
+    private var isContradicted = false
+    private var keysAtRisk = 0
+
+    /// The latest revision with a write that both sides have.
+    private var sharedRevision: Int64 = 0
+
+    init(_ checkpoint: KeyspaceCheckpoint, isExact: Bool) {
+        self.checkpoint = checkpoint
+        self.isExact = isExact
+    }
+
+    var verdict: Verdict {
+        if isContradicted || isExact && keysAtRisk > 0 { return .diverged }
+        let hasLastPut =
+            checkpoint.isWhole && sharedRevision >= checkpoint.lastPut ?? checkpoint.revision
+        return keysAtRisk == 0 || hasLastPut ? .continues : .unknown(keysAtRisk: keysAtRisk)
+    }
+
+    /// Adds one key, which either side may lack.
+    mutating func add(_ original: KeyValue?, _ copy: KeyValue?) {
+        let isEqual = original?.value == copy?.value
+        if copy != nil, !isEqual { keysAtRisk += 1 }
+        guard checkpoint.isWhole, let original, original.createRevision <= checkpoint.revision
+        else { return }
+        let isUnchanged = original.modRevision <= checkpoint.revision
+        if copy == nil || isUnchanged && !isEqual { isContradicted = true }
+        sharedRevision = max(
+            sharedRevision,
+            isUnchanged ? original.modRevision : original.createRevision
+        )
+    }
+
+    /// Reads both sides a page at a time; `head` is the source's latest revision.
+    ///
+    /// - Throws: `MirrorError` if the histories have diverged, or if that is unknown and not accepted.
+    static func run(
+        _ source: EtcdClient,
+        at head: Int64,
+        against target: KeyspaceTarget,
+        acceptsUnknown: Bool
+    ) async throws {
+        let checkpoint = target.checkpoint
+        let isReadable = try await !source.hasCompacted(checkpoint.newestRevision)
+        // A mixture of revisions equals no state of the source, but a first copy is part of one.
+        guard checkpoint.isWhole || checkpoint.revision == 0 || !isReadable else { return }
+        var check = HistoryCheck(checkpoint, isExact: isReadable && checkpoint.isWhole)
+        var originals = KeyCursor(
+            client: source,
+            revision: isReadable ? checkpoint.newestRevision : head
+        )
+        var copies = KeyCursor(client: target.client, revision: target.revision)
+        while check.verdict != .diverged,
+            let (original, copy) = try await KeyCursor.nextPair(&originals, &copies)
+        {
+            check.add(original, copy)
+        }
+        switch check.verdict {
+        case .continues: return
+        case .diverged: throw MirrorError.keyspaceRewound
+        case .unknown(let keys):
+            if !acceptsUnknown { throw MirrorError.keyspaceUnverified(keys: keys) }
+        }
+    }
+}
