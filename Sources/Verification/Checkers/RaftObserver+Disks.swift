@@ -193,6 +193,8 @@ extension RaftObserver {
         var log = ObservedLog()
         log.cover(upTo: snapshot, snapshotTerm)
         log.replace(from: snapshot.next, with: entries)
+        replicas[place].leads = nil
+        try replayed(upTo: snapshot, snapshotTerm, in: group, on: node)
         // A snapshot may have got its name just before the process died, which could not say so.
         if isCommitted(snapshot, snapshotTerm, in: group) {
             replicas[place].durable.cover(upTo: snapshot, snapshotTerm)
@@ -202,7 +204,6 @@ extension RaftObserver {
         replicas[place].durable = log
         replicas[place].durableMax = log.lastIndex
         replicas[place].applied = snapshot
-        replicas[place].leads = nil
     }
 
     private mutating func isCommitted(_ index: LogIndex, _ term: Term, in group: GroupID) -> Bool {

@@ -161,6 +161,18 @@ extension RaftObserver {
         replicas[place].received = index
     }
 
+    /// Recovery replays committed entries into a snapshot, and may be the first to apply them.
+    mutating func replayed(
+        upTo index: LogIndex,
+        _ term: Term,
+        in group: GroupID,
+        on node: NodeID
+    ) throws(Violation) {
+        while case let next = committedIndex(group).next, next <= index {
+            try apply(next, next == index ? term : nil, in: place(group), on: node)
+        }
+    }
+
     /// `term` is that of the replica's own entry; nil if it is not known.
     private mutating func apply(
         _ index: LogIndex,
@@ -197,6 +209,7 @@ extension RaftObserver {
         in groupPlace: Int
     ) throws(Violation) {
         let group = groups[groupPlace].id
+        precondition(index == committedIndex(group).next, "the committed prefix has no gaps")
         let starts = groups[groupPlace].termStarts
         // An entry of an old term may well be committed by the leader of a new one (figure 8), but
         // not by a leader whose successor has begun without it.

@@ -42,6 +42,17 @@ import Testing
         #expect(observer.committedIndex(group) == LogIndex(2))
     }
 
+    @Test func recoveryMayBeTheFirstToApplyWhatAMajorityHolds() throws {
+        var observer = try observer()
+        try observer.recovered([], after: LogIndex(2), Term(1), in: group, on: nodes[0])
+        try observer.installed(LogIndex(2), in: group, on: nodes[2])
+        try observer.wrote(entries(1, 12), from: LogIndex(3), in: group, on: nodes[0])
+        observer.synced(entries(1, 12), from: LogIndex(3), in: group, on: nodes[0])
+        expect(.quorumDurability) {
+            try observer.recovered([], after: LogIndex(3), Term(1), in: group, on: nodes[0])
+        }
+    }
+
     @Test func whatOnlyOneDiskHoldsMayNot() throws {
         var observer = try observer()
         try observer.wrote(entries(1, 12), from: LogIndex(3), in: group, on: nodes[0])
