@@ -19,6 +19,18 @@ import Testing
         }
     }
 
+    @Test func aParentsFlushFailsOnceAlthoughAnotherTaskGotAChildsError() async throws {
+        try await StreamsClient.withNewTopic(configs: compacted) { client, topic in
+            try await client.withProducer { producer in
+                async let delivery = producer.enqueue(ProducerRecord(topic: topic, value: "v"))
+                _ = try await delivery
+                _ = await Task { try await producer.flush() }.result
+                _ = try await streamsError { try await producer.flush() }
+                try await producer.flush()
+            }
+        }
+    }
+
     @Test func closingFailsAlthoughAnotherTaskGotAChildsError() async throws {
         try await StreamsClient.withNewTopic(configs: compacted) { client, topic in
             let producer = try client.makeProducer()

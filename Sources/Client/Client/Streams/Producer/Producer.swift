@@ -41,11 +41,11 @@ public final class Producer: Sendable {
 
     /// Sends all records that were accepted so far, and waits for their results.
     ///
-    /// If it returns, the records that this task has enqueued since its last flush are stored, whichever
-    /// other tasks flush. A child task is a task of its own.
+    /// If it returns, the records that this task and the tasks that it started have enqueued since its
+    /// last flush are stored, or their own task's flush has failed. Other tasks' flushes do not matter.
     ///
-    /// - Throws: The first ``MartletError`` of those records, or else of another task's record that no
-    ///   earlier flush has reported; or `CancellationError`.
+    /// - Throws: A ``MartletError`` of those records, or possibly of another task's; or
+    ///   `CancellationError`.
     public func flush() async throws { try await engine.flush() }
 
     /// Rejects further records, delivers those that were accepted, and closes the producer's connections.

@@ -75,7 +75,7 @@ public struct ShareConsumer: Sendable {
     /// A record whose acceptance or rejection was confirmed is never delivered again.
     ///
     /// - Throws: ``MartletError`` with the code `acknowledgementFailed` if any acknowledgement since the
-    ///   last commit, or one by this task since its own last commit, was not confirmed.
+    ///   last commit, or one by this task or its children since its own last commit, was not confirmed.
     ///   The consumer carries on, and those records may be delivered again.
     public func commit() async throws {
         let last = context.state.read { $0.acknowledgementCount }
