@@ -109,6 +109,39 @@ import Testing
         #expect(model.has("a/2") == isFirst)
     }
 
+    /// The release is proposed after its read, but reaches the leader only after the next Campaign.
+    @Test(arguments: [EtcdMethod.unlock, .resign], [true, false])
+    func aDelayedReleaseDeletesARenewedHoldOnlyIfItsClientWaits(
+        _ method: EtcdMethod,
+        waits: Bool
+    ) throws {
+        let cluster = try TestCluster()
+        let group = try #require(cluster.placement).group
+        let leader = cluster.origin.shard.leader(of: group)?.node
+        let holders = cluster.nodes.filter { $0 !== cluster.origin && $0.shard.node != leader }
+        let (stale, client) = (try TestClient(holders[0]), try TestClient(holders[1]))
+        let campaign = CampaignRequest(name: "a", lease: 2)
+        let _: LeaseGrantResponse = try cluster.call(
+            .leaseGrant,
+            LeaseGrantRequest(ttl: 600, id: 2),
+            by: client
+        )
+        let won: CampaignResponse = try cluster.call(.campaign, campaign, by: stale)
+        let source = holders[0].shard.node
+        cluster.delaysFrame = { $0 == source && $1.array.firstRange(of: Array("a/2".utf8)) != nil }
+        _ =
+            method == .unlock
+            ? try cluster.start(method, UnlockRequest(key: "a/2"), by: stale)
+            : try cluster.start(method, ResignRequest(leader: won.leader), by: stale)
+        cluster.settle()
+        if !waits { try stale.close() }
+        let _: CampaignResponse = try cluster.call(.campaign, campaign, by: client)
+        cluster.delaysFrame = { _, _ in false }
+        cluster.pass(seconds: 2)
+        let range: RangeResponse = try cluster.call(.range, RangeRequest(key: "a/2"), by: client)
+        #expect(range.kvs.map(\.version) == (waits ? [] : [2]))
+    }
+
     @Test func anAbandonedUnlockDoesNotReleaseTheNextHold() throws {
         let cluster = try TestCluster()
         let group = try #require(cluster.placement).group

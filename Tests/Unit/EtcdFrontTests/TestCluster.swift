@@ -28,6 +28,9 @@ final class TestCluster {
     /// Decides which forwarding notes are lost, besides the network's faults.
     var drops: (Packet) -> Bool = { _ in false }
 
+    /// Decides, by source and bytes, which frames stay in the network for now.
+    var delaysFrame: (NodeID, ByteSlice) -> Bool = { _, _ in false }
+
     /// Every forwarding note that was sent.
     private(set) var history: [Packet] = []
     private var frames: [(source: NodeID, target: NodeID, bytes: ByteSlice)] = []
@@ -75,8 +78,8 @@ final class TestCluster {
         var isBusy = true
         while isBusy {
             for node in running { node.turn() }
-            let sent = frames
-            frames = []
+            let sent = frames.filter { !delaysFrame($0.source, $0.bytes) }
+            frames.removeAll { !delaysFrame($0.source, $0.bytes) }
             for frame in sent { divertNotes(of: frame.bytes, from: frame.source, to: frame.target) }
             let notes = network.takeDue()
             for note in notes { deliver(note) }

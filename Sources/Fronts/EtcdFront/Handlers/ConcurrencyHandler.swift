@@ -17,8 +17,16 @@ final class ConcurrencyHandler: CallHandler {
     /// The election that each `Leader` call inspects once its linearizable read completes.
     private var pendingLeaderQueries = SlotMap<ByteSlice>()
 
-    /// The key that each `Unlock` call deletes once its linearizable read completes.
-    private var pendingUnlocks = SlotMap<ByteSlice>()
+    /// An `Unlock` or `Resign` call, which reads its key and then deletes it.
+    private struct Release {
+        let key: ByteSlice
+
+        /// Nil until an `Unlock` has read the key.
+        var createRevision: Int64?
+        var attempts = 0
+    }
+
+    private var releases = SlotMap<Release>()
 
     init(_ calls: ActiveCalls, _ runner: RecipeRunner) {
         self.calls = calls
@@ -50,13 +58,13 @@ final class ConcurrencyHandler: CallHandler {
             start(.observe(ObserveRecipe(request)), call, needing: .looking(at: request.name))
         case .unlock:
             guard let request: UnlockRequest = calls.decode(call, message) else { return }
-            pendingUnlocks.insert(request.key, for: call.id)
+            releases.insert(Release(key: request.key), for: call.id)
             calls.requestRead(call, of: call.group)
         case .resign:
             guard let request: ResignRequest = calls.decode(call, message) else { return }
             guard let leader = request.leader else { return calls.fail(call, .leaderKeyMissing) }
-            let leave = TxnRequest.leave(leader.key, createRevision: leader.rev)
-            propose(call, .txn, leave, Keyspace.check)
+            releases.insert(Release(key: leader.key, createRevision: leader.rev), for: call.id)
+            calls.requestRead(call, of: call.group)
         case .leader:
             guard let request: LeaderRequest = calls.decode(call, message) else { return }
             pendingLeaderQueries.insert(request.name, for: call.id)
@@ -71,13 +79,16 @@ final class ConcurrencyHandler: CallHandler {
             calls.completeHeader(&response.header, call)
             calls.reply(call, UnlockResponse(header: response.header))
         case .applied(.success(.txn(var response))):
+            if !response.succeeded, releases[call.id] != nil {
+                return calls.requestRead(call, of: call.group)
+            }
             calls.completeHeader(&response.header, call)
             if call.method == .unlock {
                 return calls.reply(call, UnlockResponse(header: response.header))
             }
             calls.reply(call, ResignResponse(header: response.header))
         case .readable:
-            if let key = pendingUnlocks.remove(call.id) { unlock(key, call) }
+            if let release = releases.remove(call.id) { deleteKey(of: release, call) }
             if let name = pendingLeaderQueries.remove(call.id) { replyWithLeader(of: name, call) }
         default: calls.fail(call, ifFailed: result)
         }
@@ -91,24 +102,39 @@ final class ConcurrencyHandler: CallHandler {
 
     func release(_ call: Call) {
         pendingLeaderQueries.remove(call.id)
-        pendingUnlocks.remove(call.id)
+        releases.remove(call.id)
         runner.cancel(call)
     }
 
     /// Deletes the key only as it exists now.
     ///
-    /// The proposal can outlive the call, and by then the client may have unlocked through another
-    /// node and locked again.
-    private func unlock(_ key: ByteSlice, _ call: Call) {
+    /// The proposal can outlive the call, and by then the client may have locked again, which writes
+    /// the key. After such a write, only a call whose client still waits makes another attempt.
+    private func deleteKey(of release: Release, _ call: Call) {
         guard let machine = calls.requireMachine(call) else { return }
-        let read = RangeRequest(key: key)
+        let (key, read) = (release.key, RangeRequest(key: release.key))
         let current = try? machine.keyspace.range(read).kvs.first
         // A comparison needs read permission. Unlock does not, but every caller of Lock has it.
-        if machine.isGuarded, (try? machine.keyspace.authorize(read, by: call.login)) == nil {
+        if call.method == .unlock, machine.isGuarded,
+            (try? machine.keyspace.authorize(read, by: call.login)) == nil
+        {
             return propose(call, .deleteRange, DeleteRangeRequest(key: key), Keyspace.check)
         }
-        let leave = TxnRequest.leave(key, createRevision: current?.createRevision ?? 0)
-        propose(call, .txn, leave, Keyspace.check)
+        let created = release.createRevision ?? current?.createRevision ?? 0
+        // A leader that keeps proclaiming must still be able to resign.
+        guard let current, current.createRevision == created, release.attempts < Limits.adoptionsMax
+        else {
+            return propose(
+                call,
+                .txn,
+                TxnRequest.leave(key, createRevision: created),
+                Keyspace.check
+            )
+        }
+        let next = Release(key: key, createRevision: created, attempts: release.attempts + 1)
+        releases.insert(next, for: call.id)
+        runner.stopSharing(claim: current.modRevision, in: call.group)
+        propose(call, .txn, TxnRequest.withdraw(key, claim: current.modRevision), Keyspace.check)
     }
 
     private func proclaim(_ call: Call, _ message: ByteSlice) {

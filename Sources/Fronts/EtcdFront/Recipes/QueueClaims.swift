@@ -8,6 +8,7 @@ struct QueueClaims {
         /// The calls that rely on the claim, plus one while it is in `granted`.
         var references = 1
         var isGranted = false
+        var isShareable = true
     }
 
     private var claims: [Int64: Claim] = [:]
@@ -20,9 +21,13 @@ struct QueueClaims {
 
     /// Adds a call to a claim; returns false if the claim is unknown or may have been withdrawn.
     mutating func share(_ revision: Int64) -> Bool {
+        guard claims[revision]?.isShareable == true else { return false }
         claims[revision]?.references += 1
-        return claims[revision] != nil
+        return true
     }
+
+    /// Makes later calls write the key again, because an Unlock or Resign of this claim is under way.
+    mutating func stopSharing(_ revision: Int64) { claims[revision]?.isShareable = false }
 
     /// Records that a call has succeeded under the claim, which is then never withdrawn.
     mutating func grant(_ revision: Int64) {

@@ -65,7 +65,7 @@ extension TxnRequest {
         TxnRequest(compare: [exists(key, createRevision: createRevision)], success: [touch(key)])
     }
 
-    /// Deletes an abandoned call's key, unless it has been written since the call's claim.
+    /// Deletes a key, unless it has been written since the claim.
     static func withdraw(_ key: ByteSlice, claim: Int64) -> TxnRequest {
         TxnRequest(compare: [isUnchanged(key, since: claim)], success: [delete(key)])
     }

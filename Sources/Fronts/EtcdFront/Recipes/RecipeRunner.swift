@@ -94,6 +94,8 @@ final class RecipeRunner {
         for id in due { step(id, .retry) }
     }
 
+    func stopSharing(claim: Int64, in group: GroupID) { claims[group]?.stopSharing(claim) }
+
     /// Discards the recipes of dropped keyspaces, which could never finish their cleanup.
     func drop(_ groups: [GroupID]) {
         for id in running.ids {
