@@ -28,7 +28,9 @@ struct NameMatchingTests {
 
     @Test func principalsMatchByTheirMeaning() {
         let cases: [(principal: String, user: String, allows: Bool, denies: Bool)] = [
-            ("Kim", kelvin, false, false), ("\u{e9}", "e\u{301}", false, false),
+            ("Kim", kelvin, false, true), ("\u{e9}", "e\u{301}", false, true),
+            ("CN=bob/O=x", "bob", false, true), ("/O=x/CN=acme/bob/CN=a", "bob", false, true),
+            (#"CN="bob/O=x""#, "bob", false, false), ("CN=acme/YQ==", "YQ==", false, true),
             ("\u{301}a", "\u{301}a", true, true), ("acme/\u{301}a", "\u{301}a", false, true),
             ("CN=bob", "bob", false, true), ("cn = acme/bob ", "bob", false, true),
             ("CN=Bob", "bob", false, false), ("CN=other/bob", "bob", false, false),

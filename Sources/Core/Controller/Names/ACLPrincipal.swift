@@ -42,4 +42,12 @@ public struct ACLPrincipal: Sendable, Hashable {
         if isGrant { return user != nil && names.first == user }
         return names.contains { $0 == user || $0 == subject?.commonName }
     }
+
+    /// Whether a deny rule applies; it covers lookalikes, which earlier releases also denied.
+    func denies(_ names: [ExactName]) -> Bool {
+        func isNamed(_ own: ExactName?) -> Bool {
+            names.contains { $0 == own || own?.isLookalike(of: $0.text) == true }
+        }
+        return isNamed(user) || isNamed(subject?.commonName)
+    }
 }

@@ -144,7 +144,10 @@ public struct ACLBinding: Sendable, Hashable {
     /// Whether the rule is for a user with these ``TenantRecord/names(ofUser:)``; none means anonymous.
     func applies(to names: [ExactName]) -> Bool {
         if parsedPrincipal.written == ExactName(Self.everyUser) { return true }
-        guard names.isEmpty else { return parsedPrincipal.matches(names, isGrant: isAllowed) }
+        guard names.isEmpty else {
+            return isAllowed
+                ? parsedPrincipal.matches(names, isGrant: true) : parsedPrincipal.denies(names)
+        }
         return parsedPrincipal.written == ExactName(Self.principal(of: nil))
     }
 
