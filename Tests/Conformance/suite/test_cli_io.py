@@ -127,7 +127,7 @@ def test_other_arguments_must_be_text(cluster):
 
 
 @pytest.mark.parametrize("variable", ["MARTLET_DATA_DIR", "ETCD_DATA_DIR"])
-def test_a_variable_that_is_not_utf8_is_rejected(variable):
+def test_a_variable_that_is_not_utf8_is_reported(variable):
     done = run(MARTLET, "config", "show", env={variable: os.fsdecode(DATA)}, check=False)
     assert f"{variable} is not valid UTF-8" in done.stderr
 

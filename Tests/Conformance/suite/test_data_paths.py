@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from harness import MARTLET, run, wait_until
+from harness import MARTLET, free_port, run, wait_until
 from harness.mounts import mount_privately, use_small_disk
 
 OTHER_USER, VOLUME_GROUP = 4242, 2000
@@ -119,6 +119,14 @@ def test_unusable_names_are_reported(node):
         (os.fsdecode(b"gr\xf6\xdfe"), "not valid UTF-8"),
     ]:
         assert_refused(node, cause)
+
+
+def test_a_variable_with_an_unusable_name_is_reported(tmp_path):
+    ports = [f"--{api}=127.0.0.1:{free_port()}" for api in ("etcd", "kafka", "http")]
+    env = {"MARTLET_DATA_DIR": str(tmp_path / os.fsdecode(b"gr\xf6\xdfe"))}
+    done = run(MARTLET, "start", "--dev", *ports, env=env, check=False)
+    assert done.returncode == 1 and "the path is not valid UTF-8" in done.stderr, done.stderr
+    assert not list(tmp_path.iterdir())
 
 
 def test_a_journal_on_a_missing_volume_is_not_taken_for_damage(used):

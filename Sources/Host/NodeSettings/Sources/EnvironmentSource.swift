@@ -39,7 +39,12 @@ struct EnvironmentSource {
             }
             let text = environment[variable, default: ""].trimmed
             // Decoding the environment has replaced invalid bytes with U+FFFD.
-            guard !text.unicodeScalars.contains("\u{fffd}") else {
+            let isAltered = text.unicodeScalars.contains("\u{fffd}")
+            if isAltered, key == Setting.dataDirectory.name {
+                // The node rejects it like any other path that it cannot use, with exit code 1.
+                let message = "the value of \(variable) is not valid UTF-8"
+                layer.warnings.append(SettingWarning(setting: variable, message: message))
+            } else if isAltered {
                 throw CLIError(
                     failure: "the value of \(variable) is not valid UTF-8",
                     cause: "it would be read as '\(text)'",
