@@ -6,7 +6,6 @@ package index, unless $PACKAGE_COUNT limits it, and the faults last longer.
 
 import os
 import signal
-import struct
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -15,13 +14,13 @@ from types import SimpleNamespace
 
 import grpc
 import pytest
-from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka import KafkaException
 from confluent_kafka.admin import AclBinding, AdminClient
-from kafka.protocol.producer import ProduceRequest
-from kafka.record.util import calc_crc32c
 
 from harness import MARTLET, consume, create_topic, produce, rpc, wait_until
 from harness.admin import AdminAPI, console_url, with_admin_api
+from harness.batches import Partition
+from harness.imports import PROMOTE, SOURCE, begin_at, envelope
 from harness.kubernetes import KUBE_APISERVER
 from harness.oidc import SigningKey, key_set, oidc_flags
 from harness.system import environment
@@ -130,25 +129,6 @@ def test_consume_does_not_commit_unwritten_records(other):
     assert other.cli(*words).stdout.split() == ["record"] * 1000
 
 
-def send_import_command(account, topic, command):
-    """Send the control batch with which a mirror of the source `old` steers an import. Returns its error."""
-    attributes = 1 << 14 | 1 << 5
-    checked = struct.pack(">hi", attributes, 0) + b"\xff" * 30 + b"\0\0\0\1" + b"\3\0\0\0old" + command
-    batch = struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, calc_crc32c(checked)) + checked
-    request = ProduceRequest(version=7, acks=-1, timeout_ms=30_000, topic_data=[(topic, [(0, batch)])])
-    retriable = (
-        KafkaError.UNKNOWN_TOPIC_OR_PART,
-        KafkaError.LEADER_NOT_AVAILABLE,
-        KafkaError.NOT_LEADER_FOR_PARTITION,
-    )
-
-    def attempt():
-        responses = [account.raw_kafka(node).call(request).responses[0] for node in account.cluster.nodes]
-        return {each.partition_responses[0].error_code for each in responses}.difference(retriable)
-
-    return min(wait_until(attempt, f"the leader of {topic}"))
-
-
 def records(account, topic):
     return [(message.offset(), len(message.value())) for message in consume(account, topic)]
 
@@ -156,10 +136,11 @@ def records(account, topic):
 @pytest.mark.parametrize("offset", [2**40, 2**60 - 1])
 def test_an_import_at_a_high_offset(job, other, offset):
     """The extreme offset may be rejected at any step. What is accepted must survive the restart."""
-    config = {"import.source": "old", "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}
-    topic = create_topic(other, f"at-{offset}", config=config)
-    for command in (b"\1" + struct.pack("<q", offset), b"\3"):
-        send_import_command(other, topic, command)
+    config = {"import.source": SOURCE, "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}
+    topic = f"at-{offset}"
+    partition = Partition(other.cluster, topic, config, account=other)
+    for command in (begin_at(offset), PROMOTE):
+        partition.produce(envelope(command))
     AdminAPI.of(other).patch(f"topics/{topic}", {"settings": {"import.source": None}})
     job.tenants.sync()
     job.imported[topic] = []

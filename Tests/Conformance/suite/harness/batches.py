@@ -55,16 +55,17 @@ def batch(records, compression="uncompressed", max_timestamp=None, compress=None
 class Partition:
     """The only partition of a new topic. Requests go to whichever node leads it."""
 
-    def __init__(self, cluster, topic, config=None):
+    def __init__(self, cluster, topic, config=None, account=None):
         self.cluster = cluster
-        self.topic = create_topic(cluster, topic, config=config)
+        self._client = account or cluster
+        self.topic = create_topic(self._client, topic, config=config)
         self._connections = {}
 
     def _call(self, request, field):
         def attempt():
             for node in self.cluster.running:
                 if node.process not in self._connections:
-                    self._connections[node.process] = self.cluster.raw_kafka(node)
+                    self._connections[node.process] = self._client.raw_kafka(node)
                 answer = field(self._connections[node.process].call(request))
                 if answer[0].error_code not in NOT_LEADER:
                     return answer
