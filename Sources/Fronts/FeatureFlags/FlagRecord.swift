@@ -1,6 +1,5 @@
 internal import MartletBytes
 internal import MartletFlagModel
-internal import MartletSystemKeyspaces
 
 /// The keys and values of `__martlet_flags` (docs/design/upgrades.md).
 ///
@@ -53,7 +52,7 @@ enum FlagRecord {
 
     static func version(in value: ByteSlice) throws(FlagFormatError) -> FlagSetVersion {
         try FlagSetVersion(
-            json: FlagValue(parsing: screened(value[0..<firstLineLength(of: value)]))
+            json: FlagValue(parsing: value[0..<firstLineLength(of: value)].array)
         )
     }
 
@@ -61,16 +60,9 @@ enum FlagRecord {
         FlagSet(
             version: try version(in: value),
             definition: try FlagDefinition(
-                utf8: screened(value[firstLineLength(of: value)..<value.count])
+                utf8: value[firstLineLength(of: value)..<value.count].array
             )
         )
-    }
-
-    private static func screened(_ json: ByteSlice) throws(FlagFormatError) -> [UInt8] {
-        guard !json.isCostlyJSON else {
-            throw FlagFormatError(at: "", "it has too many combining marks in a row")
-        }
-        return json.array
     }
 
     private static func firstLineLength(of value: ByteSlice) -> Int {

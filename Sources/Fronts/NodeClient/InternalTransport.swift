@@ -77,8 +77,7 @@ final class InternalTransport: ClientTransport {
     private func session(for endpoint: Endpoint) throws -> any ProtocolSession {
         let home = node.home()
         guard case .kafka(let listener) = service else {
-            let identity = caller.identity.isAnonymous ? nil : caller.identity
-            return EtcdSession(home.front(EtcdFront.self), authenticatedAs: identity)
+            return EtcdSession(home.front(EtcdFront.self), authenticatedAs: caller.identity)
         }
         let target =
             endpoint == Self.local

@@ -151,14 +151,14 @@ def marks(count):
 
 
 def test_long_runs_of_combining_marks_are_rejected_on_each_port(node, api, cache):
-    def describe_group(name):
+    def describe_topic(name):
         with node.cluster.raw_kafka() as kafka:
-            return kafka.call_bytes(15, 0, struct.pack(">ih", 1, len(name)) + name)
+            return kafka.call_bytes(3, 1, struct.pack(">ih", 1, len(name)) + name)
 
     allowed, rejected = (("name" + marks(count)).encode() for count in (128, 129))
-    assert describe_group(allowed)
+    assert describe_topic(allowed)
     with pytest.raises(ConnectionError):
-        describe_group(rejected)
+        describe_topic(rejected)
     for port in (api, AdminAPI(node.url)):
         assert [port.send("GET", "/version", None, {"A": value})[0] for value in (allowed, rejected)] == [
             200,
@@ -172,6 +172,19 @@ def test_long_runs_of_combining_marks_are_rejected_on_each_port(node, api, cache
     file = FileDescriptorProto(dependency=[marks(300_000)])
     assert "combining marks" in problems(api, "PROTOBUF", base64.b64encode(file.SerializeToString()).decode())
     node.cluster.etcd().put(rejected, rejected)
+
+
+def test_group_ids_are_compared_as_bytes_and_setting_names_are_screened(node):
+    names = [(f"{index:03}" + marks(16_000)).encode() for index in range(200)]
+    texts = [struct.pack(">h", len(name)) + name for name in names]
+    listed, one = struct.pack(">i", len(texts)) + b"".join(texts), struct.pack(">i", 1)
+    with node.cluster.raw_kafka() as kafka:
+        for describe_or_delete_groups in (15, 42):
+            assert kafka.call_bytes(describe_or_delete_groups, 0, listed)
+        describe_group_configs = one + b"\x20" + texts[0]
+        assert kafka.call_bytes(32, 1, describe_group_configs + bytes(5))
+        with pytest.raises(ConnectionError):
+            kafka.call_bytes(32, 1, describe_group_configs + listed + b"\0")
 
 
 def test_long_runs_of_combining_marks_are_rejected_when_escaped(api):

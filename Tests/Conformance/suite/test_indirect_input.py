@@ -6,12 +6,13 @@ Each input would keep a thread busy for minutes, far beyond the client's timeout
 import base64
 import json
 
+import grpc
 import pytest
 from google.protobuf.any_pb2 import Any
 from google.protobuf.wrappers_pb2 import BytesValue
 
 from harness import wait_until
-from harness.admin import AdminAPI
+from harness.admin import AdminAPI, APIError
 
 MARKS = "a" + "\u0301" * 220_000 + "\u0316" * 220_000
 COMPUTED = {"cat": [MARKS[start : start + 100] for start in range(100_000, 340_000, 100)]}
@@ -121,15 +122,31 @@ def test_values_that_are_written_to_system_keyspaces(cluster, api):
     api.put("flag-sets/default", flags())
     version, short = {"name": "default", "version": 100, "time": 0}, MARKS[:1_000] + "a" * 5_000
     store("flags", "sets/default", version, flags(short))
-    wait_until(lambda: short in evaluate(api), "a value of an earlier release")
-    store("flags", "sets/default", version, flags({MARKS: 1}))
-    wait_until(lambda: "combining marks" in evaluate(api), "the invalid flag set")
+    wait_until(lambda: short in evaluate(api), "a value within the limit")
 
     api.put("services/s/policy", {"dns": True})
-    store("services", "policies/s", {"split": [{"labels": {MARKS: "b"}, "weight": 1}]})
-    wait_until(lambda: not api.get("services/s")["policy"]["dns"], "the invalid policy")
-
     key = f"schemas/{register(api, 'stored', 'JSON', '{}')['id']}"
-    store("schemas", "subjects/other", {"versions": [], "settings": {"mode": MARKS}})
-    store("schemas", key, {"format": "JSON", "references": []}, {MARKS: 1})
-    assert "combining marks" in text(register(api, "stored", "JSON", '{"title":"a"}'))
+    for write in [
+        ("flags", "sets/default", version, flags({MARKS: 1})),
+        ("services", "policies/s", {"split": [{"labels": {MARKS: "b"}, "weight": 1}]}),
+        ("schemas", "subjects/other", {"versions": [], "settings": {"mode": MARKS}}),
+        ("schemas", key, {"format": "JSON", "references": []}, {MARKS: 1}),
+    ]:
+        with pytest.raises(grpc.RpcError, match="combining marks"):
+            store(*write)
+
+    value = base64.b64encode(json.dumps(MARKS[:2_000]).encode()).decode()
+    put = {"success": [{"request_put": {"key": "YQ==", "value": value}}]}
+    for path, body in {
+        "kv/txn": {"failure": [{"request_txn": put}]},
+        "election/campaign": {"name": "YQ==", "value": value},
+        "election/proclaim": {"leader": {"key": "YQ=="}, "value": value},
+    }.items():
+        headers = {"martlet-keyspace": "__martlet_flags"}
+        response = AdminAPI(cluster.nodes[0].url).send("POST", f"/v3/{path}", text(body), headers)
+        assert b"combining marks" in response[2], path
+    api.post("keyspaces", {"name": "plain"})
+    cluster.etcd(keyspace="plain").put(b"a", text(MARKS).encode())
+    body = {"value": {"data": value, "encoding": "base64"}}
+    with pytest.raises(APIError, match="combining marks"):
+        api.put("keyspaces/__martlet_flags/key", body, key="a")

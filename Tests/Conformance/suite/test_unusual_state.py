@@ -2,12 +2,14 @@
 
 import json
 import tarfile
+from contextlib import closing
 
 import pytest
+from confluent_kafka import Consumer
 
 from fixtures import marked_groups
 from harness import MARTLET, run, wait_until
-from harness.admin import AdminAPI
+from harness.admin import AdminAPI, segment
 from harness.batches import batch
 from harness.imports import import_topic
 
@@ -36,6 +38,28 @@ def test_released_groups_with_long_combining_runs_are_listed_and_restored(cluste
     cluster.cli("topic", "delete", "orders", "--yes")
     run(MARTLET, "backup", "restore", backup_id, "--topic", "orders", *flags)
     wait_until(are_listed, "the restored offsets")
+
+
+def test_a_released_group_with_a_long_combining_run_is_usable(cluster):
+    api, group = AdminAPI(f"http://{cluster.nodes[0].http}"), marked_groups.GROUPS[0]
+    path = f"groups/{segment(group)}"
+    with closing(Consumer(cluster.kafka_config({"group.id": group}))) as consumer:
+        consumer.subscribe(["orders"])
+        assert wait_until(lambda: consumer.poll(1), "a record").value() == b"b"
+        consumer.commit(asynchronous=False)
+    assert api.get(path)["partitions"][0]["committed"] == 2
+    api.post(f"{path}/offsets", {"topic": "orders", "to": "offset", "value": 1})
+    cluster.cli("group", "describe", group)
+
+
+def test_released_values_with_long_combining_runs_are_usable(cluster):
+    api = AdminAPI(f"http://{cluster.nodes[0].http}")
+    api.patch("flag-sets/default/flags/f", {"enabled": True})
+    assert api.get("flag-sets/default/definition")["flags"]["f"]["variants"]["a"] == marked_groups.MARKS
+    assert api.get("services/s")["policy"]["dns"]
+    for kind, schema in marked_groups.SCHEMAS.items():
+        assert marked_groups.register(api, kind, {"type": "boolean"}) == 409
+        assert marked_groups.register(api, kind, schema | {"title": "b", "doc": "b"}) == 200
 
 
 def test_queries_compare_extreme_timestamps(cluster, name):

@@ -45,6 +45,13 @@ public struct APIRequest: Sendable {
         try Self.decode(parameters[name[...]] ?? "", of: name)
     }
 
+    /// The path's name, which may have long runs of combining marks: compare it only as bytes.
+    public func exactName() throws(APIError) -> String {
+        let decoded = URLComponents(string: "#" + (parameters.get("name") ?? ""))?.fragment
+        if let decoded, decoded.hasLongCombiningRun { return decoded }
+        return try path()
+    }
+
     /// A query parameter.
     public subscript(name: String) -> String? { query[name] }
 

@@ -56,7 +56,7 @@ enum GroupRoutes {
             }
         }
         table.add(.get, "groups/{name}") { request, caller in
-            let name = try request.path()
+            let name = try request.exactName()
             return try await caller.client.withKafka { client in
                 guard let (group, rows) = try await describe(name, client) else {
                     throw APIError(.notFound, "there is no group '\(name)'")
@@ -65,11 +65,11 @@ enum GroupRoutes {
             }
         }
         table.add(.delete, "groups/{name}") { request, caller in
-            try await caller.client.withKafka { try await $0.deleteGroup(request.path()) }
+            try await caller.client.withKafka { try await $0.deleteGroup(request.exactName()) }
             return .done
         }
         table.add(.post, "groups/{name}/offsets") { request, caller in
-            let (name, body) = try await (request.path(), request.body(Reset.self))
+            let (name, body) = try await (request.exactName(), request.body(Reset.self))
             let moved = try await caller.client.withKafka { try await reset(name, body, $0) }
             // To the Kafka front a reset is an ordinary commit, and those are not audited.
             if body.dryRun != true {

@@ -4,6 +4,7 @@ internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
+internal import MartletEtcdFront
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
@@ -33,6 +34,9 @@ enum KeyRoutes {
         }
         add(&table, .put, "key", key + ["if_revision"]) { request, keys in
             let value = try await request.body(NewValue.self).value.bytes(of: "value")
+            if KeyspaceName.isSystem(try request.path()), SystemValueCheck.rejects(value) {
+                throw APIError(.invalidRequest, SystemValueCheck.problem)
+            }
             return try .json([
                 "revision": await put(request.key, value, if: request.expectation, keys.client)
             ])

@@ -33,19 +33,19 @@ enum QueueRoutes {
             }
         }
         table.add(.get, "queues/{name}") { request, caller in
-            let name = try request.path()
+            let name = try request.exactName()
             return try await caller.client.withKafka {
                 try .json(QueueView(name, await ShareGroupAdmin($0).describe(name)))
             }
         }
         table.add(.delete, "queues/{name}") { request, caller in
             try await caller.client.withKafka {
-                try await ShareGroupAdmin($0).delete(request.path())
+                try await ShareGroupAdmin($0).delete(request.exactName())
             }
             return .done
         }
         table.add(.post, "queues/{name}/offsets") { request, caller in
-            let (name, body) = try await (request.path(), request.body(GroupRoutes.Reset.self))
+            let (name, body) = try await (request.exactName(), request.body(GroupRoutes.Reset.self))
             let moved = try await caller.client.withKafka { try await reset(name, body, $0) }
             return try .json(["partitions": moved])
         }
@@ -55,7 +55,7 @@ enum QueueRoutes {
     private static func addSettings(to table: inout RouteTable) {
         table.add(.get, "queues/{name}/settings") { request, caller in
             let settings = try await caller.client.withKafka {
-                try await ShareGroupAdmin($0).settings(of: request.path())
+                try await ShareGroupAdmin($0).settings(of: request.exactName())
             }
             let views = settings.map {
                 SettingView(
@@ -71,7 +71,7 @@ enum QueueRoutes {
             let body = try await request.body(SettingChanges.self, bytesMax: settingsBytesMax)
             let changes = Dictionary(body.settings.map { ($0.name, $0.value) }) { $1 }
             try await caller.client.withKafka {
-                try await ShareGroupAdmin($0).changeSettings(of: request.path(), changes)
+                try await ShareGroupAdmin($0).changeSettings(of: request.exactName(), changes)
             }
             return .done
         }

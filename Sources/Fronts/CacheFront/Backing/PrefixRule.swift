@@ -63,7 +63,6 @@ struct PrefixView: KeyspaceView {
     }
 
     mutating func put(_ entry: KeyValue) {
-        guard !entry.value.isCostlyJSON else { return remove(entry.key) }
         let decoder = BoundedDecoder(keys: .snakeCase)
         let rule = try? decoder.decode(PrefixRule.self, from: entry.value.array)
         let isValid = rule.map {

@@ -4,7 +4,6 @@ internal import MartletBytes
 internal import MartletJSON
 internal import MartletKeyspaceModel
 internal import MartletServiceModel
-internal import MartletSystemKeyspaces
 
 /// An instance as the keyspace holds it.
 struct InstanceRecord: Sendable, Equatable {
@@ -61,7 +60,6 @@ enum StoredJSON {
     }
 
     static func decode<Value: Decodable>(_ type: Value.Type, from bytes: ByteSlice) -> Value? {
-        guard !bytes.isCostlyJSON else { return nil }
         let decoder = BoundedDecoder(keys: .snakeCase)
         return try? decoder.decode(type, from: bytes.array)
     }

@@ -37,6 +37,9 @@ final class CallDispatcher {
     /// The control group does not authorize its commands, so this node must, by the current users and ACLs.
     private var managementRequests = SlotMap<(message: ByteSlice, reading: GroupID)>()
 
+    /// The calls of this node's own services.
+    private var inProcessCalls = SlotMap<Void>()
+
     init(_ calls: ActiveCalls, _ sender: NoteSender) {
         self.calls = calls
         context = calls.context
@@ -98,6 +101,7 @@ final class CallDispatcher {
             calls.end(origin, error.isDenial ? head.method.failure(error) : error)
             return nil
         }
+        if metadata.isInProcess { inProcessCalls.insert((), for: call.id) }
         guard head.method.right == .rootOfCluster || calls.authorize(call) else { return nil }
         if !context.hasLeader(head.group), metadata.requiresLeader {
             calls.end(call, ErrorMapping.noLeader)
@@ -125,7 +129,7 @@ final class CallDispatcher {
     /// Handles a request that lies in a local session's input; only the KV service avoids a copy.
     func receive(_ id: SlotID, inPlace message: UnsafeRawBufferPointer) {
         guard let call = calls[id] else { return }
-        if call.method.family == .kv, call.role == .local {
+        if call.method.family == .kv, call.role == .local, !needsValueCheck(call, message.count) {
             if admitRequest(of: call, byteCount: message.count) {
                 calls.tracer.didAdmit(call)
                 kv.receive(call, inPlace: message)
@@ -162,6 +166,13 @@ final class CallDispatcher {
         }
         if !Self.binaryFamilies.contains(call.method.family), message.hasLongCombiningRun {
             return calls.end(call, .undecodable(.tooLarge("run of combining marks")))
+        }
+        if needsValueCheck(call, message.count) {
+            let limit = context.settings.limits.txn.total
+            let values = SystemValueCheck.values(in: message, of: call.method, operationsMax: limit)
+            if values.contains(where: SystemValueCheck.rejects) {
+                return calls.end(call, GRPCStatus(.invalidArgument, SystemValueCheck.problem))
+            }
         }
         calls.tracer.didAdmit(call)
         guard call.method.right == .rootOfCluster else {
@@ -242,6 +253,16 @@ final class CallDispatcher {
         call.role == .forwarding ? forwarder : handlers[Int(call.method.rawValue)]
     }
 
+    /// Only the client's own node can tell a direct write to a system keyspace from a service's.
+    private func needsValueCheck(_ call: Call, _ byteCount: Int) -> Bool {
+        guard byteCount > SystemValueCheck.allowance, call.group != .defaultKeyspace,
+            call.role == .local || call.role == .forwarding,
+            !inProcessCalls.contains(call.id)
+        else { return false }
+        let name = context.shard.metadata?.keyspace(of: call.group)?.name
+        return name.map { KeyspaceName.isSystem(TenantName.localName(of: $0)) } ?? true
+    }
+
     /// Authorizes one request and charges it to the quotas, or ends the call and returns false.
     private func admitRequest(of call: Call, byteCount: Int) -> Bool {
         let (method, policy) = (call.method, call.method.policy)
@@ -278,6 +299,7 @@ final class CallDispatcher {
             let request = try admit(head, .anonymous)
             let call = calls.insert(head, .none, request, as: .forwarding, from: origin)
             timers.trackDeadline(of: call)
+            if metadata.isInProcess { inProcessCalls.insert((), for: call.id) }
             forwarder.begin(call, metadata)
             return call.id
         } catch {
@@ -306,6 +328,7 @@ final class CallDispatcher {
     }
 
     private func release(_ call: Call) {
+        inProcessCalls.remove(call.id)
         timers.release(call)
         responses.release(call)
         managementRequests.remove(call.id)

@@ -50,12 +50,17 @@ protocol CallMetadata {
 
     /// The identity of an in-process client, which the node has authenticated; never set by a client.
     var assertedIdentity: Identity? { get }
+
+    /// Whether the client is a part of this node, even if it calls for an anonymous user.
+    var isInProcess: Bool { get }
 }
 
 extension CallMetadata {
     var isTokenInUse: Bool { false }
 
     var assertedIdentity: Identity? { nil }
+
+    var isInProcess: Bool { false }
 
     var hasCredentials: Bool {
         authorization != nil || certificateName != nil || assertedIdentity != nil
@@ -77,6 +82,7 @@ struct StoredCallMetadata: CallMetadata, Equatable, Sendable {
     var keyspaceAuthority: String?
     var isTokenInUse = false
     var assertedIdentity: Identity?
+    var isInProcess = false
 }
 
 extension StoredCallMetadata {
@@ -86,7 +92,8 @@ extension StoredCallMetadata {
             certificateName: metadata.certificateName,
             requiresLeader: metadata.requiresLeader,
             keyspaceAuthority: method.family == .cluster ? metadata.keyspaceAuthority : nil,
-            assertedIdentity: metadata.assertedIdentity
+            assertedIdentity: metadata.assertedIdentity,
+            isInProcess: metadata.isInProcess
         )
     }
 }

@@ -44,10 +44,12 @@ public final class EtcdSession: ProtocolSession {
     private lazy var certificateName = channel?.certificateName
 
     private let assertedIdentity: Identity?
+    private let isInProcess: Bool
 
-    /// `identity` is for an in-process client whose caller the node has already authenticated.
+    /// `identity` is for an in-process client whose caller is anonymous or already authenticated.
     public init(_ front: EtcdFront, authenticatedAs identity: Identity? = nil) {
-        assertedIdentity = identity
+        assertedIdentity = identity?.isAnonymous == false ? identity : nil
+        isInProcess = identity != nil
         context = front.context
         registry = front.connections
         connection = ClientConnection(front, isBackup: identity?.isBackup == true)
@@ -274,6 +276,7 @@ extension EtcdSession: HTTP2EventSink {
         var certificateName: String? { session.certificateName }
 
         var assertedIdentity: Identity? { session.assertedIdentity }
+        var isInProcess: Bool { session.isInProcess }
 
         var requiresLeader: Bool { header("hasleader") == "true" }
 

@@ -40,6 +40,9 @@ enum RequestPolicy {
 /// A request with a declared policy; the dispatcher cannot route any other.
 protocol PolicedRequest: KafkaMessage {
     func policy(version: Int16) -> RequestPolicy
+
+    /// The fields that are compared as strings, if the reader does not screen them (`namesStoredIDs`).
+    var comparedText: [String] { get }
 }
 
 /// A request whose policy is ``RequestPolicy/open``.

@@ -50,6 +50,7 @@ struct RequestDispatcher {
         guard let header = try? KafkaRequestHeader(decoding: &reader), let api = header.api else {
             return session.rejectRequest()
         }
+        if api.namesStoredIDs { reader.screensText = false }
         let number = session.beginRequest(api, byteCount: bytes.count)
         let incoming = Incoming(
             body: reader,
@@ -285,7 +286,9 @@ struct RequestDispatcher {
         var body = incoming.body
         let version = incoming.header.version
         // Like Kafka, this ignores trailing bytes: librdkafka 2.16 leaves three when it asks for all topics.
-        guard let request = try? Request(decoding: &body, version: version) else {
+        guard let request = try? Request(decoding: &body, version: version),
+            session.isInternal || !request.comparedText.contains(where: \.hasLongCombiningRun)
+        else {
             throw Rejection()
         }
         let milliseconds = timeout(request)

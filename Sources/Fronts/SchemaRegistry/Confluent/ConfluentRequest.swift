@@ -13,7 +13,7 @@ extension APIRequest {
     ]
 
     var subject: SubjectName {
-        get throws { SubjectName(try path()) }
+        get throws { SubjectName(try exactName()) }
     }
 
     /// The version in the path; nil for `latest` and -1.

@@ -33,14 +33,14 @@ struct SettingsRoutes {
 
     /// The subject in the path, or nil for the registry, whose settings every user may read.
     private func readable(_ request: APIRequest, _ access: SubjectAccess) throws -> SubjectName? {
-        guard try !request.path().isEmpty else { return nil }
+        guard try !request.exactName().isEmpty else { return nil }
         let subject = try request.subject
         if !access.allows(.describeConfigs, subject) { try access.require(.describe, subject) }
         return subject
     }
 
     private func update(_ request: APIRequest, _ access: SubjectAccess) throws -> SettingsUpdate {
-        guard try !request.path().isEmpty else {
+        guard try !request.exactName().isEmpty else {
             try access.requireAdmin()
             return SettingsUpdate(subject: nil)
         }

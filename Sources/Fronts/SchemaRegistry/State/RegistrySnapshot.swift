@@ -2,7 +2,6 @@ internal import MartletBytes
 internal import MartletClient
 internal import MartletController
 internal import MartletSchemas
-internal import MartletSystemKeyspaces
 internal import Synchronization
 
 /// A node's parsed schemas, for all tenants.
@@ -76,9 +75,6 @@ struct RegistrySnapshot: Sendable {
             throw .invalidSchema(
                 "the references are circular, or reach more than \(SchemaLimits.references) schemas"
             )
-        }
-        guard !ByteSlice(entry.schema.text).isCostlyJSON else {
-            throw .invalidSchema("schema \(id) has too many combining marks in a row")
         }
         let schema = try parse(entry.schema, &visited)
         visited[id] = schema

@@ -3,7 +3,6 @@ internal import MartletBytes
 internal import MartletDigests
 internal import MartletJSON
 internal import MartletSchemas
-internal import MartletSystemKeyspaces
 
 /// The keys of `__martlet_schemas`; docs/design/upgrades.md describes the format.
 enum RegistryKey: Equatable {
@@ -143,7 +142,6 @@ enum StoredJSON {
     }
 
     static func decode<Value: Decodable>(_ type: Value.Type, from bytes: ByteSlice) -> Value? {
-        guard !bytes.isCostlyJSON else { return nil }
-        return try? BoundedDecoder().decode(type, from: bytes.array)
+        try? BoundedDecoder().decode(type, from: bytes.array)
     }
 }
