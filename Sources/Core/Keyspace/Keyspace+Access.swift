@@ -75,7 +75,8 @@ extension Keyspace {
         switch command {
         case .expireLeases, .expireHistory, .advanceTime, .alarm, .leaseKeepAlive: return
         // A keyspace with users rejects every import, but answers the repeated end of its own.
-        case .importKeyspace, .restoreKeyspace: return
+        // A replacement is authorized before it is proposed.
+        case .importKeyspace, .restoreKeyspace, .replaceKeyspace: return
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .changeAccess,
             .mirrorTxn:
             break
@@ -91,7 +92,7 @@ extension Keyspace {
             case .leaseRevoke(let request): try rights.check(LeaseID(request.id))
             case .compact, .changeAccess, .mirrorTxn: try permit.checkAll()
             case .leaseGrant, .expireLeases, .expireHistory, .advanceTime, .alarm,
-                .leaseKeepAlive, .importKeyspace, .restoreKeyspace:
+                .leaseKeepAlive, .importKeyspace, .restoreKeyspace, .replaceKeyspace:
                 return
             }
         }

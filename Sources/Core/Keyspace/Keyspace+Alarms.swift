@@ -48,7 +48,7 @@ extension Keyspace {
         case .importKeyspace(let request), .restoreKeyspace(let request):
             if alarms.isCorrupt { throw .corrupt }
             if alarms.isShortOfSpace, Self.cost(of: request) > 0 { throw .noSpace }
-        case .deleteRange, .compact, .expireHistory, .leaseRevoke:
+        case .deleteRange, .compact, .expireHistory, .leaseRevoke, .replaceKeyspace:
             if alarms.isCorrupt { throw .corrupt }
         case .leaseKeepAlive, .expireLeases, .advanceTime, .alarm, .changeAccess: return
         }

@@ -5,7 +5,7 @@ internal import MartletModel
 
 /// The last import into a keyspace.
 public indirect enum KeyspaceImportState: Sendable {
-    /// The keyspace is empty, and rejects requests until the import is finished or aborted.
+    /// An untouched keyspace rejects requests until the import ends; one that is in use keeps serving them.
     case running(PendingImport)
 
     /// The ID is kept so that a client can repeat the last step.
@@ -32,13 +32,29 @@ public enum ImportError: Error, Sendable, Equatable {
 
 // An import fills a second keyspace inside the replicated state, which replaces the first in one command.
 extension Keyspace {
+    /// Whether the keyspace is empty and waits for the end of an import.
     public var isImporting: Bool {
-        if case .running = importState { true } else { false }
+        if case .running = importState { isUntouched } else { false }
+    }
+
+    /// Whether the keyspace is in use while the content that will replace it arrives.
+    public var isBeingReplaced: Bool {
+        if case .running = importState { !isUntouched } else { false }
+    }
+
+    /// About how much memory the content of an unfinished import takes.
+    public var importedByteCount: Int {
+        if case .running(let pending) = importState { pending.content.byteCount } else { 0 }
     }
 
     /// Whether an import may fill the keyspace, because it has nothing that could be lost.
     public var isUntouched: Bool {
         revision == .initial && keysHeld == 0 && leaseCount == 0 && access == AccessTable()
+    }
+
+    /// The import from which the current contents descend; nil if there was none.
+    public var contentImportID: UInt64? {
+        if case .finished(let id) = importState { id } else { formerImportID }
     }
 
     /// Whether the import with this ID has made its data visible.
@@ -70,9 +86,42 @@ extension Keyspace {
     }
 
     /// Takes the import state of a replica's snapshot.
-    public mutating func restore(_ state: KeyspaceImportState) { importState = state }
+    public mutating func restore(_ state: KeyspaceImportState) {
+        if case .running = state { formerImportID = contentImportID }
+        importState = state
+    }
 
     mutating func applyImport(
+        _ request: ImportKeyspaceRequest,
+        from origin: ImportOrigin
+    ) throws(KeyspaceError) -> ImportKeyspaceResponse {
+        guard isUntouched || hasFinishedImport(request.id) else { throw .importing(.notEmpty) }
+        return try applyStep(request, from: origin)
+    }
+
+    mutating func applyReplacement(
+        _ request: ImportKeyspaceRequest
+    ) throws(KeyspaceError) -> ImportKeyspaceResponse {
+        guard case .abort = request.step else {
+            if isMirror { throw .readOnly }
+            let former = contentImportID
+            defer { if case .running = importState { formerImportID = former } }
+            return try applyStep(request, from: .restore)
+        }
+        if case .running(let pending) = importState,
+            pending.id == request.id || pending.id == 0 || request.id == 0
+        {
+            abortImport()
+        }
+        return importResponse
+    }
+
+    private mutating func abortImport() {
+        importState = formerImportID.map { .finished(id: $0) }
+        formerImportID = nil
+    }
+
+    private mutating func applyStep(
         _ request: ImportKeyspaceRequest,
         from origin: ImportOrigin
     ) throws(KeyspaceError) -> ImportKeyspaceResponse {
@@ -81,7 +130,11 @@ extension Keyspace {
         } catch {
             throw .importing(error)
         }
-        return ImportKeyspaceResponse(
+        return importResponse
+    }
+
+    private var importResponse: ImportKeyspaceResponse {
+        ImportKeyspaceResponse(
             revision: revision.number,
             compactRevision: compactRevision.number,
             keyCount: Int64(keyCount),
@@ -92,7 +145,7 @@ extension Keyspace {
     /// Rejects every change of the empty keyspace, which the end of the import would discard.
     func rejectDuringImport(_ command: KeyspaceCommand) throws(KeyspaceError) {
         switch command {
-        case .importKeyspace, .restoreKeyspace, .alarm, .advanceTime: return
+        case .importKeyspace, .restoreKeyspace, .replaceKeyspace, .alarm, .advanceTime: return
         case .put, .deleteRange, .txn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive,
             .expireLeases, .expireHistory, .changeAccess, .mirrorTxn:
             throw .importing(.inProgress)
@@ -103,9 +156,8 @@ extension Keyspace {
         _ request: ImportKeyspaceRequest,
         from origin: ImportOrigin
     ) throws(ImportError) {
-        guard isUntouched else { throw .notEmpty }
         switch request.step {
-        case .abort: importState = nil
+        case .abort: abortImport()
         case _ where request.id == 0: throw .invalid("the import has no ID")
         case nil: throw .invalid("the request has no step")
         case .begin(let begin):
@@ -147,9 +199,12 @@ extension Keyspace {
             throw .outOfOrder(expected: pending.chunkCount)
         }
         var imported = try pending.finished(at: time)
-        if finish.revisionBump != 0 {
-            try imported.bumpRevision(by: finish.revisionBump, from: origin)
-        }
+        var bump = finish.revisionBump
+        // Watchers wait for the next revision. Compacting beyond it makes them list the keys again.
+        if !isUntouched { bump = max(bump, 1, revision.number + 2 - imported.revision.number) }
+        if bump != 0 { try imported.bumpRevision(by: bump, from: origin) }
+        // Open sessions hold login numbers, which could mean other users in the snapshot's table.
+        if access != AccessTable() { imported.access = access }
         imported.alarms = alarms
         imported.importState = .finished(id: id)
         self = imported

@@ -29,7 +29,8 @@ extension Keyspace {
         switch command {
         case .put, .deleteRange, .txn: throw .readOnly
         case .mirrorTxn, .compact, .leaseGrant, .leaseRevoke, .leaseKeepAlive, .expireLeases,
-            .expireHistory, .advanceTime, .alarm, .changeAccess, .importKeyspace, .restoreKeyspace:
+            .expireHistory, .advanceTime, .alarm, .changeAccess, .importKeyspace, .restoreKeyspace,
+            .replaceKeyspace:
             return
         }
     }

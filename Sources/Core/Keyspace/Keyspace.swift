@@ -51,6 +51,9 @@ public struct Keyspace: Sendable {
     /// Nil unless an import has begun and was not aborted.
     public internal(set) var importState: KeyspaceImportState?
 
+    /// The finished import that a running replacement has displaced from `importState`.
+    public internal(set) var formerImportID: UInt64?
+
     /// Whether only a mirror may change keys.
     public internal(set) var isMirror = false
 
@@ -67,9 +70,9 @@ public struct Keyspace: Sendable {
     /// Keys that a reader may have to pass: also those deleted and not yet forgotten.
     public var keysHeld: Int { history.newest.count }
 
-    /// About how much memory all of it takes.
+    /// About how much memory all of it takes, without an unfinished replacement.
     public var byteCount: Int {
-        if case .running(let pending) = importState { return pending.content.byteCount }
+        if isImporting { return importedByteCount }
         return history.byteCount + leaseTable.byteCount
     }
 
@@ -115,6 +118,7 @@ public struct Keyspace: Sendable {
         case .changeAccess(let change): .accessChanged(try changeAccess(change))
         case .importKeyspace(let request): .imported(try applyImport(request, from: .client))
         case .restoreKeyspace(let request): .imported(try applyImport(request, from: .restore))
+        case .replaceKeyspace(let request): .imported(try applyReplacement(request))
         }
     }
 

@@ -34,4 +34,7 @@ public enum KeyspaceCommand: Sendable {
 
     /// A step of an import with the limits of `ImportOrigin.restore`.
     case restoreKeyspace(ImportKeyspaceRequest)
+
+    /// A step of a restore over a keyspace that may be in use; an abort with an ID ends only that import.
+    case replaceKeyspace(ImportKeyspaceRequest)
 }

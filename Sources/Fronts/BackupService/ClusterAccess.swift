@@ -49,6 +49,13 @@ struct ClusterAccess: Sendable {
         return image
     }
 
+    /// Pauses automatic deletion in one topic, given by its stored name, or in the whole cluster.
+    func pauseDeletion(of topic: String?) async throws {
+        try await retrying {
+            try await withEtcd { _ = try await $0.setDeletion(isPaused: true, topic: topic) }
+        }
+    }
+
     /// Performs a step of the commit barrier at every coordinator.
     func perform(
         _ step: CommitBarrier.Step,

@@ -39,6 +39,9 @@ extension CommandKind {
     /// A step of an import that restores a cluster backup.
     public static let restoreKeyspace = CommandKind(23)
 
+    /// A step of a restore in place, or the abort of one particular import.
+    public static let replaceKeyspace = CommandKind(24)
+
     /// A `txn` of any size that writes a mirror's checkpoint.
     public static let mirrorTxn = CommandKind(22)
 }
@@ -63,6 +66,7 @@ extension KeyspaceCommand {
         case .changeAccess: self = .changeAccess(try AccessChange(decoding: body))
         case .importKeyspace: self = .importKeyspace(try ImportKeyspaceRequest(decoding: body))
         case .restoreKeyspace: self = .restoreKeyspace(try ImportKeyspaceRequest(decoding: body))
+        case .replaceKeyspace: self = .replaceKeyspace(try ImportKeyspaceRequest(decoding: body))
         default: throw .malformed("not a keyspace command")
         }
     }

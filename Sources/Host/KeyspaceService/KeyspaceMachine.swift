@@ -53,10 +53,11 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         }
         hasChanges = true
         let leaseCount = header.kind == .expireLeases ? keyspace.leaseCount : 0
-        let wasImporting = keyspace.isImporting
+        let (wasImporting, revision) = (keyspace.isImporting, keyspace.revision)
         let result = keyspace.apply(command, at: header.time, by: header.login)
         // Watchers catch up with imported history at their own pace, as after a snapshot.
-        if wasImporting, !keyspace.isImporting { watches.reset(to: keyspace) }
+        let isReplaced = header.kind == .replaceKeyspace && keyspace.revision != revision
+        if isReplaced || wasImporting && !keyspace.isImporting { watches.reset(to: keyspace) }
         if case .success(let response) = result { counters.count(command, response) }
         if let limit = service.settings.quotaBytes {
             quota.check(keyspace, after: header.kind, limit)

@@ -332,7 +332,9 @@ def test_damage_is_found_before_anything_changes(source, restored, how):
 def test_an_interrupted_restore_stays_read_only_and_resumes(source, restored):
     command = ["restore", source.ids[-1], "--topic", "orders", "--as", "resumed"]
     with damaged(orders_chunk(source), "modified"):
-        assert "wrong checksum" in backup(restored, *command, "--skip-verify", check=False).stderr
+        for flags in ([], ["--keep-partial"]):
+            assert "wrong checksum" in backup(restored, *command, "--skip-verify", *flags, check=False).stderr
+            assert ("resumed" in topics(restored)) == bool(flags)
     with pytest.raises(KafkaException, match="POLICY"):
         produce(restored, "resumed", [b"too early"])
     backup(restored, *command, "--skip-existing")

@@ -64,6 +64,14 @@ import Testing
         #expect(limited == ["retention.ms": "2592000000", "retention.bytes": "-1"])
     }
 
+    @Test func theBackupsDefaultsDeleteNoExistingRecords() throws {
+        var backedUp = catalog
+        backedUp.settings = ["log.retention.hours": "1", "num.partitions": "6"]
+        let request = RestoreRequest(backup: "1")
+        let plan = try RestorePlan(request, from: backedUp, nodeCount: 3, hasTopics: true)
+        #expect(plan.catalog.settings == ["num.partitions": "6"])
+    }
+
     @Test func whatDependsOnTheBackupsClusterSettingsIsNotCheckedWithoutThem() throws {
         var topic = BackupCatalog.Topic(name: "events", id: "1")
         topic.settings = [

@@ -44,6 +44,15 @@ import Testing
         #expect(events.flatMap(\.events).map { $0.kv?.modRevision } == [4])
     }
 
+    @Test(arguments: [0, 1, 2] as [UInt64]) func anAbortSparesOtherImports(id: UInt64) throws {
+        let secured = try SecuredNode(shardCount: 1)
+        let abort = ImportKeyspaceRequest(id: id, step: .abort(ImportAbort()))
+        let accepted = try [steps[0], abort, steps[1]].map {
+            try secured.client("admin").call(.importKeyspace, $0, fields: []).status == .ok
+        }
+        #expect(accepted == [true, true, id == 2])
+    }
+
     @Test(arguments: [1, 3]) func whoMayImportWhere(shardCount: Int) throws {
         let secured = try SecuredNode(shardCount: shardCount)
         let acl = ACLBinding(

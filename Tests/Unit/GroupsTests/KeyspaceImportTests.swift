@@ -102,6 +102,38 @@ import Testing
         return nil
     }
 
+    @Test func aReplacementChangesNothingUntilItsLastStep() throws {
+        var random = Random(state: 1)
+        let source = Self.source(&random)
+        let items = try Self.items(in: Self.file(of: source))
+        var target = Keyspace()
+        func apply(_ command: KeyspaceCommand) throws {
+            _ = try target.apply(command, at: .zero).get()
+            target = try Self.reloaded(target)
+        }
+        func abort(_ id: UInt64) throws {
+            try apply(.replaceKeyspace(ImportKeyspaceRequest(id: id, step: .abort(ImportAbort()))))
+        }
+        for step in Self.steps(items, id: 1) { try apply(.importKeyspace(step)) }
+        try apply(.changeAccess(AccessChange(change: .addRole(AuthRoleAddRequest(name: "s")))))
+        let (steps, hash) = (Self.steps(items, id: 2), target.contentHash)
+        for step in steps.dropLast() { try apply(.replaceKeyspace(step)) }
+        try abort(2)
+        #expect(target.contentHash == hash && target.contentImportID == 1)
+
+        var former = target
+        for step in steps {
+            try apply(.put(PutRequest(key: "later", value: "write")))
+            try abort(3)
+            former = target
+            #expect(Self.failure(step, &former) == .notEmpty)
+            try apply(.replaceKeyspace(step))
+        }
+        #expect([former.contentImportID, target.contentImportID] == [1, 2])
+        #expect(target.keyCount == source.keyCount && target.access == former.access)
+        #expect(target.compactRevision > former.revision.next)
+    }
+
     @Test(arguments: UInt64(1)...12)
     func stepsMayBeRepeatedAndReplicasReloaded(seed: UInt64) throws {
         var random = Random(state: seed)

@@ -24,6 +24,9 @@ public final class KeyspaceImporter {
         /// No other key may have a lease.
         public var leasedPrefix: String?
 
+        /// The import's ID, for a caller that may have to abort it; by default it is random.
+        public var id: UInt64?
+
         public init(
             revisionBump: Int64 = 0,
             marksCompacted: Bool = false,
@@ -56,7 +59,7 @@ public final class KeyspaceImporter {
     private let name: String
     private let options: Options
     private let connect: () async throws -> EtcdClient
-    private let id = UInt64.random(in: 1 ... .max)
+    private let id: UInt64
     private var client: EtcdClient?
     private var decoder: KeyspaceFileDecoder?
     private var chunk = ImportChunk()
@@ -70,6 +73,7 @@ public final class KeyspaceImporter {
         self.name = name
         self.options = options
         self.connect = connect
+        id = options.id ?? .random(in: 1 ... .max)
     }
 
     /// Imports the snapshot that `body` writes, and creates the keyspace if it does not exist.
@@ -198,12 +202,17 @@ public final class KeyspaceImporter {
 }
 
 extension EtcdClient {
-    /// Discards a keyspace's unfinished import, which leaves it empty and usable.
+    /// Discards a keyspace's unfinished import, which leaves it as it was before.
     ///
-    /// - Parameter name: The keyspace; a cluster admin names a tenant's as `TENANT/KEYSPACE`.
+    /// - Parameters:
+    ///   - name: The keyspace; a cluster admin names a tenant's as `TENANT/KEYSPACE`.
+    ///   - id: The only import to discard, or 0 for any.
     /// - Throws: `ClientError.refused` if there is no such keyspace or it has been written to.
-    public func abortImport(_ name: String) async throws(ClientError) {
-        _ = try await importStep(ImportKeyspaceRequest(step: .abort(ImportAbort())), into: name)
+    public func abortImport(_ name: String, id: UInt64 = 0) async throws(ClientError) {
+        _ = try await importStep(
+            ImportKeyspaceRequest(id: id, step: .abort(ImportAbort())),
+            into: name
+        )
     }
 
     fileprivate func importStep(

@@ -18,7 +18,8 @@ public struct RestorePlan: Sendable {
         _ request: RestoreRequest,
         from all: BackupCatalog,
         nodeCount: Int,
-        clusterSettings: [String: String] = [:]
+        clusterSettings: [String: String] = [:],
+        hasTopics: Bool = false
     ) throws(BackupError) {
         catalog = all
         self.clusterSettings = clusterSettings
@@ -35,7 +36,21 @@ public struct RestorePlan: Sendable {
                 ignoresPlacement: request.ignorePlacement == true
             )
         }
+        for name in InternalSetting.names { catalog.settings[name] = nil }
+        if hasTopics { protectExistingTopics() }
         keepRetention(of: RetentionDefaults(all.settings))
+        for name in InternalSetting.names { setInTopics(name, to: nil) }
+        for (name, value) in (request.topicSettings ?? [:]).sorted(by: { $0.key < $1.key }) {
+            if value.isEmpty,
+                !catalog.tenants.flatMap(\.topics).contains(where: { $0.settings[name] != nil })
+            {
+                notes.append("no topic has a setting \(name) to remove")
+            }
+            setInTopics(name, to: value.isEmpty ? nil : value)
+        }
+        for item in catalog.tenants.flatMap({ $0.omitted ?? [] }) {
+            notes.append("\(item) is not in the backup, because it was being restored or imported")
+        }
     }
 
     /// The chunks that the restore reads.
@@ -52,6 +67,26 @@ public struct RestorePlan: Sendable {
             settings["remote.storage.enable"] = nil
         }
         return settings
+    }
+
+    private mutating func setInTopics(_ name: String, to value: String?) {
+        for tenant in catalog.tenants.indices {
+            for topic in catalog.tenants[tenant].topics.indices {
+                catalog.tenants[tenant].topics[topic].settings[name] = value
+            }
+        }
+    }
+
+    /// Leaves out the backup's retention defaults if they would delete records of the target's own topics.
+    private mutating func protectExistingTopics() {
+        let restored = RetentionDefaults(catalog.settings.merging(clusterSettings) { $1 })
+        guard !RetentionDefaults(clusterSettings).topicSettings(against: restored).isEmpty else {
+            return
+        }
+        for name in RetentionDefaults.names where clusterSettings[name] == nil {
+            guard let value = catalog.settings.removeValue(forKey: name) else { continue }
+            notes.append("cluster setting \(name)=\(value) is left out, to protect existing topics")
+        }
     }
 
     /// Gives topics the defaults that they had, where the target's would delete restored records.

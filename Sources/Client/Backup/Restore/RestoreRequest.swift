@@ -1,4 +1,5 @@
 internal import MartletClientCore
+internal import MartletController
 
 /// What to restore from a backup; without a tenant, topic or keyspace it is the whole cluster.
 public struct RestoreRequest: Codable, Sendable, Equatable {
@@ -16,6 +17,15 @@ public struct RestoreRequest: Codable, Sendable, Equatable {
 
     /// Whether resources that exist are left alone, instead of failing the restore.
     public var skipExisting: Bool?
+
+    /// Whether topics and keyspaces that exist lose their contents to the backup's.
+    public var replace: Bool?
+
+    /// Settings that every restored topic gets; an empty value removes the backup's.
+    public var topicSettings: [String: String]?
+
+    /// Whether a restore that fails or is cancelled leaves its unfinished resources, so that it can resume.
+    public var keepPartial: Bool?
 
     /// Whether to drop the regions and replica counts of tenants, topics and keyspaces.
     public var ignorePlacement: Bool?
@@ -42,6 +52,16 @@ public struct RestoreRequest: Codable, Sendable, Equatable {
             newName?.contains("/") != true
         else { return "names must not be empty, and a new name cannot have a tenant" }
         guard bumpRevision == nil || topic == nil else { return "a topic has no revision to bump" }
+        guard replace != true || (skipExisting != true && skipVerify != true) else {
+            return "--replace cannot be combined with --skip-existing or --skip-verify"
+        }
+        guard keyspace == nil || topicSettings?.isEmpty != false else {
+            return "a keyspace has no topic settings"
+        }
+        for name in [KafkaClient.importSourceSetting, PlacementPolicy.replicasSetting]
+        where topicSettings?[name] != nil {
+            return "a restore cannot override \(name)"
+        }
         return KeyspaceImporter.Options(
             revisionBump: bumpRevision ?? 0,
             marksCompacted: markCompacted == true

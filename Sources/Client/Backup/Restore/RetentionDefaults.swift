@@ -1,5 +1,10 @@
 /// The cluster settings that decide which records a topic keeps, unless the topic has its own.
 struct RetentionDefaults {
+    static let names = [
+        "log.cleanup.policy", "log.retention.bytes", "log.retention.hours", "log.retention.minutes",
+        "log.retention.ms",
+    ]
+
     /// Kafka's default of seven days.
     private static let builtInMilliseconds: Int64 = 604_800_000
 

@@ -42,11 +42,13 @@ extension GroupCoordinator {
         return range.contains(request.sessionTimeout) ? nil : .invalidSessionTimeout
     }
 
-    func hasRoom(for id: ByteSlice, in state: CoordinatorState) -> Bool {
+    func hasRoom(for id: ByteSlice, in state: CoordinatorState, isRestore: Bool = false) -> Bool {
         guard max(groups.count + consumerGroups.count, state.groupCount) < Limits.groupsMax else {
             return false
         }
-        guard id.count > Limits.shortNameBytesMax, state.group(id) == nil else { return true }
+        guard !isRestore, id.count > Limits.shortNameBytesMax, state.group(id) == nil else {
+            return true
+        }
         func longBytes(_ ids: some Sequence<ByteSlice>) -> Int {
             ids.reduce(0) { $1.count > Limits.shortNameBytesMax ? $0 + $1.count : $0 }
         }

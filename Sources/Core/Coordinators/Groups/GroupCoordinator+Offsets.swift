@@ -105,7 +105,7 @@ extension GroupCoordinator {
         guard request.identity.generation < .zero else {
             return request.reportsMissingGroup ? .groupIDNotFound : .illegalGeneration
         }
-        return hasRoom(for: id, in: state) ? nil : .policyViolation
+        return hasRoom(for: id, in: state, isRestore: request.isRestore) ? nil : .policyViolation
     }
 
     func offsets(

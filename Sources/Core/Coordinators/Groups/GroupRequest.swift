@@ -171,6 +171,9 @@ public struct CommitOffsetsRequest: Sendable, Equatable {
     /// Whether the client understands `groupIDNotFound` (OffsetCommit version 9 and later).
     public var reportsMissingGroup = false
 
+    /// Whether the offsets come from a backup, which may predate the limit on long group IDs.
+    public var isRestore = false
+
     public init(identity: MemberIdentity, commits: [OffsetCommit]) {
         self.identity = identity
         self.commits = commits

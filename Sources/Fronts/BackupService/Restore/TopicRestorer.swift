@@ -1,66 +1,236 @@
-internal import FoundationEssentials
 internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletKafkaWire
+internal import MartletModel
 internal import MartletStreams
 
 /// Restores one tenant's topics at their original offsets, with their groups' offsets.
 ///
-/// No topic is opened to producers before all have their records and offsets.
+/// No topic is opened to producers before the others have their records and offsets, or have failed.
 struct TopicRestorer: Sendable {
-    /// Offsets in one request, which fits a log entry even if each has the longest metadata.
-    private static let offsetsPerCommit = 1_000
+    typealias Topic = BackupCatalog.Topic
 
-    private let restorer: Restorer
-    private let tenant: TenantID
+    /// How often a topic is deleted, if a running producer creates it again before the restore does.
+    private static let replacementAttemptsMax = 3
+
+    let restorer: Restorer
+    let tenant: BackupCatalog.Tenant
+
+    /// The items that are deleted and created again.
+    let replaced: Set<String>
 
     private var cluster: ClusterAccess { restorer.cluster }
+    private var report: RestoreReport { restorer.report }
 
-    init(_ restorer: Restorer, in tenant: TenantID) {
-        self.restorer = restorer
-        self.tenant = tenant
+    /// Has the cluster check names, settings and placement; `default` stands in for a new tenant.
+    func rejectedItems(of plan: RestorePlan, in image: MetadataImage) async throws -> Set<String> {
+        let existing = image.tenancy[name: tenant.name]
+        let owner = existing ?? image.tenancy.defaultTenant
+        let overQuota = TenancyError.quotaExceeded(
+            .partitions,
+            limit: owner.quotas[.partitions] ?? 0
+        )
+        let accepted = try await cluster.withKafka(in: owner.id) { kafka in
+            let consumers = try await consumersOfReplacedTopics(kafka)
+            return try await succeeding(tenant.topics) { original in
+                var topic = original
+                topic.settings = plan.checkableSettings(of: topic)
+                let isReplaced = replaced.contains(tenant.item(topic))
+                if isReplaced { try checkReplaceable(topic, consumers, image) }
+                do {
+                    try await validate(topic, underOtherName: existing == nil || isReplaced, kafka)
+                } catch let error as BackupError where error.cause.contains(overQuota.description) {
+                    // `QuotaHeadroom` will make room.
+                }
+            }
+        }
+        return Set(tenant.topics.map { tenant.item($0) }).subtracting(
+            accepted.map { tenant.item($0) }
+        )
     }
 
-    func restore(_ contents: BackupCatalog.Tenant) async throws {
-        let (topics, groups) = (contents.topics, contents.groups)
-        guard !topics.isEmpty else { return }
-        let limit = BackupLimits.parallelTransfers
-        let partitions = topics.flatMap { topic in topic.partitions.indices.map { (topic, $0) } }
-        let names = Set(topics.map(\.name))
-        try await cluster.withKafka(in: tenant) { kafka in
-            _ = try await topics.concurrentMap(limit: limit) { try await create($0, kafka) }
-            _ = try await partitions.concurrentMap(limit: limit) { topic, index in
+    func run() async throws {
+        guard !restorer.isDryRun, !tenant.topics.isEmpty else {
+            for item in tenant.topics.map({ tenant.item($0) }) {
+                report.complete(item)
+                if replaced.contains(item) { report.replace(item) }
+            }
+            return
+        }
+        let image = try await cluster.metadata()
+        let id = try image.tenant(for: tenant).id
+        var filled: Set<String> = []
+        var failure: (any Error)?
+        do {
+            filled = try await cluster.withKafka(in: id) { try await restore(image, $0) }
+        } catch {
+            failure = error
+        }
+        // A topic that was here before keeps its name, so that no producer starts it afresh.
+        let new = tenant.topics.map(\.name).filter { image.topics[key: tenant.qualify($0)] == nil }
+        let disposable = restorer.keepsPartial ? [] : Set(new).subtracting(filled)
+        if !Task.isCancelled || restorer.job.isCancelled {
+            await restorer.cleanUp("topics of tenant \(tenant.name)") {
+                try await deleteUnfinished(among: disposable, in: id)
+            }
+        }
+        if let failure { throw failure }
+    }
+
+    /// Returns the topics that have all their records, which no cleanup may delete.
+    private func restore(_ image: MetadataImage, _ kafka: KafkaClient) async throws -> Set<String> {
+        let consumers = try await consumersOfReplacedTopics(kafka)
+        let created = try await succeeding(tenant.topics) { topic in
+            if replaced.contains(tenant.item(topic)) {
+                try checkReplaceable(topic, consumers, image)
+                try await replace(topic, kafka)
+            } else {
+                try await createOrResume(topic, kafka)
+            }
+            guard image.level ?? .first >= .recovery else { return }
+            try await cluster.pauseDeletion(of: tenant.qualify(topic.name))
+        }
+        let partitions = created.flatMap { topic in topic.partitions.indices.map { (topic, $0) } }
+        let failures = try await partitions.concurrentMap(limit: BackupLimits.parallelTransfers) {
+            (topic, index) -> [String] in
+            let isFilled = try await report.attempt("\(tenant.item(topic)), partition \(index)") {
                 try await cluster.retrying { try await fill(topic, index, kafka) }
             }
-            _ = try await groups.concurrentMap(limit: limit) {
-                try await commit($0, in: names, kafka)
-            }
-            _ = try await (contents.shareGroups ?? []).concurrentMap(limit: limit) {
-                try await restoreProgress(of: $0, in: topics, kafka)
-            }
-            _ = try await topics.concurrentMap(limit: limit) { topic in
-                try await cluster.retrying {
-                    if topic.replicas == nil {
-                        let automatic = PlacementPolicy.automaticReplicas
-                        try await kafka.setTopic(
-                            topic.name,
-                            [(PlacementPolicy.replicasSetting, automatic)]
-                        )
-                    }
-                    try await kafka.promoteTopic(topic.name)
+            return isFilled ? [] : [topic.name]
+        }
+        let failed = Set(failures.joined())
+        let filled = created.filter { !failed.contains($0.name) }
+        let waiting = try await OffsetRestorer(restorer, filled, kafka).restore(tenant)
+        _ = try await succeeding(filled.filter { !waiting.contains($0.name) }) { topic in
+            try await cluster.retrying {
+                if topic.replicas == nil {
+                    let automatic = PlacementPolicy.automaticReplicas
+                    try await kafka.setTopic(
+                        topic.name,
+                        [(PlacementPolicy.replicasSetting, automatic)]
+                    )
                 }
+                try await kafka.promoteTopic(topic.name)
+            }
+            report.complete(tenant.item(topic))
+        }
+        return Set(filled.map(\.name))
+    }
+
+    /// The topics for which `step` succeeds; the others are reported.
+    private func succeeding(
+        _ topics: [Topic],
+        _ step: @escaping @Sendable (Topic) async throws -> Void
+    ) async throws -> [Topic] {
+        let results = try await topics.concurrentMap(limit: BackupLimits.parallelTransfers) {
+            topic in
+            try await report.attempt(tenant.item(topic)) { try await step(topic) }
+        }
+        return zip(topics, results).filter(\.1).map(\.0)
+    }
+
+    private func isUnfinished(_ topic: Topic, in image: MetadataImage) -> Bool {
+        image.topics[key: tenant.qualify(topic.name)]?.setting(KafkaClient.importSourceSetting)
+            == restorer.source(of: topic)
+    }
+
+    private func deleteUnfinished(among disposable: Set<String>, in id: TenantID) async throws {
+        let image = try await cluster.metadata()
+        for topic in tenant.topics where isUnfinished(topic, in: image) {
+            if !disposable.contains(topic.name) {
+                restorer.job.note(
+                    "\(tenant.item(topic)) stays read-only until the restore is repeated"
+                )
+            } else if isUnfinished(topic, in: try await cluster.metadata()) {
+                try await cluster.withKafka(in: id) { try await $0.deleteTopic(topic.name) }
+                restorer.job.note("the unfinished \(tenant.item(topic)) was deleted")
             }
         }
     }
 
-    /// A topic that exists is left to the importer, which rejects one with another source.
-    func create(
-        _ topic: BackupCatalog.Topic,
+    private func consumersOfReplacedTopics(_ kafka: KafkaClient) async throws -> [String: ByteSlice]
+    {
+        let topics = tenant.topics.filter { replaced.contains(tenant.item($0)) }
+        return topics.isEmpty
+            ? [:] : try await OffsetRestorer(restorer, topics, kafka).activeGroups(of: tenant)
+    }
+
+    private func checkReplaceable(
+        _ topic: Topic,
+        _ consumers: [String: ByteSlice],
+        _ image: MetadataImage
+    ) throws(BackupError) {
+        let failure = "it was left as it is"
+        if let group = consumers[topic.name] {
+            throw BackupError(
+                failure: failure,
+                cause: "group \(group) has members",
+                fix: "stop its consumers"
+            )
+        }
+        let source = image.topics[key: tenant.qualify(topic.name)]?.setting(
+            KafkaClient.importSourceSetting
+        )
+        guard let source, !source.isEmpty, !source.hasPrefix("backup:") else { return }
+        throw BackupError(
+            failure: failure,
+            cause: "it is a mirror's target",
+            fix: "promote or delete it"
+        )
+    }
+
+    /// The preflight has verified the records; the settings are checked again, now with the cluster's.
+    private func replace(_ topic: Topic, _ kafka: KafkaClient) async throws {
+        try await validate(topic, underOtherName: true, kafka)
+        report.replace(tenant.item(topic))
+        // A cancellation between the two steps would leave the name to the next producer.
+        try await Task {
+            for _ in 0..<Self.replacementAttemptsMax {
+                try await cluster.retrying {
+                    let image = try await cluster.metadata()
+                    guard image.topics[key: tenant.qualify(topic.name)] != nil else { return }
+                    try await kafka.deleteTopic(topic.name)
+                }
+                if try await create(topic, kafka) { return }
+            }
+            try await createOrResume(topic, kafka)
+        }.value
+    }
+
+    private func createOrResume(_ topic: Topic, _ kafka: KafkaClient) async throws {
+        if try await create(topic, kafka) { return }
+        guard isUnfinished(topic, in: try await cluster.metadata()) else {
+            throw BackupError(
+                failure: "its name is taken",
+                cause: "a client created the topic during the restore",
+                fix: "stop its producers, and use --replace"
+            )
+        }
+        // The earlier attempt may have had other overrides.
+        guard let overrides = restorer.request.topicSettings, !overrides.isEmpty else { return }
+        try await cluster.retrying {
+            try await kafka.setTopic(topic.name, overrides.keys.map { ($0, topic.settings[$0]) })
+        }
+    }
+
+    private func validate(
+        _ original: Topic,
+        underOtherName: Bool,
+        _ kafka: KafkaClient
+    ) async throws {
+        var topic = original
+        if underOtherName { topic.name = "dry-run-\(UInt64.random(in: 0...UInt64.max))" }
+        _ = try await create(topic, kafka, isDryRun: true)
+    }
+
+    /// Returns false if the topic exists.
+    private func create(
+        _ topic: Topic,
         _ kafka: KafkaClient,
         isDryRun: Bool = false
-    ) async throws {
+    ) async throws -> Bool {
         var settings = topic.settings
         settings[KafkaClient.importSourceSetting] = restorer.source(of: topic)
         do {
@@ -73,22 +243,20 @@ struct TopicRestorer: Sendable {
                     isDryRun: isDryRun
                 )
             }
-        } catch {
-            guard case KafkaClientError.refused(let code, let message) = error else { throw error }
-            guard code != .topicAlreadyExists else { return }
+            return true
+        } catch KafkaClientError.refused(let code, let message) where !code.isRetriable {
+            guard code != .topicAlreadyExists else { return false }
             throw BackupError(
-                failure: "a topic of the backup cannot be created",
+                failure: "it cannot be created",
                 cause: message,
-                fix:
-                    "give this cluster what the topic needs; if it lacks its regions or nodes, pass "
+                fix: "change a setting with --set, or drop regions and replica counts with "
                     + "--ignore-placement"
             )
         }
     }
 
     /// Continues at the partition's end.
-    private func fill(_ topic: BackupCatalog.Topic, _ index: Int, _ kafka: KafkaClient) async throws
-    {
+    private func fill(_ topic: Topic, _ index: Int, _ kafka: KafkaClient) async throws {
         let partition = topic.partitions[index]
         let importer: PartitionImporter
         do throws(KafkaClientError) {
@@ -118,83 +286,5 @@ struct TopicRestorer: Sendable {
         }
         try await importer.write([], upTo: partition.end)
         try await importer.flush()
-    }
-
-    private func commit(
-        _ group: BackupCatalog.Group,
-        in topics: Set<String>,
-        _ kafka: KafkaClient
-    ) async throws {
-        let offsets = group.offsets.filter { topics.contains($0.topic) }
-        for start in stride(from: 0, to: offsets.count, by: Self.offsetsPerCommit) {
-            let part = offsets[start...].prefix(Self.offsetsPerCommit)
-            try await commit(part, of: ByteSlice([UInt8](group.id)), kafka)
-        }
-    }
-
-    private func commit(
-        _ part: ArraySlice<BackupCatalog.GroupOffset>,
-        of id: ByteSlice,
-        _ kafka: KafkaClient
-    ) async throws {
-        let offsets = Dictionary(grouping: part, by: \.topic)
-            .map { name, offsets in
-                OffsetCommitRequest.Topic(
-                    name: ByteSlice(name),
-                    partitions: offsets.map {
-                        OffsetCommitRequest.Partition(
-                            index: $0.partition,
-                            committedOffset: $0.offset,
-                            committedMetadata: ByteSlice([UInt8]($0.metadata))
-                        )
-                    }
-                )
-            }
-        do {
-            try await cluster.retrying { try await kafka.commit(topics: offsets, ofGroup: id) }
-        } catch {
-            guard case KafkaClientError.refused(let code, _) = error,
-                [.unknownMemberID, .illegalGeneration, .rebalanceInProgress].contains(code)
-            else { throw error }
-            try skipGroupWithMembers(id)
-        }
-    }
-
-    /// No start offset is set past the restored records.
-    private func restoreProgress(
-        of group: BackupCatalog.Group,
-        in topics: [BackupCatalog.Topic],
-        _ kafka: KafkaClient
-    ) async throws {
-        let id = ByteSlice([UInt8](group.id))
-        let partitions = Dictionary(topics.map { ($0.name, $0.partitions) }) { first, _ in first }
-        let offsets = group.offsets.compactMap { (stored) -> CommittedOffset? in
-            guard let restored = partitions[stored.topic],
-                restored.indices.contains(Int(stored.partition))
-            else { return nil }
-            let offset = min(stored.offset, restored[Int(stored.partition)].end)
-            return CommittedOffset(topic: stored.topic, partition: stored.partition, offset: offset)
-        }
-        guard !offsets.isEmpty else { return }
-        do {
-            try await cluster.retrying {
-                try await ShareGroupAdmin(kafka).reset(id: id, to: offsets)
-            }
-        } catch {
-            guard case KafkaClientError.refused(.nonEmptyGroup, _) = error else { throw error }
-            try skipGroupWithMembers(id)
-        }
-    }
-
-    /// Throws unless a topic gets another name, which is usual while the original is being consumed.
-    private func skipGroupWithMembers(_ id: ByteSlice) throws {
-        guard restorer.request.topic == nil || restorer.request.newName == nil else {
-            return restorer.job.note("group \(id) has members, so it got no offsets")
-        }
-        throw BackupError(
-            failure: "the offsets of group \(id) cannot be restored",
-            cause: "the group has members",
-            fix: "stop its consumers, and resume the restore with --skip-existing"
-        )
     }
 }

@@ -20,7 +20,7 @@ final class ImportHandler: CallHandler {
     }
 
     func receive(_ call: Call, _ message: ByteSlice) {
-        guard let request: ImportKeyspaceRequest = calls.decode(call, message),
+        guard var request: ImportKeyspaceRequest = calls.decode(call, message),
             let keyspace = calls.requireMachine(call)?.keyspace
         else { return }
         let name = context.shard.metadata?.keyspace(of: call.group)?.name ?? KeyspaceName.ofDefault
@@ -35,10 +35,15 @@ final class ImportHandler: CallHandler {
         } catch {
             return calls.fail(call, error)
         }
-        let isRestore =
-            call.request.identity.isBackup
-            && context.shard.controlPlane.cluster.commonLevel >= .fencing
-        let kind: CommandKind = isRestore ? .restoreKeyspace : .importKeyspace
+        var message = message
+        // An abort that is delayed must not end a later import.
+        if case .abort = request.step, request.id == 0,
+            case .running(let pending) = keyspace.importState
+        {
+            request.id = pending.id
+            message = request.encoded
+        }
+        let kind = kind(of: request, by: call.request.identity, in: keyspace)
         // A chunk may exceed `--max-request-bytes` by its framing, as it may hold the largest value.
         context.shard.propose(kind, body: message, to: call.group, for: call.waiter)
         calls.tracer.didPropose(call, to: call.group)
@@ -52,6 +57,21 @@ final class ImportHandler: CallHandler {
         calls.reply(call, response)
     }
 
+    private func kind(
+        of request: ImportKeyspaceRequest,
+        by identity: Identity,
+        in keyspace: Keyspace
+    ) -> CommandKind {
+        let level = context.shard.controlPlane.cluster.commonLevel
+        if level >= .recovery {
+            if identity == .replacement { return .replaceKeyspace }
+            if case .abort = request.step, request.id != 0 || keyspace.isBeingReplaced {
+                return .replaceKeyspace
+            }
+        }
+        return identity.isBackup && level >= .fencing ? .restoreKeyspace : .importKeyspace
+    }
+
     private func check(
         _ request: ImportKeyspaceRequest,
         of call: Call,
@@ -59,8 +79,13 @@ final class ImportHandler: CallHandler {
         ownedBy owner: TenantRecord?
     ) throws(KeyspaceError) {
         // The end of an import may be repeated without a login, as it may have enabled authentication.
-        guard keyspace.isUntouched || keyspace.hasFinishedImport(request.id) else {
+        let identity = call.request.identity
+        guard
+            keyspace.isUntouched || keyspace.hasFinishedImport(request.id)
+                || identity == .replacement
+        else {
             try keyspace.authorizeAll(by: call.login)
+            if case .abort = request.step, keyspace.isBeingReplaced { return }
             throw .importing(.notEmpty)
         }
         guard case .chunk(let chunk) = request.step else { return }
@@ -70,9 +95,11 @@ final class ImportHandler: CallHandler {
             return
         }
         // No alarm is raised: the import cannot finish, and aborting it frees the space.
-        let size = keyspace.byteCount + Keyspace.cost(of: request)
-        if let quota = context.shard.quotaBytes, size > quota { throw .noSpace }
-        guard let owner, let limit = owner.quotas[.storageBytes] else { return }
+        let size = keyspace.importedByteCount + Keyspace.cost(of: request)
+        // A keyspace may have been backed up above its quota, which must still protect the node's memory.
+        let counted = identity.isBackup ? size / 2 : size
+        if let quota = context.shard.quotaBytes, counted > quota { throw .noSpace }
+        guard !identity.isBackup, let owner, let limit = owner.quotas[.storageBytes] else { return }
         let isFull = context.quotas.isStorageExceeded(for: Identity(tenant: owner.id, user: nil))
         if isFull || size > limit { throw .noSpace }
     }

@@ -130,7 +130,8 @@ struct ClientQuotaHandler: RequestHandler {
                     "invalid value for \(operation.key): expected a positive integer"
                 )
             }
-            quotas[kind] = value
+            // As a double, Java's Long.MAX_VALUE is one more than the other APIs accept.
+            quotas[kind] = min(value, UInt64(Int64.max))
         }
         let user = entity.entityName ?? UserQuotas.everyUser
         return .tenancyChanged(.quotasSet(tenant, user: user, quotas, removed: removed))

@@ -80,10 +80,14 @@ struct TopicHandler: RequestHandler {
             at: placement,
             settings
         )
+        let checks = TopicSettingValidator(
+            context: context,
+            isRestore: call.scope.identity.isBackup
+        )
         let error =
             rejection(ofName: topic.name, call) ?? missingListener
-            ?? validator.conflict(in: settings, replicas: creation.replicationFactor)
-            ?? validator.remoteStorageConflict(in: settings, of: creation.name)
+            ?? checks.conflict(in: settings, replicas: creation.replicationFactor)
+            ?? checks.remoteStorageConflict(in: settings, of: creation.name)
         return error.map { .failure($0) } ?? .success(creation)
     }
 

@@ -142,7 +142,7 @@ extension TopicSettingValidator {
             // A conflict that a change of the defaults caused must not block unrelated changes.
             let isKnown =
                 old.remote.isEnabled && old.localRetentionProblem == new.localRetentionProblem
-            problem = isKnown ? nil : new.localRetentionProblem
+            problem = isKnown || isRestore ? nil : new.localRetentionProblem
             if !old.remote.isEnabled { problem = problem ?? obstacle(to: name, with: settings) }
         } else if old.remote.isEnabled, !new.remote.deletesOnDisable {
             problem =

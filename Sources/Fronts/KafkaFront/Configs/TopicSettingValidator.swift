@@ -8,6 +8,9 @@ internal import MartletStreams
 struct TopicSettingValidator: RequestHandler {
     unowned let context: HandlerContext
 
+    /// Whether the settings come from a backup, whose cluster's defaults may have come to conflict with them.
+    var isRestore = false
+
     /// Returns a setting in its stored form, or the reason why it is invalid.
     func validate(_ name: String, _ value: String?) -> Result<TopicSetting, AdminError> {
         guard let definition = TopicSettingDefinition.named(name) else {
@@ -46,7 +49,7 @@ struct TopicSettingValidator: RequestHandler {
             return .olderNodes
         }
         // A conflict that is already stored must not block unrelated changes.
-        if settings.contains(where: { $0.name.hasSuffix(".compaction.lag.ms") }),
+        if !isRestore, settings.contains(where: { $0.name.hasSuffix(".compaction.lag.ms") }),
             let conflict = result.compactionLagConflict()
         {
             return conflict

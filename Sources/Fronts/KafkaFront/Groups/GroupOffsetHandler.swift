@@ -38,6 +38,7 @@ struct GroupOffsetHandler: RequestHandler {
         )
         var commit = CommitOffsetsRequest(identity: identity, commits: commits)
         commit.reportsMissingGroup = call.version >= 9
+        commit.isRestore = call.scope.identity.isBackup
         let error = coordinators.submit(.commitOffsets(commit), forGroup: group) {
             answer in
             guard case .commitOffsets(let results) = answer else { return }

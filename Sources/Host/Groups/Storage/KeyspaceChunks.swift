@@ -13,6 +13,7 @@ internal import MartletModel
 struct KeyspaceChunks: Sendable {
     private let keyspace: Keyspace
     private let importState: KeyspaceImportState?
+    private var formerImportID: UInt64?
     private let alarms: [AlarmMember]
     private var access: ArraySlice<AccessRecord>
     private var leases: ArraySlice<LeaseRecord>
@@ -34,6 +35,7 @@ struct KeyspaceChunks: Sendable {
     init(_ keyspace: Keyspace, forThisCluster: Bool) {
         self.keyspace = keyspace
         importState = forThisCluster ? keyspace.importState : nil
+        formerImportID = forThisCluster ? keyspace.formerImportID : nil
         isMirrorFlagDue = forThisCluster && keyspace.isMirror
         alarms = forThisCluster ? keyspace.alarms.members : []
         access = keyspace.access.records(withTokenKey: forThisCluster)[...]
@@ -89,9 +91,13 @@ struct KeyspaceChunks: Sendable {
 
     /// The chunks of a running import's content follow this one.
     private mutating func takeImportState() -> ByteSlice? {
-        stage = .end
         var chunk = ByteWriter()
         chunk.byte(SnapshotChunkKind.keyspaceImport.rawValue)
+        if let id = formerImportID.take() {
+            chunk.integer(id)
+            return chunk.slice
+        }
+        stage = .end
         switch importState {
         case nil: return nil
         case .finished(let id): chunk.integer(id)

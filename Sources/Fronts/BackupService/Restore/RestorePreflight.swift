@@ -1,0 +1,170 @@
+internal import MartletBackup
+internal import MartletClientCore
+internal import MartletController
+internal import MartletEtcdWire
+internal import MartletKeyspaceModel
+internal import MartletModel
+
+/// Checks a restore against the cluster and the store without changing either.
+///
+/// Items that cannot be restored are reported and leave the plan, so nothing is replaced by one of them.
+struct RestorePreflight {
+    /// Conflicts that an error names.
+    private static let namedConflictsMax = 10
+
+    let image: MetadataImage
+    private(set) var plan: RestorePlan
+
+    /// The items that exist and are to be replaced.
+    private(set) var replaced: Set<String> = []
+
+    private let restorer: Restorer
+    private var cluster: ClusterAccess { restorer.cluster }
+    private var request: RestoreRequest { restorer.request }
+
+    init(_ restorer: Restorer, _ catalog: BackupCatalog, _ image: MetadataImage) throws {
+        self.restorer = restorer
+        self.image = image
+        plan = try RestorePlan(
+            restorer.request,
+            from: catalog,
+            nodeCount: max(1, image.members.count),
+            clusterSettings: image.clusterSettings.byName,
+            hasTopics: image.topics.contains { !SystemTopic.isReserved($0.name) }
+        )
+    }
+
+    mutating func run() async throws {
+        try checkCluster()
+        try await resolveConflicts()
+        for note in plan.notes { restorer.job.note(note) }
+        for tenant in plan.catalog.tenants where !tenant.topics.isEmpty {
+            let topics = TopicRestorer(restorer: restorer, tenant: tenant, replaced: replaced)
+            remove(try await topics.rejectedItems(of: plan, in: image))
+        }
+        restorer.job.begin("verifying")
+        do {
+            try await verify(plan.chunks)
+        } catch {
+            remove(try await unreadableItems())
+        }
+    }
+
+    private func checkCluster() throws(BackupError) {
+        guard image.tenancy.requiresAuthentication || !plan.catalog.requiresAuthentication else {
+            throw BackupError(
+                failure: "backup \(request.backup) is of a cluster that requires authentication",
+                cause: "this cluster does not, so everybody could read the restored data",
+                fix: "create an admin with 'martlet user create', and run 'martlet cluster secure'"
+            )
+        }
+        guard request.replace != true || image.level ?? .first >= .recovery else {
+            throw BackupError(
+                failure: "the cluster cannot restore in place yet",
+                cause: "that needs feature level \(FeatureLevel.recovery), on every node",
+                fix: "finish the upgrade: martlet cluster upgrade"
+            )
+        }
+        guard !plan.includesAccess else { return }
+        for tenant in plan.catalog.tenants { _ = try image.tenant(for: tenant) }
+    }
+
+    private mutating func remove(_ items: Set<String>) {
+        guard !items.isEmpty else { return }
+        for (index, tenant) in plan.catalog.tenants.enumerated() {
+            plan.catalog.tenants[index].topics.removeAll { items.contains(tenant.item($0)) }
+            plan.catalog.tenants[index].keyspaces.removeAll { items.contains(tenant.item($0)) }
+        }
+    }
+
+    /// Fails if something exists, unless the request says to keep it or to replace it.
+    private mutating func resolveConflicts() async throws {
+        let used = try await usedKeyspaces()
+        var existing: [String] = []
+        for tenant in plan.catalog.tenants {
+            if plan.includesAccess, image.tenancy[name: tenant.name]?.isDefault == false {
+                existing.append("tenant \(tenant.name)")
+            }
+            for topic in tenant.topics {
+                guard let found = image.topics[key: tenant.qualify(topic.name)],
+                    found.setting(KafkaClient.importSourceSetting) != restorer.source(of: topic)
+                else { continue }
+                existing.append(tenant.item(topic))
+            }
+            for keyspace in tenant.keyspaces where used.contains(tenant.qualify(keyspace.name)) {
+                existing.append(tenant.item(keyspace))
+            }
+        }
+        if request.replace == true {
+            replaced = Set(existing)
+        } else if request.skipExisting == true {
+            remove(Set(existing))
+            plan.notes += existing.map { "\($0) exists, and was kept" }
+        } else if !existing.isEmpty {
+            let more = existing.count - Self.namedConflictsMax
+            throw BackupError(
+                failure: "nothing was restored, because some of the resources exist",
+                cause: existing.prefix(Self.namedConflictsMax).joined(separator: ", ")
+                    + (more > 0 ? " and \(more) more" : ""),
+                fix:
+                    "overwrite them with --replace, choose another name with --as, or keep them with "
+                    + "--skip-existing, which also resumes an interrupted restore"
+            )
+        }
+    }
+
+    /// The keyspaces that have writes, and those of the plan that have leases or users.
+    private func usedKeyspaces() async throws -> Set<String> {
+        let keyspaces = try await cluster.retrying {
+            try await cluster.withEtcd { try await $0.keyspaces() }
+        }
+        let complete = keyspaces.filter { !$0.isImporting }
+        var used = Set(complete.filter { $0.revision > 1 }.map(\.name))
+        let unwritten = Set(complete.map(\.name)).subtracting(used)
+        for tenant in plan.catalog.tenants {
+            guard let id = image.tenancy[name: tenant.name]?.id else { continue }
+            for name in tenant.keyspaces.map(\.name) where unwritten.contains(tenant.qualify(name))
+            {
+                if try await hasLeasesOrUsers(name, in: id) { used.insert(tenant.qualify(name)) }
+            }
+        }
+        return used
+    }
+
+    /// Neither leases nor etcd's users and roles change a keyspace's revision.
+    private func hasLeasesOrUsers(_ keyspace: String, in tenant: TenantID) async throws -> Bool {
+        try await cluster.retrying {
+            try await cluster.withEtcd(in: tenant, keyspace: keyspace) { client in
+                let status: AuthStatusResponse = try await client.call(
+                    .authStatus,
+                    AuthStatusRequest()
+                )
+                guard status.authRevision <= 1 else { return true }
+                let listed: LeaseLeasesResponse = try await client.call(
+                    .leaseLeases,
+                    LeaseLeasesRequest()
+                )
+                return !listed.leases.isEmpty
+            }
+        }
+    }
+
+    private func verify(_ chunks: [BackupCatalog.Chunk]) async throws {
+        if request.skipVerify == true { return try await restorer.reader.checkPresence(of: chunks) }
+        try await restorer.reader.verify(chunks) { [job = restorer.job] in job.add(bytes: $0) }
+    }
+
+    /// Verifies one item at a time, which is slower than verifying all at once.
+    private func unreadableItems() async throws -> Set<String> {
+        var unreadable: Set<String> = []
+        for tenant in plan.catalog.tenants {
+            let topics = tenant.topics.map { (tenant.item($0), $0.partitions.flatMap(\.chunks)) }
+            let keyspaces = tenant.keyspaces.map { (tenant.item($0), $0.chunks) }
+            for (item, chunks) in topics + keyspaces {
+                let isIntact = try await restorer.report.attempt(item) { try await verify(chunks) }
+                if !isIntact { unreadable.insert(item) }
+            }
+        }
+        return unreadable
+    }
+}

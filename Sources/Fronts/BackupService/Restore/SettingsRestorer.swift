@@ -1,0 +1,85 @@
+internal import MartletBackup
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletKeyspaceModel
+internal import MartletModel
+
+/// Adds a backup's cluster settings, group settings and quotas; what the cluster has set already stays.
+struct SettingsRestorer {
+    private let restorer: Restorer
+    private var cluster: ClusterAccess { restorer.cluster }
+
+    init(_ restorer: Restorer) { self.restorer = restorer }
+
+    func restore(ofCluster settings: [String: String]) async throws {
+        let current = try await cluster.metadata().clusterSettings.byName
+        try await add(settings, to: current, "cluster setting") { part in
+            try await cluster.withKafka {
+                try await $0.changeClusterSettings(part.map { ($0.key, $0.value) })
+            }
+        }
+    }
+
+    /// Restores what could get in the way of the tenant's data, which may exceed a lowered quota.
+    func restoreLimits(of tenant: BackupCatalog.Tenant) async throws {
+        let image = try await cluster.metadata()
+        let record = image.tenancy[name: tenant.name]
+        let groups = [tenant.groupSettings] + (tenant.lookalikeGroupSettings ?? [])
+        for (group, settings) in groups.joined() {
+            let current = record.map {
+                image.settings(ofGroup: $0.id.qualify(id: ByteSlice(group))).byName
+            }
+            try await add(settings, to: current ?? [:], "group \(tenant.qualify(group)): setting") {
+                part in
+                try await cluster.withKafka(in: image.tenant(for: tenant).id) {
+                    try await $0.setGroup(group, part.map { ($0.key, $0.value) })
+                }
+            }
+        }
+        let existing = record?.quotasByUser ?? [:]
+        for (user, quotas) in tenant.quotas.sorted(by: { $0.key < $1.key }) {
+            let name = user.isEmpty ? user : tenant.qualify(user)
+            let subject = (user.isEmpty ? "tenant \(tenant.name)" : "user \(name)") + ": quota"
+            let current = existing.first { ExactName($0.key) == ExactName(user) }?.value ?? [:]
+            let added = try await add(quotas, to: current, subject) { part in
+                // Earlier releases accepted higher values through Kafka's API; neither is ever reached.
+                let limits = part.map {
+                    QuotaLimit(name: $0.key, value: min($0.value, UInt64(Int64.max)))
+                }
+                _ = try await cluster.withEtcd {
+                    try await $0.setQuotas(limits, tenant: tenant.name, user: name)
+                }
+            }
+            restorer.report.changeAccess(added.map { "\(subject) \($0.key)=\($0.value)" }.sorted())
+        }
+    }
+
+    /// Writes and returns the entries that `current` lacks; those that it has with another value are noted.
+    @discardableResult
+    private func add<Value: Equatable>(
+        _ wanted: [String: Value],
+        to current: [String: Value],
+        _ subject: String,
+        _ write: ([String: Value]) async throws -> Void
+    ) async throws -> [String: Value] {
+        for (name, value) in wanted {
+            guard let kept = current[name], kept != value else { continue }
+            restorer.job.note("\(subject) \(name) stays \(kept); the backup has \(value)")
+        }
+        var added = wanted.filter { current[$0.key] == nil }
+        guard !added.isEmpty, !restorer.isDryRun else { return added }
+        do {
+            // Some values are valid only together.
+            try await cluster.retrying { try await write(added) }
+        } catch {
+            for (name, value) in added.sorted(by: { $0.key < $1.key }) {
+                let isSet = try await restorer.report.attempt("\(subject) \(name)") {
+                    try await cluster.retrying { try await write([name: value]) }
+                }
+                if !isSet { added[name] = nil }
+            }
+        }
+        return added
+    }
+}

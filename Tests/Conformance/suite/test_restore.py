@@ -1,0 +1,185 @@
+"""Restores in place, past quotas and limits, with items that fail, and with a cancellation."""
+
+import json
+import os
+import tarfile
+import time
+from contextlib import closing
+
+import pytest
+from confluent_kafka import Consumer, TopicPartition
+
+from fixtures import long_groups
+from harness import consume, create_topic, produce, run, wait_until
+from harness.admin import AdminAPI, with_admin_api
+from harness.cluster import MARTLET
+
+
+@pytest.fixture(scope="module")
+def store(tmp_path_factory):
+    return tmp_path_factory.mktemp("store")
+
+
+@pytest.fixture(scope="module")
+def tenants(make_module_cluster, store):
+    return with_admin_api(make_module_cluster(1, secured=True, start=False, flags=["--backup-store", store]))
+
+
+@pytest.fixture
+def root(tenants):
+    return tenants.root
+
+
+def backup(root, *words, code=0):
+    done = root.cli("backup", *words, "-o", "json", role="http-tls", check=False)
+    assert done.returncode == code, done.stderr
+    return json.loads(done.stdout)
+
+
+def values(account, topic):
+    return [message.value() for message in consume(account, topic)]
+
+
+def keys(account):
+    return account.etcdctl("get", "", "--prefix", "--keys-only").stdout.split()
+
+
+def test_the_default_keyspace_is_replaced_and_its_watchers_list_again(root):
+    root.cli("kv", "put", "old", "1")
+    saved = backup(root, "create")["id"]
+    root.cli("kv", "del", "old")
+    revision = json.loads(root.etcdctl("put", "new", "2", "-w", "json").stdout)["header"]["revision"]
+    command = ["restore", saved, "--keyspace", "default", "--replace"]
+    for flags, expected in ((["--dry-run"], ["new"]), ([], ["old"])):
+        assert backup(root, *command, *flags)["replaced"] == ["keyspace default"]
+        assert keys(root) == expected
+    assert "compacted" in root.etcdctl("watch", "new", f"--rev={revision + 1}", check=False).stderr
+
+
+def test_damaged_items_replace_nothing_and_the_rest_is_restored(tenants, root, store):
+    admin = tenants.create_tenant("damaged")
+    admin.cli("kv", "put", "old", "to be damaged")
+    for topic, value in {"bad": b"to be damaged", "good": b"old"}.items():
+        produce(admin, create_topic(admin, topic), [value])
+    saved = backup(root, "create")["id"]
+    admin.cli("kv", "put", "new", "1")
+    for topic in ("bad", "good"):
+        produce(admin, topic, [b"new"])
+    for path in (store / "backups/data" / saved).iterdir():
+        path.write_bytes(path.read_bytes().replace(b"to be damaged", b"it is damaged"))
+    command = ["restore", saved, "--tenant", "damaged"]
+    result = backup(root, *command, "--replace", code=1)
+    assert result["resources"] == result["replaced"] == ["topic damaged/good"]
+    assert [line.split(":")[0] for line in result["failures"]] == [
+        "topic damaged/bad",
+        "keyspace damaged/default",
+    ]
+    assert (values(admin, "good"), values(admin, "bad")) == ([b"old"], [b"to be damaged", b"new"])
+    assert keys(admin) == ["new", "old"]
+    root.cli("tenant", "delete", "damaged", "--yes")
+
+
+def test_a_topic_is_not_replaced_with_an_invalid_setting_or_under_its_consumers(root):
+    produce(root, create_topic(root, "used"), [b"old"])
+    config = root.kafka_config({"group.id": "reader", "enable.auto.commit": False})
+    with closing(Consumer(config)) as consumer:
+        consumer.commit(offsets=[TopicPartition("used", 0, 1)], asynchronous=False)
+        command = ["restore", backup(root, "create")["id"], "--topic", "used", "--replace"]
+        produce(root, "used", [b"new"])
+        assert "retention.ms" in backup(root, *command, "--set", "retention.ms=soon", code=1)["failures"][0]
+        consumer.subscribe(["used"])
+        consumer.commit(wait_until(lambda: consumer.poll(0.2), "the new record"), asynchronous=False)
+        assert "has members" in backup(root, *command, code=1)["failures"][0]
+    assert values(root, "used") == [b"old", b"new"]
+    backup(root, *command)
+    with closing(Consumer(config)) as consumer:
+        assert consumer.committed([TopicPartition("used", 0)], 60)[0].offset == 1
+    assert values(root, "used") == [b"old"]
+
+
+def test_lowered_quotas_and_defaults_stop_nothing(tenants, root):
+    admin = tenants.create_tenant("full")
+    settings = {"remote.storage.enable": "true", "local.retention.ms": "259200000"}
+    produce(admin, create_topic(admin, "events", 2, config=settings), [b"kept"])
+    admin.cli("keyspace", "create", "extra")
+    admin.cli("kv", "put", "a", "kept", "--keyspace", "extra")
+    root.cli("cluster", "config", "set", "log.retention.hours=48")
+    root.cli("quota", "set", "--tenant", "full", "partitions=1", "keyspaces=1", "storage=1")
+    quotas = root.cli("quota", "list", "--tenant", "full").stdout
+    saved = backup(root, "create")["id"]
+    admin.cli("keyspace", "drop", "extra", "--yes")
+    backup(root, "restore", saved, "--tenant", "full", "--replace")
+    assert values(admin, "events") == [b"kept"]
+    assert "kept" in admin.cli("kv", "get", "a", "--keyspace", "extra").stdout
+    assert root.cli("quota", "list", "--tenant", "full").stdout == quotas
+
+
+def test_a_dry_run_names_every_access_change(tenants, root):
+    admin = tenants.create_tenant("gone")
+    tenants.create_user("gone/bob")
+    tenants.allow("gone/bob", "--operation", "read", "--topic", "orders")
+    admin.etcdctl("user", "add", "carol:secret")
+    root.cli("quota", "set", "--tenant", "gone", "watches=5")
+    root.cli("tenant", "suspend", "gone")
+    command = ["restore", backup(root, "create")["id"], "--tenant", "gone"]
+    root.cli("tenant", "delete", "gone", "--yes")
+    for flags in (["--dry-run"], []):
+        assert backup(root, *command, *flags)["access_changes"] == [
+            "create tenant gone",
+            "make gone/admin an admin of tenant gone",
+            "keyspace gone/default: add etcd user carol with roles []",
+            "suspend tenant gone",
+            "create user gone/admin with its backed-up password",
+            "create user gone/bob with its backed-up password",
+            "tenant gone: quota watches=5",
+            "tenant gone: allow bob read on topic orders from host *",
+        ]
+    assert backup(root, *command, "--skip-existing")["access_changes"] == []
+
+
+def test_expired_records_stay_until_deletion_resumes(root):
+    def produce_old(topic):
+        produce(root, topic, [b"old"], timestamp=int(time.time() - 3_600) * 1_000)
+
+    produce_old(create_topic(root, "aged"))
+    saved = backup(root, "create")["id"]
+    backup(root, "restore", saved, "--topic", "aged", "--replace", "--set", "retention.ms=1000")
+    produce_old(create_topic(root, "control", config={"retention.ms": "1000"}))
+    wait_until(lambda: not values(root, "control"), "retention to run")
+    assert values(root, "aged") == [b"old"]
+    AdminAPI.of(root).post("cluster/deletion/resume", {"topic": "aged"})
+    wait_until(lambda: not values(root, "aged"), "the overridden retention")
+
+
+def test_a_released_backup_is_exempt_from_later_limits(root, store):
+    with tarfile.open(long_groups.ARCHIVE) as archive:
+        archive.extractall(store)
+        (saved,) = (name.split("/")[-1] for name in archive.getnames() if "manifests/" in name)
+    backup(root, "restore", saved, "--tenant", "default", "--skip-existing")
+    assert root.cli("group", "list", "-o", "json").stdout.count("g" * 32_000) == len(long_groups.GROUPS)
+    assert str(2**63 - 1) in root.cli("quota", "list", "-o", "json").stdout
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["topic", "keyspace"])
+def test_a_cancelled_restore_leaves_nothing(make_cluster, s3, kind):
+    proxy = s3.proxy()
+    cluster = make_cluster(1, flags=[*proxy.flags(f"cancel-{kind}"), "--admin-api", "anonymous"])
+    if kind == "topic":
+        produce(cluster, create_topic(cluster, "default"), [os.urandom(900_000) for _ in range(20)])
+    else:
+        for number in range(20):
+            cluster.etcd().put(b"%d" % number, os.urandom(900_000))
+    http = ["--endpoints", cluster.nodes[0].http, "--timeout", "60"]
+    saved = json.loads(run(MARTLET, "backup", "create", "-o", "json", *http).stdout)["id"]
+    sizes = s3.objects(f"cancel-{kind}/backups/data/")
+    last = min((name for name in sizes if sizes[name] > 100_000), key=sizes.get)
+    proxy.mode = lambda verb, path: "stall" if verb == "GET" and path.endswith(last) else "pass"
+    request = {"backup": saved, kind: "default", "new_name": "partial", "skip_verify": True}
+    job = AdminAPI(f"http://{cluster.nodes[0].http}").post("restores", request)
+    try:
+        wait_until(lambda: "partial" in cluster.cli(kind, "list").stdout, "the restore to begin")
+        run(MARTLET, "backup", "cancel", job["id"], *http)
+    finally:
+        proxy.mode = "pass"
+    assert "partial" not in cluster.cli(kind, "list").stdout
