@@ -14,21 +14,34 @@ extension AdminClient {
 
     /// Creates and changes what `desired` lists in an existing tenant, and returns the changes.
     ///
-    /// It deletes nothing, and fails with `notFound` if the tenant does not exist.
+    /// It deletes no resource, and fails with `notFound` if the tenant does not exist.
     @discardableResult
     public func converge(
         _ desired: TenantResource,
         isDryRun: Bool = false
     ) async throws(AdminError) -> [Change] {
+        let plan = try await plan(desired)
+        if !isDryRun { try await apply(plan, of: desired) }
+        return plan.changes
+    }
+
+    /// The first step of ``converge(_:isDryRun:)``, which changes nothing.
+    public func plan(_ desired: TenantResource) async throws(AdminError) -> ApplyResponse {
         var request = ApplyRequest(Manifest(tenants: [desired]), prune: false)
         request.dryRun = true
         let plan = try await apply(request)
         if let change = plan.changes.first(where: { $0.kind == .tenant && $0.action == .create }) {
             throw .rejected(.notFound, message: "there is no tenant '\(change.tenant)'")
         }
-        guard !isDryRun, !plan.changes.isEmpty else { return plan.changes }
-        (request.dryRun, request.planId) = (false, plan.planId)
-        return try await apply(request).changes
+        return plan
+    }
+
+    /// Makes exactly the planned changes, or fails with `conflict`.
+    public func apply(_ plan: ApplyResponse, of desired: TenantResource) async throws(AdminError) {
+        guard !plan.changes.isEmpty else { return }
+        var request = ApplyRequest(Manifest(tenants: [desired]), prune: false)
+        request.planId = plan.planId
+        _ = try await apply(request)
     }
 
     public func tenant(_ name: String) async throws(AdminError) -> TenantDetails? {

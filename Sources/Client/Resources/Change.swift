@@ -22,6 +22,17 @@ public struct Change: Codable, Sendable, Equatable {
     /// The resource's name within the tenant; for quotas, the user's, or empty for the whole tenant.
     public let name: String
     public let fields: [Field]
+
+    /// The server's ``DataLoss`` verdict on a topic's update; older servers send none.
+    public var losses: [String]?
+
+    /// The ways in which an update deletes records, or may do so if the server gave no verdict.
+    public var expectedLosses: [String] {
+        guard kind == .topic, action == .update else { return [] }
+        return losses ?? DataLoss.possible(changing: fields.map(\.name))
+    }
+
+    public var isDestructive: Bool { action == .delete || !expectedLosses.isEmpty }
 }
 
 /// A change with what is needed to make it.
@@ -44,7 +55,7 @@ public struct PlannedChange: Sendable, Equatable {
         case removeACL(ACLRule)
     }
 
-    public let change: Change
+    public var change: Change
     public let operation: Operation
 }
 

@@ -1,3 +1,4 @@
+internal import MartletClientCore
 internal import MartletController
 internal import MartletKeyspaceModel
 
@@ -162,9 +163,10 @@ public struct TenantPlanner {
         )
         for new in topics {
             var old = existing.removeValue(forKey: new.name)
-            // The field `replicas` manages this setting, unless the manifest names it.
-            if new.settings?[TopicResource.replicasSetting] == nil {
-                old?.settings?[TopicResource.replicasSetting] = nil
+            // The field `replicas` manages the first, and a mirror or a restore the second.
+            for name in [TopicResource.replicasSetting, KafkaClient.importSourceSetting]
+            where new.settings?[name] == nil {
+                old?.settings?[name] = nil
             }
             if new.settings?[TopicResource.regionsSetting] == nil {
                 old?.omitRegions(inheritedFrom: state.regions)

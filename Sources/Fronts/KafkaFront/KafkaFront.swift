@@ -149,6 +149,7 @@ public final class KafkaFront: ProtocolFront {
             if let message = try QuorumMessage.decode(note.bytes) {
                 return QuorumHandler(context: context).receive(message, from: note.node)
             }
+            if try ImportGuard(context: context).receive(note.bytes, from: note.node) { return }
             try context.coordinators.peers.receive(note.bytes, from: note.node)
         } catch {
             // The sender runs another version; its request times out.

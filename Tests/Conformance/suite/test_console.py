@@ -200,6 +200,13 @@ def test_a_topic_is_created_changed_and_deleted(console, kafka, name):
     console.click("Edit retention.ms")
     console.confirm({"retention.ms": "7200000"})
     wait_until(lambda: retention() == "7200000", "the setting", ignore=KafkaException)
+    console.click("Edit retention.ms")
+    console.submit({"retention.ms": "60000"})
+    expect(console.dialog).to_contain_text("lowering retention.ms from 7200000 to 60000")
+    assert retention() == "7200000"
+    console.dialog.get_by_label("Delete these records").check()
+    console.confirm()
+    wait_until(lambda: retention() == "60000", "the shorter retention", ignore=KafkaException)
     console.click("Reset retention.ms")
     console.confirm()
     expect(console.stat("Retention time")).to_have_text("7 days")

@@ -20,6 +20,9 @@ def test_a_team_keeps_writing_while_a_broken_version_is_rolled_back(tmp_path):
         foreign.wait_for("NamespaceNotAllowed")
         invalid.wait_for("Rejected", "retention.ms")
         assert cluster.query("tenant", "describe", "acme")["topics"] == 1
+        invalid.patch(settings={"retention.ms": -1}).wait()
+        invalid.patch(settings={"retention.ms": 2000}).approve("from unlimited to 2000").wait()
+        invalid.patch(settings={"retention.ms": 1000}).wait_for("NeedsApproval", "from 2000 to 1000")
 
         pods = cluster.pod_ids()
         with application.traffic():

@@ -328,7 +328,7 @@ def test_an_invalid_resource_changes_nothing_and_drift_is_undone(kube, cluster):
     assert view.topics() == {"orders": 3}
     topic.patch(
         settings={"retention.mz": None, "cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0.25}
-    ).wait()
+    ).approve("compaction").wait()
     cluster.add("Keyspace", f"{ns}/dotted.name").wait_for("InvalidSpec", "invalid keyspace name")
     cluster.tenant("gamma", quotas={"storage": "lots"}).wait_for("InvalidSpec", "storage quota 'lots'")
 

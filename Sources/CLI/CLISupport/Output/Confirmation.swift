@@ -30,6 +30,12 @@ package struct Confirmation: ParsableArguments {
         guard ["y", "yes"].contains(answer?.lowercased()) else { throw Self.cancel() }
     }
 
+    /// Warns of each way in which a change deletes data, and asks unless this is a dry run.
+    package func accept(_ losses: [String]) throws(ExitCode) {
+        for loss in losses { Output.warn(loss) }
+        if !dryRun, !losses.isEmpty { try ask("Continue?") }
+    }
+
     /// Asks the user to type the name of a whole topic, group or keyspace before it is deleted.
     package func askForName(_ kind: String, _ name: String) throws(ExitCode) {
         guard !yes, isatty(STDIN_FILENO) == 1 else { return }

@@ -16,8 +16,4 @@ package struct SettingAssignment: ExpressibleByArgument {
         name = String(parts[0])
         value = parts[1].isEmpty ? nil : String(parts[1])
     }
-
-    package var mayDeleteRecords: Bool {
-        name == "cleanup.policy" || name.hasPrefix("retention.") && value != "-1"
-    }
 }

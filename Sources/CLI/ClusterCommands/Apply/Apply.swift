@@ -28,7 +28,8 @@ struct Apply: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Make tenants, keyspaces, topics, users, ACLs and quotas match a YAML file.",
         discussion: """
-            This command uses the admin API on the HTTP port. Without --prune it deletes nothing.
+            This command uses the admin API on the HTTP port. Without --prune it deletes no resource, \
+            but a topic's new settings can delete records. On a terminal it asks before either.
 
             A file:
               topics:
@@ -48,18 +49,18 @@ struct Apply: AsyncParsableCommand {
     func run() async throws {
         var request = try manifest.request()
         try await http.withClient { client in
-            if confirmation.dryRun || manifest.prune && confirmation.isInteractive {
+            if confirmation.dryRun || confirmation.isInteractive {
                 request.dryRun = true
                 let plan = try await client.apply(request)
                 guard !confirmation.dryRun else {
                     return ChangeReport(plan.changes, isApplied: false).show(output)
                 }
-                if case let count = plan.changes.count(where: { $0.action == .delete }), count > 0 {
+                if case let count = plan.changes.count(where: \.isDestructive), count > 0 {
                     for line in ChangeReport(plan.changes, isApplied: false).lines {
                         Output.note(line)
                     }
                     try confirmation.ask(
-                        "Permanently delete \(Count.of(count, "resource")), with all their data?"
+                        "Make \(Count.of(count, "destructive change"))? Deleted data cannot be recovered."
                     )
                 }
                 // Nothing that the user has not seen may be deleted.

@@ -12,16 +12,18 @@ struct ChangeReport {
         self.isApplied = isApplied
     }
 
-    /// Each change marked with `+`, `~` or `-` and followed by its fields, and then a summary.
+    /// Each change marked with `+`, `~` or `-` and followed by its fields and losses, and then a summary.
     var lines: [String] {
         guard !changes.isEmpty else { return ["no changes"] }
         let counts = [Change.Action.create, .update, .delete].map { action in
             "\(changes.count { $0.action == action }) "
                 + (isApplied ? "\(action)d" : "to \(action)")
         }
-        return changes.flatMap { [Self.title(of: $0)] + $0.fields.map(Self.line) } + [
-            counts.joined(separator: ", ")
-        ]
+        let details = changes.flatMap { change -> [String] in
+            let losses = change.expectedLosses.map { "    ! \($0)" }
+            return [Self.title(of: change)] + change.fields.map(Self.line) + losses
+        }
+        return details + [counts.joined(separator: ", ")]
     }
 
     func show(_ output: OutputOptions) {
@@ -50,6 +52,7 @@ struct ChangeReport {
                     ["name": .text($0.name), "from": .optional($0.from), "to": .optional($0.to)]
                 }
             ),
+            "destructive": .flag(change.isDestructive), "losses": .texts(change.expectedLosses),
         ]
     }
 }

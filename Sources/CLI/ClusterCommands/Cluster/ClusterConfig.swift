@@ -1,6 +1,7 @@
 import ArgumentParser
 import MartletCLISupport
 import MartletClientCore
+import MartletResources
 import MartletUserInput
 import MartletKafkaWire
 
@@ -122,12 +123,9 @@ struct ClusterConfig: AsyncParsableCommand {
             try await kafka.withClient { client in
                 let before = try await client.clusterSettings()
                 let previous = try changes.map { try before.setting(named: $0.name).value }
-                if !dryRun, let name = changes.map(\.name).first(where: Self.mayDeleteRecords) {
-                    try confirmation.ask(
-                        "Changing \(name) can delete records of every topic. Continue?"
-                    )
-                }
-                try await client.changeClusterSettings(changes, isDryRun: dryRun)
+                try await client.changeClusterSettings(changes, isDryRun: true)
+                try confirmation.accept(DataLoss.possible(changingDefaults: changes.map(\.name)))
+                if !dryRun { try await client.changeClusterSettings(changes) }
                 let rows = zip(changes, previous).map { change, previous -> OutputValue in
                     [
                         "name": .text(change.name), "value": text(change.value),
@@ -147,10 +145,6 @@ struct ClusterConfig: AsyncParsableCommand {
                 guard !dryRun else { return }
                 warnOfOverridden(changes.map(\.name), in: try await client.clusterSettings())
             }
-        }
-
-        private static func mayDeleteRecords(_ name: String) -> Bool {
-            name.hasPrefix("log.retention.") || name == "log.cleanup.policy"
         }
 
         /// Warns if a setting is stored but a synonym, such as one in a finer unit, takes precedence.

@@ -1,4 +1,5 @@
 import MartletCLISupport
+import MartletResources
 import MartletUserInput
 import ArgumentParser
 import MartletBytes
@@ -184,15 +185,14 @@ struct Topics: AsyncParsableCommand {
         func run() async throws {
             settings.warnOfDuplicates()
             try await kafka.withClient { client in
-                if !dryRun, let setting = settings.all.first(where: \.mayDeleteRecords) {
-                    try confirmation.ask(
-                        "Changing \(setting.name) can delete records of \(name). Continue?"
-                    )
-                }
-                if !changes.isEmpty { try await client.setTopic(name, changes, isDryRun: dryRun) }
-                if let partitions {
-                    try await client.growTopic(name, to: partitions, isDryRun: dryRun)
-                }
+                let update = TopicUpdate(
+                    name: name,
+                    partitions: partitions,
+                    settings: Dictionary(changes.map { ($0.name, $0.value) }) { $1 }
+                )
+                try await client.update(update, isDryRun: true)
+                try confirmation.accept(await client.losses(of: update))
+                if !dryRun { try await client.update(update) }
                 let value: OutputValue = ["name": .text(name), "changed": .flag(!dryRun)]
                 value.show(as: output.format) {
                     Output.message(

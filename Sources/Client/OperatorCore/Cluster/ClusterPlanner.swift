@@ -96,7 +96,8 @@ public struct ClusterPlanner {
             plan.workload.retiredVolume = nil
             return nil
         }
-        guard !volume.isTerminating else { return nil }
+        // A group without a leader may have its only copy there.
+        guard !volume.isTerminating, gate.unavailability == nil else { return nil }
         plan.action = .deleteVolume(replicas)
         return Outcome(.scalingDown, "deleting the volume of \(names.pod(replicas))")
     }

@@ -100,7 +100,7 @@ extension CustomResource where Spec: ClusterScopedSpec {
     }
 }
 
-/// The labels, annotations and finalizer that the operator sets.
+/// The labels, annotations and finalizer that the operator sets or reads.
 public enum Marks {
     public static let manager = "martlet-operator"
     public static let managedBy = "app.kubernetes.io/managed-by"
@@ -112,4 +112,5 @@ public enum Marks {
     public static let image = "martlet.dev/image"
     public static let workload = "martlet.dev/workload"
     public static let renewAfter = "martlet.dev/renew-after"
+    public static let allowDataLoss = "martlet.dev/allow-data-loss"
 }

@@ -11,7 +11,7 @@ public struct Outcome: Error, Sendable, Equatable {
 
 /// The reasons of conditions, which docs/operations/operator.md explains.
 public enum Reason: String, Sendable, CaseIterable {
-    case reconciled, invalidSpec, rejected, nameConflict, secretUnusable, retrying
+    case reconciled, invalidSpec, rejected, needsApproval, nameConflict, secretUnusable, retrying
     case clusterNotFound, clusterUnavailable, namespaceNotAllowed, tenantAmbiguous, tenantNotReady
     case running, completed, failed
     case healthy, starting, degraded, paused, rebalancing, scalingUp, scalingDown, replacingVolume

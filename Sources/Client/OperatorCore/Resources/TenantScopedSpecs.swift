@@ -21,6 +21,18 @@ extension TenantScopedSpec {
 extension CustomResource where Spec: TenantScopedSpec {
     /// The name within the tenant.
     public var localName: String { spec?.name ?? metadata.name }
+
+    /// Throws if the plan deletes records, unless the object's annotation allows this plan or every one.
+    public func requireApproval(of plan: ApplyResponse) throws(Outcome) {
+        let losses = plan.changes.flatMap(\.expectedLosses)
+        let approval = metadata.annotations?[Marks.allowDataLoss]
+        guard !losses.isEmpty, approval != plan.planId, approval != "always" else { return }
+        throw Outcome(
+            .needsApproval,
+            "nothing was applied, because \(losses.joined(separator: ", and ")); to go ahead, "
+                + "set the annotation \(Marks.allowDataLoss)=\(plan.planId)"
+        )
+    }
 }
 
 public struct KeyspaceSpec: TenantScopedSpec {

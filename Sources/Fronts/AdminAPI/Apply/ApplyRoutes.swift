@@ -18,13 +18,14 @@ enum ApplyRoutes {
             for desired in body.tenants {
                 let tenant = try ManagedTenant(desired.name, for: caller)
                 let state = try await tenant.state(managedBy: desired)
-                let changes = try TenantPlanner.plan(
+                var changes = try TenantPlanner.plan(
                     desired,
                     named: tenant.name,
                     from: state,
                     prune: body.prune == true
                 )
                 try await tenant.check(changes)
+                try await tenant.addLosses(to: &changes)
                 plans.append((tenant, changes))
             }
             let changes = plans.flatMap(\.changes).map(\.change)

@@ -89,6 +89,17 @@ struct ManagedTenant {
         }
     }
 
+    /// Notes in each update of a topic how it would delete records.
+    func addLosses(to changes: inout [PlannedChange]) async throws {
+        guard changes.contains(where: { !$0.change.expectedLosses.isEmpty }) else { return }
+        try await withKafka { client in
+            for index in changes.indices {
+                guard case .updateTopic(let update) = changes[index].operation else { continue }
+                changes[index].change.losses = try await client.losses(of: update)
+            }
+        }
+    }
+
     func apply(_ planned: PlannedChange) async throws {
         switch planned.operation {
         case .createTopic(let topic): try await withKafka { try await $0.create(topic) }

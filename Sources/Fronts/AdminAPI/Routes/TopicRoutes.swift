@@ -12,6 +12,7 @@ enum TopicRoutes {
     private struct Update: Codable {
         let partitions: Int32?
         let settings: [String: String?]?
+        let dryRun: Bool?
     }
 
     static func add(to table: inout RouteTable) {
@@ -30,7 +31,7 @@ enum TopicRoutes {
         }
         table.add(.patch, "topics/{name}", query: ["tenant"]) { request, caller in
             let (name, update) = try await (request.topic, request.body(Update.self))
-            try await withKafka(request, caller) { client in
+            return try await withKafka(request, caller) { client in
                 // Both changes are checked first, so that an invalid one leaves the topic as it was.
                 let count = try await client.topic(name).partitions.count
                 let change = TopicUpdate(
@@ -39,9 +40,12 @@ enum TopicRoutes {
                     settings: update.settings ?? [:]
                 )
                 try await client.update(change, isDryRun: true)
+                if update.dryRun == true {
+                    return try .json(["losses": await client.losses(of: change)])
+                }
                 try await client.update(change)
+                return .done
             }
-            return .done
         }
         table.add(.delete, "topics/{name}", query: ["tenant"]) { request, caller in
             try await withKafka(request, caller) { try await $0.deleteTopic(request.topic) }

@@ -73,7 +73,7 @@ struct BrokerConfigs: RequestHandler {
         var change = ClusterConfigChange()
         if alteration.replacesAll {
             change.throttle = CopyThrottle(node: node, bytesPerSecond: nil)
-            if broker.isEmpty { change.removed = clusterSettings.stored.map(\.name) }
+            if broker.isEmpty { change.removed = clusterSettings.stored.replaceableNames }
         }
         for (name, operation) in try alteration.operations() {
             if let throttle = BrokerThrottle(rawValue: name) {

@@ -28,6 +28,15 @@ extension DescribeConfigsRequest.Resource {
     }
 }
 
+extension [TopicSetting] {
+    /// The settings that AlterConfigs resets; the others hold state, such as an import or a deletion pause.
+    var replaceableNames: [String] {
+        map(\.name).filter {
+            $0 != TopicSettingDefinition.importSource.name && !InternalSetting.names.contains($0)
+        }
+    }
+}
+
 /// Serves the APIs that describe, alter and list the settings of topics, groups and brokers.
 ///
 /// It runs on the home shard.
@@ -116,12 +125,8 @@ struct ConfigHandler: RequestHandler {
 
     /// Replaces all settings of each resource; those that are not named return to their defaults.
     func alterConfigs(_ request: AlterConfigsRequest, _ call: Call) {
-        let changes = records(
-            for: request.resources.map { ConfigAlteration($0) },
-            isDryRun: request.validateOnly,
-            call
-        )
-        MetadataProposer(context: context, call: call).propose(changes) { errors in
+        let alterations = request.resources.map { ConfigAlteration($0) }
+        alter(alterations, isDryRun: request.validateOnly, call) { errors in
             let resources = zip(request.resources, errors).map { resource, error in
                 AlterConfigsResponse.Resource(
                     errorCode: error?.code ?? .none,
@@ -136,12 +141,8 @@ struct ConfigHandler: RequestHandler {
 
     /// Changes only the named settings (KIP-339).
     func alterIncrementally(_ request: IncrementalAlterConfigsRequest, _ call: Call) {
-        let changes = records(
-            for: request.resources.map { ConfigAlteration($0) },
-            isDryRun: request.validateOnly,
-            call
-        )
-        MetadataProposer(context: context, call: call).propose(changes) { errors in
+        let alterations = request.resources.map { ConfigAlteration($0) }
+        alter(alterations, isDryRun: request.validateOnly, call) { errors in
             let resources = zip(request.resources, errors).map { resource, error in
                 IncrementalAlterConfigsResponse.Resource(
                     errorCode: error?.code ?? .none,
@@ -194,9 +195,20 @@ struct ConfigHandler: RequestHandler {
         reply(response, to: call)
     }
 
+    private func alter(
+        _ alterations: [ConfigAlteration],
+        isDryRun: Bool,
+        _ call: Call,
+        completion: @escaping ([AdminError?]) -> Void
+    ) {
+        ImportGuard(context: context).screen(records(for: alterations, call)) { changes in
+            guard !isDryRun else { return completion(changes.map(\.error)) }
+            MetadataProposer(context: context, call: call).propose(changes, completion: completion)
+        }
+    }
+
     private func records(
         for alterations: [ConfigAlteration],
-        isDryRun: Bool,
         _ call: Call
     ) -> [MetadataProposer.Change] {
         let repeated = alterations.map(\.resource).repeated
@@ -205,8 +217,7 @@ struct ConfigHandler: RequestHandler {
                 return .failure(.duplicate(alteration.resource.name))
             }
             do throws(AdminError) {
-                let change = try record(for: alteration, call)
-                return .success(isDryRun ? nil : change)
+                return .success(try record(for: alteration, call))
             } catch {
                 return .failure(error)
             }
@@ -245,7 +256,7 @@ struct ConfigHandler: RequestHandler {
         }
         let validator = TopicSettingValidator(context: context)
         var settings: [TopicSetting] = []
-        var removed = alteration.replacesAll ? topic.settings.map(\.name) : []
+        var removed = alteration.replacesAll ? topic.settings.replaceableNames : []
         for (name, operation) in operations {
             let newValue = try value(of: name, in: topic, after: operation)
             let setting = try validator.validate(name, newValue).get()

@@ -31,7 +31,9 @@ extension ManagedSpec {
         for object: CustomResource<Self>,
         _ session: TenantSession
     ) async throws {
-        try await session.admin.converge(desired)
+        let plan = try await session.admin.plan(desired)
+        try object.requireApproval(of: plan)
+        try await session.admin.apply(plan, of: desired)
     }
 }
 

@@ -104,6 +104,12 @@ struct ResourceLifecycle: Sendable {
                 )
                 response.diagnostics = [warning.asWarning]
             }
+            if let prior, !change.losses.isEmpty {
+                let summary = "Updating \(subject(prior)) can delete its data"
+                response.diagnostics = [
+                    Problem(summary, change.losses.joined(separator: "\n")).asWarning
+                ]
+            }
             return response
         } catch {
             let problem = Problem("Cannot plan \(subject(prior ?? config))", because: error)

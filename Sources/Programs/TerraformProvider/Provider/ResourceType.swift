@@ -55,6 +55,9 @@ struct ResourceChange: Sendable {
     /// Unlike `planned`, it has the write-only attributes.
     let config: Object
     var planned: Object
+
+    /// The ways in which an update deletes data, which the plan warns of.
+    var losses: [String] = []
 }
 
 extension ResourceType {

@@ -70,13 +70,23 @@ struct TopicType: ResourceType {
             )
         }
         guard let client, planned != prior, planned["name"].isKnown else { return }
-        try await checkSettings(of: planned, client)
+        let changes = try await checkSettings(of: planned, client)
+        guard let prior else { return }
+        if planned["settings"].isKnown {
+            let changed = planned["settings"].stringMap.changes(since: prior["settings"].stringMap)
+            change.losses =
+                changes?.flatMap(\.expectedLosses) ?? DataLoss.possible(changing: changed.keys)
+        } else {
+            change.losses = ["its settings are not known yet, and may shorten its retention"]
+        }
     }
 
     /// Has the cluster reject invalid settings now, before a replacement has deleted the old topic.
     ///
     /// Quotas, rights and regions may depend on other changes in the same plan, so they are not checked.
-    private func checkSettings(of planned: Object, _ client: AdminClient) async throws {
+    /// It returns the cluster's plan, or nil if one of those prevents it.
+    private func checkSettings(of planned: Object, _ client: AdminClient) async throws -> [Change]?
+    {
         var topic = resource(planned)
         topic.partitions = nil
         topic.settings = topic.settings?.filter { !$0.key.hasPrefix("placement.") }
@@ -85,9 +95,10 @@ struct TopicType: ResourceType {
         var request = ApplyRequest(Manifest(tenants: [tenant]), prune: false)
         request.dryRun = true
         do {
-            _ = try await client.apply(request)
+            return try await client.apply(request).changes
         } catch {
             guard error.code == .forbidden || error.code == .conflict else { throw error }
+            return nil
         }
     }
 

@@ -61,6 +61,13 @@ class Resource:
         self.kube.api.call("PATCH", self.path, {"spec": spec})
         return self
 
+    def approve(self, loss):
+        """Wait until the operator asks about a loss, and set the annotation that its message ends with."""
+        self.wait_for("NeedsApproval", loss)
+        name, value = self.condition()["message"].split()[-1].split("=", 1)
+        self.kube.api.call("PATCH", self.path, {"metadata": {"annotations": {name: value}}})
+        return self
+
     def get(self):
         return self.kube.api.call("GET", self.path)
 

@@ -1,10 +1,10 @@
-import { h } from "../../core/dom.js";
+import { fill, h } from "../../core/dom.js";
 import { duration, size } from "../../core/format.js";
 import { iconButton } from "../../ui/buttons.js";
-import { confirmDialog, formDialog } from "../../ui/dialog.js";
-import { field, textInput } from "../../ui/fields.js";
+import { formDialog } from "../../ui/dialog.js";
+import { checkboxField, field, textInput } from "../../ui/fields.js";
 import { badge, muted } from "../../ui/layout.js";
-import { bind, emptyState } from "../../ui/states.js";
+import { bind, emptyState, notice } from "../../ui/states.js";
 import { column, controlsColumn, table } from "../../ui/table.js";
 
 const ORIGINS = { topic: "Set on this topic", cluster: "Cluster setting", default: "Default" };
@@ -21,11 +21,12 @@ function meaning(name, value) {
 /**
  * @param {import("../../core/resource.js").Resource<any>} topic
  * @param {(changes: object) => Promise<void>} update
+ * @param {(changes: object) => Promise<{losses: string[]}>} preview
  * @param {AbortSignal} signal
  * @returns {HTMLElement}
  */
-export function settingsTab(topic, update, signal) {
-  const set = (name, value) => update({ settings: { [name]: value } });
+export function settingsTab(topic, update, preview, signal) {
+  const open = (options) => changeDialog(options, update, preview);
   const isOwn = (setting) => setting.origin === "topic";
   const columns = [
     column("Setting", ({ name }) => h("code", name)),
@@ -34,8 +35,8 @@ export function settingsTab(topic, update, signal) {
     column("Source", (setting) =>
       isOwn(setting) ? badge("info", ORIGINS.topic) : muted(ORIGINS[setting.origin])),
     controlsColumn((setting) => !setting.read_only && [
-      isOwn(setting) && iconButton("refresh", `Reset ${setting.name}`, () => reset(setting, set)),
-      iconButton("edit", `Edit ${setting.name}`, () => edit(setting, set)),
+      isOwn(setting) && iconButton("refresh", `Reset ${setting.name}`, () => reset(setting, open)),
+      iconButton("edit", `Edit ${setting.name}`, () => edit(setting, open)),
     ]),
   ];
   return bind(topic, ({ settings = [] }) => table({
@@ -47,24 +48,51 @@ export function settingsTab(topic, update, signal) {
   }), signal);
 }
 
-function edit({ name, value = "" }, set) {
+function edit({ name, value = "" }, open) {
   const hint = h("span", meaning(name, value));
   const oninput = () => (hint.textContent = meaning(name, input.value.trim()) ?? "");
   const input = textInput({ value, oninput });
-  formDialog({
+  open({
     title: "Edit setting",
     action: "Save",
     fields: field(name, input, hint),
-    submit: () => set(name, input.value.trim()).then(() => `Saved ${name}`),
+    settings: () => ({ [name]: input.value.trim() }),
+    done: `Saved ${name}`,
   });
 }
 
-// Confirmed, because a shorter default retention deletes messages.
-function reset({ name }, set) {
-  confirmDialog({
+function reset({ name }, open) {
+  open({
     title: "Reset setting",
-    text: ["The topic will follow the cluster's default for ", h("code", name), "."],
+    fields: h("p", "The topic will follow the cluster's default for ", h("code", name), "."),
     action: "Reset",
-    submit: () => set(name, null).then(() => `Reset ${name}`),
+    settings: () => ({ [name]: null }),
+    done: `Reset ${name}`,
+  });
+}
+
+/** A change that deletes records is made only once the user has accepted exactly those losses. */
+function changeDialog({ title, action, fields, settings, done }, update, preview) {
+  const warning = h("div", { "aria-live": "polite" });
+  const consent = h("input", { type: "checkbox" });
+  let shown = "";
+  formDialog({
+    title,
+    action,
+    fields: [fields, warning],
+    async submit() {
+      const changes = { settings: settings() };
+      const losses = (await preview(changes)).losses.join(", and ");
+      if (losses && !(losses === shown && consent.checked)) {
+        shown = losses;
+        consent.checked = false;
+        fill(warning, notice("warn",
+          h("p", `This cannot be undone: ${losses}.`),
+          checkboxField("Delete these records", consent)));
+        return undefined;
+      }
+      await update(changes);
+      return done;
+    },
   });
 }

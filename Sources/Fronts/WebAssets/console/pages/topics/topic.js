@@ -24,6 +24,7 @@ export function topicPage({ params: { name }, session, signal }) {
   const load = (signal) => api.get(route, { tenant }, signal);
   const topic = new Resource({ signal, load, every: REFRESH_MS });
   const update = (changes) => api.patch(route, changes, { tenant }).then(topic.refresh);
+  const preview = (changes) => api.patch(route, { ...changes, dry_run: true }, { tenant });
   const remove = () => deleteDialog({
     kind: "topic",
     name,
@@ -44,7 +45,7 @@ export function topicPage({ params: { name }, session, signal }) {
         !tenant && { label: "Messages", render: (signal) => messageBrowser(topic, signal) },
         !tenant && { label: "Consumers", render: (signal) => groupList(signal, name) },
         { label: "Partitions", render: (signal) => partitionsTab(topic, update, session, signal) },
-        { label: "Settings", render: (signal) => settingsTab(topic, update, signal) },
+        { label: "Settings", render: (signal) => settingsTab(topic, update, preview, signal) },
       ], ["tenant"]),
     ]),
   ];
