@@ -31,7 +31,10 @@ public struct ClusterConfigChange: Sendable, Equatable {
     /// The settings that result from applying this change to `current`; both are sorted by name.
     public func applied(to current: [TopicSetting]) -> [TopicSetting] {
         var result = current.filter { !removed.contains($0.name) }
-        for setting in settings { result.put(setting, by: \.name) }
+        let hasIdentity = result.contains { $0.name == InternalSetting.identity }
+        for setting in settings where !hasIdentity || setting.name != InternalSetting.identity {
+            result.put(setting, by: \.name)
+        }
         if let namespace = current.first(where: { $0.name == Self.remoteNamespaceSetting }) {
             result.put(namespace, by: \.name)
         }
@@ -58,6 +61,7 @@ extension Controller {
             return .refused(refusal)
         }
         image.clusterSettings = settings
+        if change.removed.contains(InternalSetting.deletionPause) { image.endTopicPauses() }
         return .clusterConfigured
     }
 }

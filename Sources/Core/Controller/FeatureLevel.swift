@@ -43,7 +43,10 @@ public struct FeatureLevel: Identifier {
     /// Lock and Campaign calls that fence the cleanups of earlier calls with the same lease.
     public static let fencing = FeatureLevel(11)
 
-    public static let newest = fencing
+    /// Random cluster identities, pauses of automatic deletion, and aborts that name their import.
+    public static let recovery = FeatureLevel(12)
+
+    public static let newest = recovery
 }
 
 extension MetadataImage {

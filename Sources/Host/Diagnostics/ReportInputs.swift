@@ -78,6 +78,7 @@ struct ReportInputs: Sendable {
             }
         host.storageFull = shards.contains(where: \.isStorageFull)
         host.damagedGroups = shards.reduce(0) { $0 + $1.damagedGroupCount }
+        host.deletionPaused = image.hasDeletionPause
         host.requiresAuthentication = image.tenancy.requiresAuthentication
         host.hasEtcdAuthentication = hasEtcdAuthentication
         return host

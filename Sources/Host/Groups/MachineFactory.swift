@@ -32,6 +32,7 @@ struct MachineFactory {
         catalog.add([.changeRemoteLog], since: .dataMovement)
         catalog.add([.changeShare, .coordinateShareGroup], since: .services)
         catalog.add([.importHighRecords, .changeHighShare, .restoreKeyspace], since: .fencing)
+        catalog.add([.replaceKeyspace], since: .recovery)
         for machine in registrations { catalog.add(machine.commands, since: machine.level) }
         return catalog
     }

@@ -34,6 +34,7 @@ public final class ShardRuntime {
     /// Registration, placement, scrapes and disk measurement run on the home shard only.
     private var registration: NodeRegistration?
     private var region: RegionRegistration?
+    private var identity: IdentityAssignment?
     private(set) var reconciler: PlacementReconciler?
     private(set) var scraper: MetricsScraper?
     private var diskSpace: DiskSpaceMonitor?
@@ -89,6 +90,7 @@ public final class ShardRuntime {
         if node.settings.registersNode {
             registration = NodeRegistration(node.settings)
             region = RegionRegistration(region: node.settings.region)
+            identity = IdentityAssignment()
         }
         registration?.proposeFounders(to: shard)
     }
@@ -137,6 +139,7 @@ public final class ShardRuntime {
         }
         if let event = registration?.tick(shard) { environment.observer?.report(event) }
         region?.tick(shard)
+        identity?.tick(shard, random: environment.random)
         reconciler?.tick(shard)
         scraper?.tick()
         metrics.follow(shard.peers)

@@ -13,6 +13,9 @@ public enum Limits {
     /// than another buffer.
     static let bytesPerBufferMax = 256 << 10
 
+    /// Bytes of a new connection that wait for its first heartbeat; further frames are dropped.
+    static let screenedBytesMax = 8 << 20
+
     /// Bytes read from a peer at once: what stays in a processor's cache until it is copied.
     static let readBytesMax = 256 << 10
 

@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletModel
 internal import MartletPeerWire
 internal import MartletSockets
 internal import NIOCore
@@ -102,7 +103,13 @@ final class PeerGreeter: ChannelInboundHandler {
             if let mismatch = certificateMismatch() { return close(context, mismatch) }
             try answer.check(cluster: hello.cluster, own: hello.source, dialled: hello.target)
         } catch {
-            if case .removedNode(_, let peer) = error { link.removed(by: peer) }
+            if case .removedNode(_, let peer) = error {
+                var rest = ByteBuffer(bytes)
+                let directory = rest.readInteger(endianness: .little, as: UInt64.self)
+                guard link.acceptRemoval(by: peer, in: directory.map { Incarnation($0) }) else {
+                    return close(context, "it belongs to another cluster with the same node names")
+                }
+            }
             return close(context, "\(error)")
         }
         deadline.cancel()

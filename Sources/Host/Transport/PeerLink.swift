@@ -11,6 +11,7 @@ internal import Synchronization
 final class PeerLink: Sendable {
     let peer: PeerAddress
     private let settings: PeerTransportSettings
+    private let office: PeerOffice
     private let loop: any EventLoop
     private let tell: @Sendable (PeerFact) -> Void
     private let queue = Mutex(FrameQueue())
@@ -33,11 +34,13 @@ final class PeerLink: Sendable {
     init(
         to peer: PeerAddress,
         from settings: PeerTransportSettings,
+        office: PeerOffice,
         on loop: any EventLoop,
         tell: @escaping @Sendable (PeerFact) -> Void
     ) {
         self.peer = peer
         self.settings = settings
+        self.office = office
         self.loop = loop
         self.tell = tell
         state = NIOLoopBoundBox.makeBoxSendingValue(
@@ -142,7 +145,14 @@ extension PeerLink {
         tell(.connected(to: peer.node))
     }
 
-    func removed(by node: NodeID) { tell(.removed(by: node)) }
+    /// Returns false if the verdict is another cluster's; older versions do not name their `directory`.
+    func acceptRemoval(by node: NodeID, in directory: Incarnation?) -> Bool {
+        if let directory, office.directories?.trustsVerdict(of: node, in: directory) == false {
+            return false
+        }
+        tell(.removed(by: node))
+        return true
+    }
 
     func pinged(_ roundTrip: TimeAmount) {
         tell(.roundTrip(to: peer.node, UInt64(max(0, roundTrip.nanoseconds))))

@@ -19,6 +19,13 @@ final class PeerOffice: Sendable {
     private let tell: @Sendable (PeerFact) -> Void
     private let open = Mutex(OpenConnections())
     private let refusals = Mutex(RecentRefusals())
+    private let knownDirectories = Mutex<ClusterDirectories?>(nil)
+
+    /// Without them, peers are known by their IDs alone.
+    var directories: ClusterDirectories? {
+        get { knownDirectories.withLock { $0 } }
+        set { knownDirectories.withLock { $0 = newValue } }
+    }
 
     init(
         _ settings: PeerTransportSettings,

@@ -28,6 +28,9 @@ final class PeerReceiver: ChannelInboundHandler {
     private var lastHeard = NIODeadline.now()
     private var watch: RepeatedTask?
 
+    /// Nil once the peer is admitted.
+    private var screen: PeerScreen? = PeerScreen()
+
     init(_ office: PeerOffice, tls: NIOSSLServerHandler? = nil) {
         self.office = office
         self.tls = tls
@@ -149,7 +152,10 @@ final class PeerReceiver: ChannelInboundHandler {
             target: hello.source,
             verdict: verdict
         )
-        let bytes = ByteBuffer(bytes: answer.encoded.array)
+        var bytes = ByteBuffer(bytes: answer.encoded.array)
+        if verdict == .removed, let own = office.directories?.own {
+            bytes.writeInteger(own.number, endianness: .little)
+        }
         context.writeAndFlush(wrapOutboundOut(bytes), promise: nil)
     }
 
@@ -193,7 +199,18 @@ final class PeerReceiver: ChannelInboundHandler {
             close(context, "node \(node.hex) sent a corrupt frame: \(error)")
             return false
         }
-        office.deliver(node, frame)
+        switch screen?.examine(frame, from: node, office.directories) {
+        case nil: office.deliver(node, frame)
+        case .undecided?: break
+        case .admitted(let frames)?:
+            screen = nil
+            for frame in frames { office.deliver(node, frame) }
+        case .foreign?:
+            let reason =
+                "ignoring node \(node.hex): it was wiped, or belongs to another cluster with the same "
+                + "node names; see docs/operations/after-recovery.md"
+            office.refused(reason, from: context.remoteAddress)
+        }
         return true
     }
 

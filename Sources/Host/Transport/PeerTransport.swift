@@ -51,8 +51,11 @@ public final class PeerTransport: Network, Sendable {
     }
 
     private func link(to peer: PeerAddress) -> PeerLink {
-        PeerLink(to: peer, from: settings, on: group.next(), tell: tell)
+        PeerLink(to: peer, from: settings, office: office, on: group.next(), tell: tell)
     }
+
+    /// Makes the transport ignore nodes of another cluster that has the same IDs.
+    public func screenPeers(by directories: ClusterDirectories) { office.directories = directories }
 
     /// These are the peers from now on, at these addresses; the node itself is none, whatever is said.
     ///

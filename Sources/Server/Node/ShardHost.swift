@@ -165,6 +165,7 @@ final class ShardHost: Sendable {
                 map: recovered.map,
                 resources: recovered.resources
             )
+            if id == .home { transport?.screenPeers(of: shard) }
             let started = ShardRuntime(shard, of: runtime, environment: environment)
             started.front(TunnelFront.self).kafka = started.front(KafkaFront.self)
             return started

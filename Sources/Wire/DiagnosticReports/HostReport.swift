@@ -35,6 +35,9 @@ public struct HostReport: Codable, Sendable, Equatable {
     /// Whether the keyspace `default` has etcd's own authentication enabled.
     public var hasEtcdAuthentication = false
 
+    /// Whether automatic deletion is paused for the cluster or any topic; nil from an older version.
+    public var deletionPaused: Bool?
+
     public init() {}
 }
 

@@ -109,6 +109,8 @@ def test_every_route_needs_a_login_and_rights(tenants):
         "POST /upgrade": {"dry_run": True},
         "POST /backups": {},
         "POST /restores": {"backup": "20270131-020000-9f3c01d2"},
+        "POST /cluster/deletion/pause": {},
+        "POST /cluster/deletion/resume": {},
         "PATCH /moves": {"paused": True},
         "POST /topics": {"name": "new"},
         "PATCH /topics/{name}": {"partitions": 2},

@@ -59,7 +59,8 @@ import Testing
         case .listUsers, .listTenants, .collectReports: admins.union([.otherTenant])
         case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .listNodes,
             .removeNode, .cancelRemoval, .describeHealth, .listMoves, .setRebalancing, .drainNode,
-            .describeDrain, .describeUpgrade, .finalizeUpgrade, .describeSecurity, .setSecurity,
+            .describeDrain, .describeUpgrade, .finalizeUpgrade, .describeDeletion, .setDeletion,
+            .describeSecurity, .setSecurity,
             .createTenant, .updateTenant, .suspendTenant, .deleteTenant, .setQuotas:
             clusterAdmins
         }

@@ -92,7 +92,9 @@ public struct ImportFinish: Sendable, Equatable {
     }
 }
 
-/// Discards any unfinished import, which leaves the keyspace empty and usable.
+/// Discards the unfinished import with the request's ID, or for 0 the current one.
+///
+/// That leaves the keyspace empty and usable.
 public struct ImportAbort: Sendable, Equatable {
     public init() {}
 }

@@ -19,6 +19,8 @@ public struct KeyspaceSummary: Sendable, Equatable {
     public var policy: KeyspacePolicy?
     /// Whether an import has begun and not finished, so that the keyspace rejects reads and writes.
     public var isImporting: Bool
+    /// Names its history, which a rebuild, a restore or a forced recovery ends; empty if unknown.
+    public var identity: String
 
     public init(
         name: String = "",
@@ -28,7 +30,8 @@ public struct KeyspaceSummary: Sendable, Equatable {
         bytes: Int64 = 0,
         replicas: [UInt64] = [],
         policy: KeyspacePolicy? = nil,
-        isImporting: Bool = false
+        isImporting: Bool = false,
+        identity: String = ""
     ) {
         self.name = name
         self.group = group
@@ -38,6 +41,7 @@ public struct KeyspaceSummary: Sendable, Equatable {
         self.replicas = replicas
         self.policy = policy
         self.isImporting = isImporting
+        self.identity = identity
     }
 }
 

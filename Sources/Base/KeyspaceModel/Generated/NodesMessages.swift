@@ -64,9 +64,12 @@ public struct ListNodesRequest: Sendable, Equatable {
 public struct ListNodesResponse: Sendable, Equatable {
     /// The answering node's view.
     public var nodes: [NodeSummary]
+    /// Whether automatic deletion is paused for the cluster or any topic.
+    public var isDeletionPaused: Bool
 
-    public init(nodes: [NodeSummary] = []) {
+    public init(nodes: [NodeSummary] = [], isDeletionPaused: Bool = false) {
         self.nodes = nodes
+        self.isDeletionPaused = isDeletionPaused
     }
 }
 

@@ -21,7 +21,11 @@ extension Cluster {
                     MemberListRequest()
                 )
                 // Older servers and learners do not serve this call.
-                let nodes = (try? await client.listNodes()) ?? []
+                let view: ListNodesResponse? = try? await client.call(
+                    .listNodes,
+                    ListNodesRequest()
+                )
+                let nodes = view?.nodes ?? []
                 // Concurrent, so that the timeouts of unresponsive nodes do not add up.
                 let queries = list.members.map { member in
                     Task { await NodeStatus(member, nodes.first { $0.id == member.id }, target) }
@@ -33,6 +37,11 @@ extension Cluster {
                     Output.note(
                         "removed member \(String(node.id, radix: 16)): \(node.replicas - node.offline) "
                             + "replicas are being rebuilt, \(node.offline) are offline"
+                    )
+                }
+                if view?.isDeletionPaused == true {
+                    Output.note(
+                        "automatic deletion is paused: see 'martlet cluster deletion status'"
                     )
                 }
                 if let denial = rows.compactMap(\.error).first(where: \.isDenial) { throw denial }

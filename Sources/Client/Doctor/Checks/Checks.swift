@@ -26,6 +26,7 @@ public struct Checks: Sendable {
             "hanging-transactions": checks.hangingTransactions,
             "hot-partitions": checks.hotPartitions,
             "open-access": checks.openAccess,
+            "deletion": checks.deletion,
         ]
         return verdicts.map { CheckResult($0.key, $0.value) }
     }

@@ -58,6 +58,19 @@ extension Checks {
         )
     }
 
+    var deletion: Verdict {
+        let hosts = (facts.answers ?? []).compactMap { $0.report?.host }
+        guard !hosts.isEmpty else { return unknown }
+        guard hosts.contains(where: { $0.deletionPaused == true }) else {
+            return .ok("automatic deletion is not paused")
+        }
+        return Verdict(
+            .warning,
+            "automatic deletion is paused, so disks can fill up",
+            fix: "martlet cluster deletion status; see docs/operations/after-recovery.md"
+        )
+    }
+
     var openAccess: Verdict {
         let hosts = (facts.answers ?? []).compactMap { member in
             member.report?.host.map { (name: member.name, report: $0) }

@@ -12,6 +12,7 @@ internal import MartletNodeClient
 enum ClusterRoutes {
     private enum Consistency: String, CaseIterable { case local, linearizable }
     private struct Pause: Codable { let paused: Bool }
+    private struct DeletionScope: Codable { let topic: String? }
 
     static func add(to table: inout RouteTable) {
         table.add(.get, "cluster", query: ["consistency"]) { request, caller in
@@ -24,6 +25,21 @@ enum ClusterRoutes {
                 return try await ClusterView(client, caller.metadata)
             }
             return try .json(view)
+        }
+        table.add(.get, "cluster/deletion") { _, caller in
+            try .json(DeletionView(await caller.client.withEtcd { try await $0.deletionStatus() }))
+        }
+        for (action, isPaused) in [("pause", true), ("resume", false)] {
+            table.add(.post, "cluster/deletion/\(action)") { request, caller in
+                let topic = try await request.body(DeletionScope.self).topic
+                guard topic != "" else {
+                    throw APIError(.invalidRequest, "the topic's name is empty")
+                }
+                try await caller.client.withEtcd {
+                    try await $0.setDeletion(isPaused: isPaused, topic: topic)
+                }
+                return .done
+            }
         }
         table.add(.get, "moves") { _, caller in
             try .json(
@@ -135,6 +151,17 @@ private struct NodeView: Encodable {
         (down, drained, leaving) = (node.isDown, node.isDrained, node.isLeaving)
         (replicas, inSyncReplicas) = (node.replicas, node.inSync)
         safeToStop = safety.groupsAtRisk == 0
+    }
+}
+
+private struct DeletionView: Encodable {
+    let identity: String?
+    let paused: String?
+    let topics: [String: String]
+
+    init(_ status: DescribeDeletionResponse) {
+        (identity, paused) = (status.identity.nonEmpty, status.reason.nonEmpty)
+        topics = Dictionary(status.topics.map { ($0.name, $0.reason) }) { first, _ in first }
     }
 }
 

@@ -66,7 +66,8 @@ extension EtcdMethod {
             .tenant
         case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .listNodes,
             .removeNode, .cancelRemoval, .describeHealth, .listMoves, .setRebalancing, .drainNode,
-            .describeDrain, .describeUpgrade, .finalizeUpgrade, .setSecurity, .createTenant,
+            .describeDrain, .describeUpgrade, .finalizeUpgrade, .describeDeletion, .setDeletion,
+            .setSecurity, .createTenant,
             .suspendTenant, .deleteTenant:
             .cluster
         }

@@ -41,7 +41,7 @@ extension EtcdMethod {
         case .describeHealth, .collectReports: .root
         case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .downgrade, .removeNode,
             .cancelRemoval, .listMoves, .setRebalancing, .drainNode, .describeDrain,
-            .finalizeUpgrade,
+            .finalizeUpgrade, .describeDeletion, .setDeletion,
             .createPlacedKeyspace, .setKeyspacePolicy,
             .createKeyspace, .listKeyspaces, .dropKeyspace, .setUser, .listUsers, .deleteUser:
             .rootOfCluster

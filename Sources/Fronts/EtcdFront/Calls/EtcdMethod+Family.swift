@@ -18,7 +18,7 @@ extension EtcdMethod {
             .auth
         case .memberList, .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .listNodes,
             .removeNode, .cancelRemoval, .describeHealth, .listMoves, .setRebalancing, .drainNode,
-            .describeDrain, .describeUpgrade, .finalizeUpgrade:
+            .describeDrain, .describeUpgrade, .finalizeUpgrade, .describeDeletion, .setDeletion:
             .cluster
         case .alarm, .status, .defragment, .hash, .hashKV, .snapshot, .moveLeader, .downgrade:
             .maintenance
@@ -48,7 +48,7 @@ extension EtcdMethod {
     var isOperation: Bool {
         switch self {
         case .describeHealth, .listMoves, .setRebalancing, .drainNode, .describeDrain,
-            .describeUpgrade, .finalizeUpgrade:
+            .describeUpgrade, .finalizeUpgrade, .describeDeletion, .setDeletion:
             true
         default: false
         }

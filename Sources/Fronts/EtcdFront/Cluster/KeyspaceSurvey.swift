@@ -64,16 +64,20 @@ final class KeyspaceSurvey {
         let (shard, locator) = (front.context.shard, KeyspaceLocator(front.context))
         let results = ResultCollector(count: keyspaces.count, completion: completion)
         for (slot, record) in keyspaces.enumerated() {
-            let group = record.group
+            let (group, identity) = (record.group, shard.metadata?.identity(of: record))
             let isPlaced = locator.isPlaced(group)
             guard isPlaced, !locator.hasUsableReplica(of: group) else {
-                let summary = KeyspaceSummary(record, KeyspaceReport(of: group, on: shard))
+                let summary = KeyspaceSummary(
+                    record,
+                    identity,
+                    KeyspaceReport(of: group, on: shard)
+                )
                 let isHalted = !isPlaced && shard.isHalted(group)
                 results.set(KeyspaceState(summary: summary, isHalted: isHalted), at: slot)
                 continue
             }
             front.forwarding.inspector.inspect(group, isLinearizable: false) { report in
-                let summary = KeyspaceSummary(record, report ?? KeyspaceReport())
+                let summary = KeyspaceSummary(record, identity, report ?? KeyspaceReport())
                 results.set(KeyspaceState(summary: summary, isHalted: false), at: slot)
             }
         }
@@ -81,7 +85,7 @@ final class KeyspaceSurvey {
 }
 
 extension KeyspaceSummary {
-    fileprivate init(_ record: KeyspaceRecord, _ report: KeyspaceReport) {
+    fileprivate init(_ record: KeyspaceRecord, _ identity: String?, _ report: KeyspaceReport) {
         self.init(
             name: record.name,
             group: record.group.number,
@@ -90,5 +94,6 @@ extension KeyspaceSummary {
             bytes: report.byteCount,
             isImporting: report.isImporting
         )
+        if let identity, let origin = report.origin { self.identity = "\(identity)/\(origin)" }
     }
 }

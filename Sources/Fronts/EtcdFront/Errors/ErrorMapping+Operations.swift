@@ -27,11 +27,11 @@ extension ErrorMapping {
         return GRPCStatus(.failedPrecondition, "martlet: \(text)")
     }
 
-    static func needsBalancer(level: FeatureLevel) -> GRPCStatus {
+    static func needs(_ needed: FeatureLevel, level: FeatureLevel) -> GRPCStatus {
         GRPCStatus(
             .failedPrecondition,
             "martlet: the cluster's feature level is \(level), and this needs level "
-                + "\(FeatureLevel.balancing); upgrade all nodes, and check martlet cluster upgrade status"
+                + "\(needed); upgrade all nodes, and check martlet cluster upgrade status"
         )
     }
 

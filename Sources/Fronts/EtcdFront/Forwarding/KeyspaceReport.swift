@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletModel
@@ -15,8 +16,13 @@ struct KeyspaceReport: Equatable, Sendable {
     /// Why the linearizable read failed, if one was asked for and did.
     var readFailure: String?
 
-    /// Encoded only if it is set, which needs feature level 9.
+    /// Encoded only if it or `origin` is set, which needs feature level 9.
     var isImporting = false
+
+    /// The ID of the import or restore that the content comes from, or 0 if there was none.
+    ///
+    /// It is nil while `isImporting`, and below feature level 12.
+    var origin: UInt64?
 }
 
 extension KeyspaceReport {
@@ -28,6 +34,7 @@ extension KeyspaceReport {
         byteCount = Int64(keyspace.byteCount)
         alarms = keyspace.alarms.names
         isImporting = keyspace.isImporting
+        if shard.metadata?.identity != nil, !isImporting { origin = keyspace.contentImportID ?? 0 }
     }
 
     init(from reader: inout ByteReader) throws(DecodeError) {
@@ -38,6 +45,7 @@ extension KeyspaceReport {
         for _ in 0..<(try reader.byte()) { alarms.append(try reader.lengthPrefixed().text) }
         readFailure = try reader.optionalBytes()?.text
         if !reader.isAtEnd { isImporting = try reader.flag() }
+        if !reader.isAtEnd { origin = try reader.varint() }
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -46,6 +54,7 @@ extension KeyspaceReport {
         writer.byte(UInt8(alarms.count))
         for name in alarms { writer.lengthPrefixed(ByteSlice(name)) }
         writer.optionalBytes(readFailure.map { ByteSlice($0) })
-        if isImporting { writer.flag(true) }
+        if isImporting || origin != nil { writer.flag(isImporting) }
+        if let origin { writer.varint(origin) }
     }
 }

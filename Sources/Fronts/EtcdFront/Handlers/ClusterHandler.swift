@@ -58,9 +58,13 @@ final class ClusterHandler: CallHandler {
         case .listNodes:
             // The call runs where its keyspace is, because it needs a login there.
             context.ask(.home) { front, reply in
-                reply(NodeSummary.all(on: front.context.shard))
-            } completion: { [calls] in
-                calls.reply(call, ListNodesResponse(nodes: $0))
+                let shard = front.context.shard
+                let isPaused = shard.metadata?.hasDeletionPause == true
+                reply(
+                    ListNodesResponse(nodes: NodeSummary.all(on: shard), isDeletionPaused: isPaused)
+                )
+            } completion: { [calls] (response: ListNodesResponse) in
+                calls.reply(call, response)
             }
         case .memberAdd:
             if let request: MemberAddRequest = calls.decode(call, message) { add(call, request) }

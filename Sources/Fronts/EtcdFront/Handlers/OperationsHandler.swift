@@ -4,8 +4,9 @@ internal import MartletEtcdWire
 internal import MartletGroups
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletSessions
 
-/// The health, rebalancing, drain and upgrade calls of the Nodes service.
+/// The health, rebalancing, drain, deletion and upgrade calls of the Nodes service.
 ///
 /// All but `DescribeUpgrade` run on the home shard. Reports that examine every group run on a worker.
 final class OperationsHandler: CallHandler {
@@ -16,6 +17,8 @@ final class OperationsHandler: CallHandler {
         case moves(ListMovesRequest)
         case drain(NodeID)
         case finalize(FinalizeUpgradeRequest)
+        case deletion
+        case setDeletion(SetDeletionRequest)
     }
 
     /// How long a health report waits for its read: well below the CLI's timeout of five seconds.
@@ -44,6 +47,10 @@ final class OperationsHandler: CallHandler {
         case .finalizeUpgrade:
             guard let request: FinalizeUpgradeRequest = calls.decode(call, message) else { return }
             read(call, .finalize(request))
+        case .describeDeletion: read(call, .deletion)
+        case .setDeletion:
+            guard let request: SetDeletionRequest = calls.decode(call, message) else { return }
+            read(call, .setDeletion(request))
         case .setRebalancing:
             guard let request: SetRebalancingRequest = calls.decode(call, message) else { return }
             let setting = TopicSetting(
@@ -79,6 +86,8 @@ final class OperationsHandler: CallHandler {
         case .metadataChanged(.refused), .refused: calls.fail(call, ifFailed: result)
         case .metadataChanged where call.method == .drainNode:
             calls.reply(call, DrainNodeResponse())
+        case .metadataChanged where call.method == .setDeletion:
+            calls.reply(call, SetDeletionResponse())
         case .metadataChanged: calls.reply(call, SetRebalancingResponse())
         default: return
         }
@@ -133,6 +142,8 @@ final class OperationsHandler: CallHandler {
             let survey = DrainSurvey(of: node, shard, image)
             reply(call) { survey.response }
         case .finalize(let request): finalize(call, isDryRun: request.isDryRun, image)
+        case .deletion: reply(call) { DescribeDeletionResponse(image) }
+        case .setDeletion(let request): setDeletion(call, request, image)
         }
     }
 
@@ -158,6 +169,23 @@ final class OperationsHandler: CallHandler {
         guard calls.requireRoot(call, in: .defaultKeyspace) else { return }
         let survey = HealthSurvey(shard, image)
         reply(call) { survey.response }
+    }
+
+    private func setDeletion(_ call: Call, _ request: SetDeletionRequest, _ image: MetadataImage) {
+        let level = shard.controlPlane.cluster.commonLevel
+        if let problem = request.problem(in: image, at: level) { return calls.fail(call, problem) }
+        let topic = request.topic.isEmpty ? nil : request.topic
+        let subject = topic.map { "topic \($0)" } ?? "cluster"
+        calls.audit(
+            call,
+            changing: "\(subject) (\(request.isPaused ? "pause" : "resume") deletion)"
+        )
+        let reason = call.request.identity.isBackup ? "restore" : "operator"
+        propose(
+            call,
+            request.isPaused
+                ? .deletionPaused(reason, topic: topic) : .deletionResumed(topic: topic)
+        )
     }
 
     private func finalize(_ call: Call, isDryRun: Bool, _ image: MetadataImage) {
@@ -208,7 +236,7 @@ extension ActiveCalls {
     func requireBalancer(_ call: Call) -> Bool {
         let level = context.shard.controlPlane.cluster.commonLevel
         guard level < .balancing else { return true }
-        fail(call, ErrorMapping.needsBalancer(level: level))
+        fail(call, ErrorMapping.needs(.balancing, level: level))
         return false
     }
 }

@@ -105,17 +105,19 @@ final class RetentionScheduler: RequestHandler {
         shard.setRollPolicy(entry.settings.rollPolicy, of: group)
         shard.maintainRecords(of: group, now: wallTime)
         context.shares.adopt(group)
-        let cleanup = cleanup(of: group, entry.settings, wallTime)
+        let cleanup = cleanup(of: group, entry, wallTime)
         if !cleanup.commands.isEmpty { dueCleanups[group] = entry.topic.id }
         if cleanup.needsScan { enqueue((group, entry.topic.id)) }
         context.tiering?.check(group, isTiered: entry.settings.remote.isEnabled)
     }
 
     /// What the settings call for in a partition; nothing unless this node leads it.
-    private func cleanup(of group: GroupID, _ settings: TopicSettings, _ wallTime: Int64) -> Cleanup
+    private func cleanup(of group: GroupID, _ entry: TopicIndex.Entry, _ wallTime: Int64) -> Cleanup
     {
         var cleanup = Cleanup()
-        guard shard.servingTerm(group) != nil else { return cleanup }
+        guard shard.servingTerm(group) != nil, shard.metadata?.deletionPause(of: entry.topic) == nil
+        else { return cleanup }
+        let settings = entry.settings
         // A record stays until it has been copied to its dead-letter topic.
         let kept = context.shares.firstDeadLetter(in: group) ?? Offset(.max)
         if settings.isCompacted,
@@ -125,7 +127,8 @@ final class RetentionScheduler: RequestHandler {
             let milliseconds = settings.compaction.tombstoneMilliseconds
             cleanup.commands.append(.compact(before: end, tombstoneMilliseconds: milliseconds))
         }
-        guard settings.isTrimmed else { return cleanup }
+        // Only the importer knows which records its source still holds, so it trims the copy.
+        guard settings.isTrimmed, settings.importSource == nil else { return cleanup }
         let rules = RetentionRules(
             oldest: settings.retentionMilliseconds.map { wallTime - $0 },
             bytesMax: settings.retentionBytes.map { Int(clamping: $0) }
@@ -161,9 +164,9 @@ final class RetentionScheduler: RequestHandler {
     }
 
     private func clean(_ group: GroupID, of topic: TopicID, _ wallTime: Int64) {
-        guard let settings = allTopics[topic]?.settings else { return }
-        shard.setRollPolicy(settings.rollPolicy, of: group)
-        let cleanup = cleanup(of: group, settings, wallTime)
+        guard let entry = allTopics[topic] else { return }
+        shard.setRollPolicy(entry.settings.rollPolicy, of: group)
+        let cleanup = cleanup(of: group, entry, wallTime)
         for command in cleanup.commands {
             let waiter = context.waiter { _ in }
             shard.propose(.changePartition, body: command.encoded, to: group, for: waiter)
@@ -186,7 +189,7 @@ final class RetentionScheduler: RequestHandler {
         runningScan = nil
         scannedGroups.remove(scan.group)
         guard let entry = allTopics[scan.topic] else { return }
-        if cleanup(of: scan.group, entry.settings, context.wallTime).advancesLogStart {
+        if cleanup(of: scan.group, entry, context.wallTime).advancesLogStart {
             dueCleanups[scan.group] = scan.topic
         }
     }

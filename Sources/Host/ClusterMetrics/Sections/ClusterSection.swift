@@ -23,6 +23,7 @@ struct ClusterSection {
             $0.moves.areUnderWay && sample.health(of: $0) != nil
         }
         builder[.movesInProgress].add("", count: moving)
+        builder[.deletionPaused].add("", count: image.hasDeletionPause ? 1 : 0)
         writeBrokers()
     }
 

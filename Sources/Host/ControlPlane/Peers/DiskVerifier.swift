@@ -20,6 +20,9 @@ public final class DiskVerifier {
     private var peers = PeerWatermarks()
     private var ownShards: ShardWatermarks
 
+    /// On the home shard: the data directory that each node, including this one, has in the control log.
+    public private(set) var registered: [NodeID: Incarnation] = [:]
+
     /// On other shards: the batch that was last reported to the home shard.
     private var reportedBatch: UInt64 = 0
 
@@ -179,6 +182,7 @@ extension DiskVerifier {
     func noteDurable(_ batch: UInt64, on shard: ShardID) { ownShards.raise(shard, to: batch) }
 
     func learn(from record: NodeRecord) {
+        if record.life.isKnown { registered[record.id] = record.life.incarnation }
         guard record.id != engine.context.node else { return }
         peers.register(record.life, shardBatches: record.shardBatches, of: record.id)
     }

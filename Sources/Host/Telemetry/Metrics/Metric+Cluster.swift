@@ -2,7 +2,8 @@ extension Metric {
     /// The metrics of the cluster's health and the node's resources.
     public static var cluster: [Metric] {
         [
-            groupsOffline, groupsUnderReplicated, members, movesStarted, movesInProgress, shedding,
+            groupsOffline, groupsUnderReplicated, members, movesStarted, movesInProgress,
+            deletionPaused, shedding,
             shedRequests, diskSize, diskAvailable, certificateExpiry, namesMax, namesOmitted,
             namesHidden,
         ]
@@ -36,6 +37,11 @@ extension Metric {
         "martlet_moves_in_progress",
         .gauge,
         "Raft groups whose replicas are moving."
+    )
+    public static let deletionPaused = Metric(
+        "martlet_deletion_paused",
+        .gauge,
+        "1 while automatic deletion is paused for the cluster or any topic."
     )
     public static let shedding = Metric(
         "martlet_load_shedding",

@@ -171,5 +171,7 @@ struct ForcedStart {
                     + [.text("report", directory.forcedReportPath)]
             )
         )
+        let fix = "check the topics and their retention, then run: martlet cluster deletion resume"
+        log.tell(LogRecord(.warn, "automatic deletion is paused", [.text("fix", fix)]))
     }
 }

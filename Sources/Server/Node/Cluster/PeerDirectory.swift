@@ -40,6 +40,7 @@ final class PeerDirectory {
         if let source, source == current { return }
         let formerRemoved = source?.removedNodes ?? []
         source = current
+        transport?.screenPeers(of: shard)
         let image = shard.metadata ?? MetadataImage()
         let peers = shard.peers.compactMap { address(of: $0, image) }
         guard peers != shown || shard.removedNodes != formerRemoved else { return }

@@ -1,3 +1,4 @@
+internal import MartletGroups
 internal import MartletNodeSettings
 internal import MartletModel
 internal import NIOCore
@@ -40,6 +41,12 @@ extension PeerTransport {
             },
             tell: { runtime.report($0) }
         )
+    }
+
+    /// Takes the members' data directories from the home shard; the first call must precede `listen`.
+    func screenPeers(of shard: Shard) {
+        let (own, registered) = (shard.life.incarnation, shard.controlPlane.disks.registered)
+        screenPeers(by: ClusterDirectories(of: shard.node, own: own, registered: registered))
     }
 
     /// Listens and starts to dial.

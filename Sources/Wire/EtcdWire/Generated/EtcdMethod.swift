@@ -73,6 +73,8 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
     case describeDrain
     case describeUpgrade
     case finalizeUpgrade
+    case describeDeletion
+    case setDeletion
     case describeSecurity
     case setSecurity
     case createTenant
@@ -184,6 +186,8 @@ public enum EtcdMethod: UInt8, Sendable, CaseIterable {
         case .describeDrain: "/martlet.v1.Nodes/DescribeDrain"
         case .describeUpgrade: "/martlet.v1.Nodes/DescribeUpgrade"
         case .finalizeUpgrade: "/martlet.v1.Nodes/FinalizeUpgrade"
+        case .describeDeletion: "/martlet.v1.Nodes/DescribeDeletion"
+        case .setDeletion: "/martlet.v1.Nodes/SetDeletion"
         case .describeSecurity: "/martlet.v1.Tenants/DescribeSecurity"
         case .setSecurity: "/martlet.v1.Tenants/SetSecurity"
         case .createTenant: "/martlet.v1.Tenants/CreateTenant"

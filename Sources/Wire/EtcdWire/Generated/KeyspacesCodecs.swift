@@ -22,6 +22,7 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
             case 50: try reader.readPacked(&replicas)
             case 58: try reader.read(&policy)
             case 64: try reader.read(&isImporting)
+            case 74: try reader.read(&identity)
             default: try reader.skip(tag)
             }
         }
@@ -37,6 +38,7 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
         length += WireLength.field(1, replicas)
         length += WireLength.field(1, policy)
         length += WireLength.field(1, isImporting)
+        length += WireLength.field(1, identity)
         return length
     }
 
@@ -49,6 +51,7 @@ extension KeyspaceSummary: WireMessage, MergingMessage {
         writer.field(48, replicas)
         writer.field(58, policy)
         writer.field(64, isImporting)
+        writer.field(74, identity)
     }
 }
 

@@ -92,6 +92,7 @@ extension ListNodesResponse: WireMessage, MergingMessage {
         while let tag = try reader.nextTag() {
             switch tag {
             case 10: try reader.read(&nodes)
+            case 16: try reader.read(&isDeletionPaused)
             default: try reader.skip(tag)
             }
         }
@@ -100,11 +101,13 @@ extension ListNodesResponse: WireMessage, MergingMessage {
     public var encodedLength: Int {
         var length = 0
         length += WireLength.field(1, nodes)
+        length += WireLength.field(1, isDeletionPaused)
         return length
     }
 
     public func encode(into writer: inout ByteWriter) {
         writer.field(10, nodes)
+        writer.field(16, isDeletionPaused)
     }
 }
 

@@ -556,39 +556,40 @@ extension ProtoFile {
                 SetKeyspacePolicyResponse
                 """,
             content: """
-                \n\u{f}keyspaces.proto\u{12}\nmartlet.v1\"\u{b3}\u{1}\n\u{f}KeyspaceSummary\
+                \n\u{f}keyspaces.proto\u{12}\nmartlet.v1\"\u{c5}\u{1}\n\u{f}KeyspaceSummary\
                 \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}group\
                 \u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{e}\n\u{6}leader\u{18}\u{3}\u{20}\u{1}(\
                 \u{4}\u{12}\u{10}\n\u{8}revision\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{d}\n\
                 \u{5}bytes\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{10}\n\u{8}replicas\u{18}\u{6}\
                 \u{20}\u{3}(\u{4}\u{12}*\n\u{6}policy\u{18}\u{7}\u{20}\u{1}(\u{b}2\u{1a}.mar\
                 tlet.v1.KeyspacePolicy\u{12}\u{14}\n\u{c}is_importing\u{18}\u{8}\u{20}\u{1}(\
-                \u{8}\"J\n\u{e}KeyspacePolicy\u{12}\u{10}\n\u{8}replicas\u{18}\u{1}\u{20}\
-                \u{1}(\u{3}\u{12}\u{f}\n\u{7}regions\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\u{15}\
-                \n\u{d}leader_region\u{18}\u{3}\u{20}\u{1}(\u{9}\"%\n\u{15}CreateKeyspaceReq\
-                uest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"G\n\u{16}CreateKeysp\
-                aceResponse\u{12}-\n\u{8}keyspace\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1b}.martlet\
-                .v1.KeyspaceSummary\"\u{16}\n\u{14}ListKeyspacesRequest\"G\n\u{15}ListKeyspa\
-                cesResponse\u{12}.\n\u{9}keyspaces\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{1b}.martle\
-                t.v1.KeyspaceSummary\"#\n\u{13}DropKeyspaceRequest\u{12}\u{c}\n\u{4}name\
-                \u{18}\u{1}\u{20}\u{1}(\u{9}\"\u{16}\n\u{14}DropKeyspaceResponse\"W\n\u{1b}C\
-                reatePlacedKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\
-                \u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspaceP\
-                olicy\"\u{9a}\u{1}\n\u{18}SetKeyspacePolicyRequest\u{12}\u{c}\n\u{4}name\
-                \u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}\
-                2\u{1a}.martlet.v1.KeyspacePolicy\u{12}\u{14}\n\u{c}set_replicas\u{18}\u{3}\
-                \u{20}\u{1}(\u{8}\u{12}\u{13}\n\u{b}set_regions\u{18}\u{4}\u{20}\u{1}(\u{8}\
-                \u{12}\u{19}\n\u{11}set_leader_region\u{18}\u{5}\u{20}\u{1}(\u{8}\"G\n\u{19}\
-                SetKeyspacePolicyResponse\u{12}*\n\u{6}policy\u{18}\u{1}\u{20}\u{1}(\u{b}2\
-                \u{1a}.martlet.v1.KeyspacePolicy2\u{d4}\u{3}\n\u{9}Keyspaces\u{12}W\n\u{e}Cr\
-                eateKeyspace\u{12}!.martlet.v1.CreateKeyspaceRequest\u{1a}\".martlet.v1.Crea\
-                teKeyspaceResponse\u{12}T\n\u{d}ListKeyspaces\u{12}\u{20}.martlet.v1.ListKey\
-                spacesRequest\u{1a}!.martlet.v1.ListKeyspacesResponse\u{12}Q\n\u{c}DropKeysp\
-                ace\u{12}\u{1f}.martlet.v1.DropKeyspaceRequest\u{1a}\u{20}.martlet.v1.DropKe\
-                yspaceResponse\u{12}c\n\u{14}CreatePlacedKeyspace\u{12}'.martlet.v1.CreatePl\
-                acedKeyspaceRequest\u{1a}\".martlet.v1.CreateKeyspaceResponse\u{12}`\n\u{11}\
-                SetKeyspacePolicy\u{12}$.martlet.v1.SetKeyspacePolicyRequest\u{1a}%.martlet.\
-                v1.SetKeyspacePolicyResponseb\u{6}proto3
+                \u{8}\u{12}\u{10}\n\u{8}identity\u{18}\u{9}\u{20}\u{1}(\u{9}\"J\n\u{e}Keyspa\
+                cePolicy\u{12}\u{10}\n\u{8}replicas\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\
+                \u{7}regions\u{18}\u{2}\u{20}\u{3}(\u{9}\u{12}\u{15}\n\u{d}leader_region\
+                \u{18}\u{3}\u{20}\u{1}(\u{9}\"%\n\u{15}CreateKeyspaceRequest\u{12}\u{c}\n\
+                \u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\"G\n\u{16}CreateKeyspaceResponse\u{12}\
+                -\n\u{8}keyspace\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1b}.martlet.v1.KeyspaceSumma\
+                ry\"\u{16}\n\u{14}ListKeyspacesRequest\"G\n\u{15}ListKeyspacesResponse\u{12}\
+                .\n\u{9}keyspaces\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{1b}.martlet.v1.KeyspaceSumm\
+                ary\"#\n\u{13}DropKeyspaceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\
+                \u{1}(\u{9}\"\u{16}\n\u{14}DropKeyspaceResponse\"W\n\u{1b}CreatePlacedKeyspa\
+                ceRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}*\n\u{6}pol\
+                icy\u{18}\u{2}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v1.KeyspacePolicy\"\u{9a}\
+                \u{1}\n\u{18}SetKeyspacePolicyRequest\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\
+                \u{1}(\u{9}\u{12}*\n\u{6}policy\u{18}\u{2}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v\
+                1.KeyspacePolicy\u{12}\u{14}\n\u{c}set_replicas\u{18}\u{3}\u{20}\u{1}(\u{8}\
+                \u{12}\u{13}\n\u{b}set_regions\u{18}\u{4}\u{20}\u{1}(\u{8}\u{12}\u{19}\n\
+                \u{11}set_leader_region\u{18}\u{5}\u{20}\u{1}(\u{8}\"G\n\u{19}SetKeyspacePol\
+                icyResponse\u{12}*\n\u{6}policy\u{18}\u{1}\u{20}\u{1}(\u{b}2\u{1a}.martlet.v\
+                1.KeyspacePolicy2\u{d4}\u{3}\n\u{9}Keyspaces\u{12}W\n\u{e}CreateKeyspace\
+                \u{12}!.martlet.v1.CreateKeyspaceRequest\u{1a}\".martlet.v1.CreateKeyspaceRe\
+                sponse\u{12}T\n\u{d}ListKeyspaces\u{12}\u{20}.martlet.v1.ListKeyspacesReques\
+                t\u{1a}!.martlet.v1.ListKeyspacesResponse\u{12}Q\n\u{c}DropKeyspace\u{12}\
+                \u{1f}.martlet.v1.DropKeyspaceRequest\u{1a}\u{20}.martlet.v1.DropKeyspaceRes\
+                ponse\u{12}c\n\u{14}CreatePlacedKeyspace\u{12}'.martlet.v1.CreatePlacedKeysp\
+                aceRequest\u{1a}\".martlet.v1.CreateKeyspaceResponse\u{12}`\n\u{11}SetKeyspa\
+                cePolicy\u{12}$.martlet.v1.SetKeyspacePolicyRequest\u{1a}%.martlet.v1.SetKey\
+                spacePolicyResponseb\u{6}proto3
                 """
         ),
         ProtoFile(
@@ -669,15 +670,17 @@ extension ProtoFile {
             symbols: """
                 Nodes Nodes.ListNodes Nodes.RemoveNode Nodes.CancelRemoval \
                 Nodes.DescribeHealth Nodes.ListMoves Nodes.SetRebalancing Nodes.DrainNode \
-                Nodes.DescribeDrain Nodes.DescribeUpgrade Nodes.FinalizeUpgrade NodeSummary \
-                ListNodesRequest ListNodesResponse RemoveNodeRequest RemoveNodeResponse \
-                CancelRemovalRequest CancelRemovalResponse UnhealthyGroupSummary \
-                ViolationSummary StopSafetySummary DescribeHealthRequest \
-                DescribeHealthResponse MoveSummary ListMovesRequest ListMovesResponse \
-                SetRebalancingRequest SetRebalancingResponse DrainNodeRequest \
-                DrainNodeResponse StayingReplicas DescribeDrainRequest DescribeDrainResponse \
-                NodeLevelSummary DescribeUpgradeRequest DescribeUpgradeResponse \
-                FinalizeUpgradeRequest FinalizeUpgradeResponse
+                Nodes.DescribeDrain Nodes.DescribeUpgrade Nodes.FinalizeUpgrade \
+                Nodes.DescribeDeletion Nodes.SetDeletion NodeSummary ListNodesRequest \
+                ListNodesResponse RemoveNodeRequest RemoveNodeResponse CancelRemovalRequest \
+                CancelRemovalResponse UnhealthyGroupSummary ViolationSummary \
+                StopSafetySummary DescribeHealthRequest DescribeHealthResponse MoveSummary \
+                ListMovesRequest ListMovesResponse SetRebalancingRequest \
+                SetRebalancingResponse DescribeDeletionRequest PausedTopic \
+                DescribeDeletionResponse SetDeletionRequest SetDeletionResponse \
+                DrainNodeRequest DrainNodeResponse StayingReplicas DescribeDrainRequest \
+                DescribeDrainResponse NodeLevelSummary DescribeUpgradeRequest \
+                DescribeUpgradeResponse FinalizeUpgradeRequest FinalizeUpgradeResponse
                 """,
             content: """
                 \n\u{b}nodes.proto\u{12}\nmartlet.v1\"\u{d7}\u{1}\n\u{b}NodeSummary\u{12}\n\
@@ -689,21 +692,22 @@ extension ProtoFile {
                 \n\u{5}votes\u{18}\u{8}\u{20}\u{1}(\u{3}\u{12}\u{e}\n\u{6}broker\u{18}\u{9}\
                 \u{20}\u{1}(\u{3}\u{12}\u{e}\n\u{6}region\u{18}\n\u{20}\u{1}(\u{9}\u{12}\
                 \u{c}\n\u{4}rack\u{18}\u{b}\u{20}\u{1}(\u{9}\u{12}\u{12}\n\nis_drained\u{18}\
-                \u{c}\u{20}\u{1}(\u{8}\"\u{12}\n\u{10}ListNodesRequest\";\n\u{11}ListNodesRe\
+                \u{c}\u{20}\u{1}(\u{8}\"\u{12}\n\u{10}ListNodesRequest\"W\n\u{11}ListNodesRe\
                 sponse\u{12}&\n\u{5}nodes\u{18}\u{1}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.Node\
-                Summary\".\n\u{11}RemoveNodeRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\
-                \u{4}\u{12}\u{d}\n\u{5}force\u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{14}\n\u{12}Remo\
-                veNodeResponse\"\"\n\u{14}CancelRemovalRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\
-                \u{20}\u{1}(\u{4}\"\u{17}\n\u{15}CancelRemovalResponse\"~\n\u{15}UnhealthyGr\
-                oupSummary\u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\
-                \u{5}group\u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{15}\n\u{d}is_leaderless\u{18}\
-                \u{3}\u{20}\u{1}(\u{8}\u{12}\u{f}\n\u{7}in_sync\u{18}\u{4}\u{20}\u{1}(\u{3}\
-                \u{12}\u{f}\n\u{7}desired\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}missi\
-                ng\u{18}\u{6}\u{20}\u{3}(\u{4}\"1\n\u{10}ViolationSummary\u{12}\u{c}\n\u{4}n\
-                ame\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{f}\n\u{7}problem\u{18}\u{2}\u{20}\
-                \u{1}(\u{9}\"Z\n\u{11}StopSafetySummary\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\
-                \u{1}(\u{4}\u{12}\u{f}\n\u{7}is_down\u{18}\u{2}\u{20}\u{1}(\u{8}\u{12}\u{16}\
-                \n\u{e}groups_at_risk\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{10}\n\u{8}examples\
+                Summary\u{12}\u{1a}\n\u{12}is_deletion_paused\u{18}\u{2}\u{20}\u{1}(\u{8}\".\
+                \n\u{11}RemoveNodeRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\
+                \u{d}\n\u{5}force\u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{14}\n\u{12}RemoveNodeRespo\
+                nse\"\"\n\u{14}CancelRemovalRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\
+                \u{4}\"\u{17}\n\u{15}CancelRemovalResponse\"~\n\u{15}UnhealthyGroupSummary\
+                \u{12}\u{c}\n\u{4}name\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}group\
+                \u{18}\u{2}\u{20}\u{1}(\u{4}\u{12}\u{15}\n\u{d}is_leaderless\u{18}\u{3}\
+                \u{20}\u{1}(\u{8}\u{12}\u{f}\n\u{7}in_sync\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\
+                \u{f}\n\u{7}desired\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}missing\
+                \u{18}\u{6}\u{20}\u{3}(\u{4}\"1\n\u{10}ViolationSummary\u{12}\u{c}\n\u{4}nam\
+                e\u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{f}\n\u{7}problem\u{18}\u{2}\u{20}\u{1}\
+                (\u{9}\"Z\n\u{11}StopSafetySummary\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\
+                \u{4}\u{12}\u{f}\n\u{7}is_down\u{18}\u{2}\u{20}\u{1}(\u{8}\u{12}\u{16}\n\
+                \u{e}groups_at_risk\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{10}\n\u{8}examples\
                 \u{18}\u{4}\u{20}\u{3}(\u{9}\"\u{17}\n\u{15}DescribeHealthRequest\"\u{95}\
                 \u{2}\n\u{16}DescribeHealthResponse\u{12}\u{e}\n\u{6}source\u{18}\u{1}\u{20}\
                 \u{1}(\u{4}\u{12}\u{e}\n\u{6}groups\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{12}\
@@ -728,43 +732,53 @@ extension ProtoFile {
                 \u{6}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.MoveSummary\u{12}\u{13}\n\u{b}is_se\
                 ttling\u{18}\u{7}\u{20}\u{1}(\u{8}\u{12}\u{f}\n\u{7}awaited\u{18}\u{8}\u{20}\
                 \u{3}(\u{4}\"+\n\u{15}SetRebalancingRequest\u{12}\u{12}\n\nis_enabled\u{18}\
-                \u{1}\u{20}\u{1}(\u{8}\"\u{18}\n\u{16}SetRebalancingResponse\"2\n\u{10}Drain\
-                NodeRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{12}\n\nis_d\
-                rained\u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{13}\n\u{11}DrainNodeResponse\"B\n\
-                \u{f}StayingReplicas\u{12}\u{e}\n\u{6}reason\u{18}\u{1}\u{20}\u{1}(\u{9}\
-                \u{12}\u{d}\n\u{5}count\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{10}\n\u{8}exampl\
-                es\u{18}\u{3}\u{20}\u{3}(\u{9}\"\"\n\u{14}DescribeDrainRequest\u{12}\n\n\
-                \u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\"\u{b3}\u{1}\n\u{15}DescribeDrainRespons\
-                e\u{12}\u{12}\n\nis_drained\u{18}\u{1}\u{20}\u{1}(\u{8}\u{12}\u{11}\n\u{9}is\
-                _paused\u{18}\u{2}\u{20}\u{1}(\u{8}\u{12}\u{e}\n\u{6}moving\u{18}\u{3}\u{20}\
-                \u{1}(\u{3}\u{12}\u{f}\n\u{7}stalled\u{18}\u{4}\u{20}\u{1}(\u{3}\u{12}\u{f}\
-                \n\u{7}planned\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12},\n\u{7}staying\u{18}\u{6}\
-                \u{20}\u{3}(\u{b}2\u{1b}.martlet.v1.StayingReplicas\u{12}\u{13}\n\u{b}leader\
-                ships\u{18}\u{7}\u{20}\u{1}(\u{3}\"W\n\u{10}NodeLevelSummary\u{12}\n\n\u{2}I\
-                D\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{d}\n\u{5}level\u{18}\u{2}\u{20}\u{1}(\
-                \u{3}\u{12}\u{17}\n\u{f}supported_level\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\
-                \u{f}\n\u{7}is_down\u{18}\u{4}\u{20}\u{1}(\u{8}\"\u{18}\n\u{16}DescribeUpgra\
-                deRequest\"k\n\u{17}DescribeUpgradeResponse\u{12}\u{d}\n\u{5}level\u{18}\
-                \u{1}\u{20}\u{1}(\u{3}\u{12}\u{14}\n\u{c}newest_level\u{18}\u{2}\u{20}\u{1}(\
-                \u{3}\u{12}+\n\u{5}nodes\u{18}\u{3}\u{20}\u{3}(\u{b}2\u{1c}.martlet.v1.NodeL\
-                evelSummary\",\n\u{16}FinalizeUpgradeRequest\u{12}\u{12}\n\nis_dry_run\u{18}\
-                \u{1}\u{20}\u{1}(\u{8}\"(\n\u{17}FinalizeUpgradeResponse\u{12}\u{d}\n\u{5}le\
-                vel\u{18}\u{1}\u{20}\u{1}(\u{3}2\u{c8}\u{6}\n\u{5}Nodes\u{12}H\n\u{9}ListNod\
-                es\u{12}\u{1c}.martlet.v1.ListNodesRequest\u{1a}\u{1d}.martlet.v1.ListNodesR\
-                esponse\u{12}K\n\nRemoveNode\u{12}\u{1d}.martlet.v1.RemoveNodeRequest\u{1a}\
-                \u{1e}.martlet.v1.RemoveNodeResponse\u{12}T\n\u{d}CancelRemoval\u{12}\u{20}.\
-                martlet.v1.CancelRemovalRequest\u{1a}!.martlet.v1.CancelRemovalResponse\
-                \u{12}W\n\u{e}DescribeHealth\u{12}!.martlet.v1.DescribeHealthRequest\u{1a}\"\
-                .martlet.v1.DescribeHealthResponse\u{12}H\n\u{9}ListMoves\u{12}\u{1c}.martle\
-                t.v1.ListMovesRequest\u{1a}\u{1d}.martlet.v1.ListMovesResponse\u{12}W\n\u{e}\
-                SetRebalancing\u{12}!.martlet.v1.SetRebalancingRequest\u{1a}\".martlet.v1.Se\
-                tRebalancingResponse\u{12}H\n\u{9}DrainNode\u{12}\u{1c}.martlet.v1.DrainNode\
-                Request\u{1a}\u{1d}.martlet.v1.DrainNodeResponse\u{12}T\n\u{d}DescribeDrain\
-                \u{12}\u{20}.martlet.v1.DescribeDrainRequest\u{1a}!.martlet.v1.DescribeDrain\
-                Response\u{12}Z\n\u{f}DescribeUpgrade\u{12}\".martlet.v1.DescribeUpgradeRequ\
-                est\u{1a}#.martlet.v1.DescribeUpgradeResponse\u{12}Z\n\u{f}FinalizeUpgrade\
-                \u{12}\".martlet.v1.FinalizeUpgradeRequest\u{1a}#.martlet.v1.FinalizeUpgrade\
-                Responseb\u{6}proto3
+                \u{1}\u{20}\u{1}(\u{8}\"\u{18}\n\u{16}SetRebalancingResponse\"\u{19}\n\u{17}\
+                DescribeDeletionRequest\"+\n\u{b}PausedTopic\u{12}\u{c}\n\u{4}name\u{18}\
+                \u{1}\u{20}\u{1}(\u{9}\u{12}\u{e}\n\u{6}reason\u{18}\u{2}\u{20}\u{1}(\u{9}\"\
+                e\n\u{18}DescribeDeletionResponse\u{12}\u{10}\n\u{8}identity\u{18}\u{1}\
+                \u{20}\u{1}(\u{9}\u{12}\u{e}\n\u{6}reason\u{18}\u{2}\u{20}\u{1}(\u{9}\u{12}'\
+                \n\u{6}topics\u{18}\u{3}\u{20}\u{3}(\u{b}2\u{17}.martlet.v1.PausedTopic\"6\n\
+                \u{12}SetDeletionRequest\u{12}\u{11}\n\u{9}is_paused\u{18}\u{1}\u{20}\u{1}(\
+                \u{8}\u{12}\u{d}\n\u{5}topic\u{18}\u{2}\u{20}\u{1}(\u{9}\"\u{15}\n\u{13}SetD\
+                eletionResponse\"2\n\u{10}DrainNodeRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\
+                \u{1}(\u{4}\u{12}\u{12}\n\nis_drained\u{18}\u{2}\u{20}\u{1}(\u{8}\"\u{13}\n\
+                \u{11}DrainNodeResponse\"B\n\u{f}StayingReplicas\u{12}\u{e}\n\u{6}reason\
+                \u{18}\u{1}\u{20}\u{1}(\u{9}\u{12}\u{d}\n\u{5}count\u{18}\u{2}\u{20}\u{1}(\
+                \u{3}\u{12}\u{10}\n\u{8}examples\u{18}\u{3}\u{20}\u{3}(\u{9}\"\"\n\u{14}Desc\
+                ribeDrainRequest\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\"\u{b3}\u{1}\n\
+                \u{15}DescribeDrainResponse\u{12}\u{12}\n\nis_drained\u{18}\u{1}\u{20}\u{1}(\
+                \u{8}\u{12}\u{11}\n\u{9}is_paused\u{18}\u{2}\u{20}\u{1}(\u{8}\u{12}\u{e}\n\
+                \u{6}moving\u{18}\u{3}\u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}stalled\u{18}\u{4}\
+                \u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}planned\u{18}\u{5}\u{20}\u{1}(\u{3}\u{12}\
+                ,\n\u{7}staying\u{18}\u{6}\u{20}\u{3}(\u{b}2\u{1b}.martlet.v1.StayingReplica\
+                s\u{12}\u{13}\n\u{b}leaderships\u{18}\u{7}\u{20}\u{1}(\u{3}\"W\n\u{10}NodeLe\
+                velSummary\u{12}\n\n\u{2}ID\u{18}\u{1}\u{20}\u{1}(\u{4}\u{12}\u{d}\n\u{5}lev\
+                el\u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}\u{17}\n\u{f}supported_level\u{18}\u{3}\
+                \u{20}\u{1}(\u{3}\u{12}\u{f}\n\u{7}is_down\u{18}\u{4}\u{20}\u{1}(\u{8}\"\
+                \u{18}\n\u{16}DescribeUpgradeRequest\"k\n\u{17}DescribeUpgradeResponse\u{12}\
+                \u{d}\n\u{5}level\u{18}\u{1}\u{20}\u{1}(\u{3}\u{12}\u{14}\n\u{c}newest_level\
+                \u{18}\u{2}\u{20}\u{1}(\u{3}\u{12}+\n\u{5}nodes\u{18}\u{3}\u{20}\u{3}(\u{b}2\
+                \u{1c}.martlet.v1.NodeLevelSummary\",\n\u{16}FinalizeUpgradeRequest\u{12}\
+                \u{12}\n\nis_dry_run\u{18}\u{1}\u{20}\u{1}(\u{8}\"(\n\u{17}FinalizeUpgradeRe\
+                sponse\u{12}\u{d}\n\u{5}level\u{18}\u{1}\u{20}\u{1}(\u{3}2\u{f7}\u{7}\n\u{5}\
+                Nodes\u{12}H\n\u{9}ListNodes\u{12}\u{1c}.martlet.v1.ListNodesRequest\u{1a}\
+                \u{1d}.martlet.v1.ListNodesResponse\u{12}K\n\nRemoveNode\u{12}\u{1d}.martlet\
+                .v1.RemoveNodeRequest\u{1a}\u{1e}.martlet.v1.RemoveNodeResponse\u{12}T\n\
+                \u{d}CancelRemoval\u{12}\u{20}.martlet.v1.CancelRemovalRequest\u{1a}!.martle\
+                t.v1.CancelRemovalResponse\u{12}W\n\u{e}DescribeHealth\u{12}!.martlet.v1.Des\
+                cribeHealthRequest\u{1a}\".martlet.v1.DescribeHealthResponse\u{12}H\n\u{9}Li\
+                stMoves\u{12}\u{1c}.martlet.v1.ListMovesRequest\u{1a}\u{1d}.martlet.v1.ListM\
+                ovesResponse\u{12}W\n\u{e}SetRebalancing\u{12}!.martlet.v1.SetRebalancingReq\
+                uest\u{1a}\".martlet.v1.SetRebalancingResponse\u{12}H\n\u{9}DrainNode\u{12}\
+                \u{1c}.martlet.v1.DrainNodeRequest\u{1a}\u{1d}.martlet.v1.DrainNodeResponse\
+                \u{12}T\n\u{d}DescribeDrain\u{12}\u{20}.martlet.v1.DescribeDrainRequest\
+                \u{1a}!.martlet.v1.DescribeDrainResponse\u{12}Z\n\u{f}DescribeUpgrade\u{12}\
+                \".martlet.v1.DescribeUpgradeRequest\u{1a}#.martlet.v1.DescribeUpgradeRespon\
+                se\u{12}Z\n\u{f}FinalizeUpgrade\u{12}\".martlet.v1.FinalizeUpgradeRequest\
+                \u{1a}#.martlet.v1.FinalizeUpgradeResponse\u{12}]\n\u{10}DescribeDeletion\
+                \u{12}#.martlet.v1.DescribeDeletionRequest\u{1a}$.martlet.v1.DescribeDeletio\
+                nResponse\u{12}N\n\u{b}SetDeletion\u{12}\u{1e}.martlet.v1.SetDeletionRequest\
+                \u{1a}\u{1f}.martlet.v1.SetDeletionResponseb\u{6}proto3
                 """
         ),
         ProtoFile(

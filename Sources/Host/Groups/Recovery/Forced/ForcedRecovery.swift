@@ -110,6 +110,8 @@ public struct ForcedRecovery: Sendable {
     }
 
     /// Applies and returns the records that leave `node` as the only member, with all replicas.
+    ///
+    /// The node may have missed topics and longer retentions, so they also pause automatic deletion.
     private static func removeMembers(
         besides node: NodeID,
         from controller: inout Controller
@@ -120,6 +122,10 @@ public struct ForcedRecovery: Sendable {
         if image.isLeaving(node) { records.append(.memberRemoval(node, .cancel)) }
         if image.isDrained(node) { records.append(.memberDrained(node, false)) }
         records += image.members.filter { $0.id != node }.map { .memberRemoved($0.id) }
+        if image.identity != nil { records.append(.identityRetired) }
+        if image.deletionPause == nil {
+            records.append(.deletionPaused("forced recovery", topic: nil))
+        }
         for record in records { _ = controller.apply(record) }
         return records
     }

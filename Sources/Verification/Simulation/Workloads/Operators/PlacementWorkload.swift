@@ -53,7 +53,7 @@ final class PlacementWorkload: SimulationComponent, Workload {
         case 15...16: racks.interrupt(rackOf: member)
         case _: racks.destroy(rackOf: member, besides: removals)
         }
-        if image.clusterSettings.isEmpty { configure(isPaused: false) }
+        if !isConfigured(image) { configure(isPaused: false) }
     }
 
     private func addNode(to image: MetadataImage) {
@@ -72,6 +72,10 @@ final class PlacementWorkload: SimulationComponent, Workload {
         let leaving = lost.first { !image.isLeaving($0) } ?? lost.first ?? member
         removals.append(leaving)
         propose(.memberRemoval(leaving, .begin))
+    }
+
+    private func isConfigured(_ image: MetadataImage) -> Bool {
+        image.clusterSettings.contains { !InternalSetting.names.contains($0.name) }
     }
 
     private func configure(isPaused: Bool) {
@@ -115,7 +119,7 @@ final class PlacementWorkload: SimulationComponent, Workload {
     func assistRecovery() {
         guard options.placementPause > 0, let image = cluster.leaderMetadata else { return }
         decommissionRemovedNodes()
-        if image.clusterSettings.isEmpty || BalancerSettings(image).isPaused {
+        if !isConfigured(image) || BalancerSettings(image).isPaused {
             configure(isPaused: false)
         }
     }

@@ -1,0 +1,32 @@
+internal import MartletController
+internal import MartletHTTP2Wire
+internal import MartletKeyspaceModel
+internal import MartletModel
+
+extension DescribeDeletionResponse {
+    init(_ image: MetadataImage) {
+        self.init(
+            identity: image.identity ?? "",
+            reason: image.deletionPause ?? "",
+            topics: image.pausedTopics.map {
+                PausedTopic(name: $0.name, reason: image.deletionPause(of: $0) ?? "")
+            }
+        )
+    }
+}
+
+extension SetDeletionRequest {
+    /// Why the request would not have its effect.
+    func problem(in image: MetadataImage, at level: FeatureLevel) -> GRPCStatus? {
+        if isPaused, level < .recovery { return ErrorMapping.needs(.recovery, level: level) }
+        guard !topic.isEmpty else { return nil }
+        guard image.topic(named: topic) != nil else {
+            return GRPCStatus(.notFound, "martlet: the topic does not exist")
+        }
+        guard !isPaused, image.deletionPause != nil else { return nil }
+        return GRPCStatus(
+            .failedPrecondition,
+            "martlet: deletion is paused in the whole cluster; resume it without naming a topic"
+        )
+    }
+}

@@ -1,0 +1,75 @@
+internal import MartletBytes
+public import MartletModel
+internal import MartletPeerWire
+
+/// The data directories that make up this node's cluster.
+///
+/// A cluster that is rebuilt under the same names has the same cluster and node IDs. The random
+/// incarnations of its directories tell its nodes from those of its predecessor (ADR 61).
+public struct ClusterDirectories: Sendable {
+    let own: Incarnation
+    private let registered: [NodeID: Incarnation]
+
+    /// Whether a cluster has registered this directory.
+    ///
+    /// Until then the node may be a member that was wiped, and must believe any peer that says so.
+    let isEstablished: Bool
+
+    public init(of node: NodeID, own: Incarnation, registered: [NodeID: Incarnation]) {
+        self.own = own
+        self.registered = registered
+        isEstablished = registered[node] == own
+    }
+
+    /// Whether the sender has another directory than the member, or knows this node with another.
+    func isForeign(_ greeting: PeerGreeting, from node: NodeID) -> Bool {
+        if let heard = greeting.heard?.life, heard.isKnown, heard.incarnation != own { return true }
+        guard greeting.life.isKnown, let expected = registered[node] else { return false }
+        return greeting.life.incarnation != expected
+    }
+
+    /// Whether a peer's verdict "removed" concerns this node's cluster.
+    func trustsVerdict(of node: NodeID, in directory: Incarnation) -> Bool {
+        !isEstablished || registered[node] == directory
+    }
+}
+
+/// Holds a connection's frames back until a heartbeat shows that they come from this cluster.
+struct PeerScreen {
+    enum Outcome: Equatable {
+        case undecided
+
+        /// The held frames were dropped. The next heartbeat is judged again, as metadata may have lagged.
+        case foreign
+
+        /// These frames and all later ones may be delivered.
+        case admitted([ByteSlice])
+    }
+
+    private var held: [ByteSlice] = []
+    private var heldBytes = 0
+
+    /// `frame` must have a verified checksum.
+    mutating func examine(
+        _ frame: ByteSlice,
+        from node: NodeID,
+        _ directories: ClusterDirectories?
+    ) -> Outcome {
+        guard let directories, directories.isEstablished else { return .admitted(held + [frame]) }
+        guard let greeting = Self.greeting(in: frame) else {
+            heldBytes += frame.count
+            if heldBytes <= Limits.screenedBytesMax { held.append(frame) }
+            return .undecided
+        }
+        defer { self = PeerScreen() }
+        return directories.isForeign(greeting, from: node) ? .foreign : .admitted(held + [frame])
+    }
+
+    private static func greeting(in frame: ByteSlice) -> PeerGreeting? {
+        guard var reader = try? PeerFrameReader(frame, isSound: true) else { return nil }
+        while let item = try? reader.next() {
+            if case .greeting(let greeting) = item { return greeting }
+        }
+        return nil
+    }
+}

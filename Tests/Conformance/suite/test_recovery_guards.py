@@ -1,0 +1,93 @@
+"""Identities and pauses of deletion, as docs/operations/after-recovery.md describes them."""
+
+import json
+import re
+import time
+
+from harness import consume, create_topic, produce, wait_until
+from harness.admin import AdminAPI
+
+
+def status(cluster):
+    return json.loads(cluster.cli("cluster", "deletion", "status", "--output", "json").stdout)
+
+
+def identity(cluster):
+    return wait_until(lambda: status(cluster)["identity"], "an identity", ignore=AssertionError)
+
+
+def keyspace_identity(cluster):
+    call = cluster.etcd().channel.unary_unary("/martlet.v1.Keyspaces/ListKeyspaces")
+    return wait_until(lambda: re.search(rb"[0-9a-f]{32}/\d+/\d+", call(b"", timeout=30)))[0].decode()
+
+
+def test_an_old_node_cannot_stop_a_rebuilt_cluster(make_cluster):
+    cluster = make_cluster(3)
+    *rebuilt, old = cluster.nodes
+    cluster.etcd(old).put(b"key", b"old")
+    identities = [identity(cluster)]
+    for node in cluster.nodes:
+        node.kill()
+    for node in rebuilt:
+        node.data = node.folder / "rebuilt"
+    cluster.nodes.remove(old)
+    try:
+        cluster.start()
+    finally:
+        cluster.nodes.append(old)
+    identities.append(identity(cluster))
+    cluster.etcd().put(b"key", b"new")
+
+    old.start(wait=False)
+    wait_until(lambda: all("ignoring node" in node.log for node in cluster.nodes), "both sides to notice")
+    rebuilt[0].restart()
+    for node in rebuilt:
+        node.wait_ready()
+        assert cluster.etcd(node).get(b"key") == b"new"
+
+    # A forced survivor tells every node with its former cluster ID that it was removed.
+    for node in cluster.nodes:
+        node.kill()
+    old.flags.append("--force-new-cluster")
+    old.start()
+    identities.append(identity(cluster))
+    assert len(set(identities)) == 3
+    assert status(cluster)["paused"] == "forced recovery"
+    assert cluster.etcd(old).get(b"key") == b"old"
+    for node in rebuilt:
+        node.start(wait=False)
+    for node in rebuilt:
+        wait_until(lambda node=node: ": it belongs to another cluster" in node.log, "the verdict")
+        node.wait_ready()
+        assert cluster.etcd(node).get(b"key") == b"new"
+
+
+def test_a_pause_keeps_expired_records_until_it_is_resumed(make_cluster):
+    cluster = make_cluster(1, flags=["--admin-api", "anonymous"])
+    (node,) = cluster.nodes
+    api = AdminAPI(f"http://{node.http}")
+    first = identity(cluster)
+    assert keyspace_identity(cluster).startswith(first)
+    for topic in ("keptTopic", "copy", "other"):
+        create_topic(cluster, topic, config={"retention.ms": "-1"})
+        produce(cluster, topic, [b"old"], timestamp=int(time.time() - 3600) * 1000)
+    cluster.cli("cluster", "deletion", "pause", "--topic", "keptTopic")
+    cluster.cli("topic", "set", "copy", "import.source=elsewhere")
+    for topic in ("keptTopic", "copy", "other"):
+        cluster.cli("topic", "set", topic, "retention.ms=1000")
+    node.restart()
+    wait_until(lambda: not consume(cluster, "other"), "retention to run")
+    assert len(consume(cluster, "keptTopic")) == len(consume(cluster, "copy")) == 1
+    assert node.metric("martlet_deletion_paused") == 1
+    assert "deletion is paused" in cluster.cli("cluster", "status").stderr
+    assert "deletion is paused" in cluster.cli("doctor", check=False).stdout
+
+    api.post("cluster/deletion/pause", {})
+    for topic, code in {"": 400, "missing": 404, "keptTopic": 409}.items():
+        assert api.status("POST", "cluster/deletion/resume", {"topic": topic}) == code
+    cluster.cli("cluster", "deletion", "resume", "--dry-run")
+    expected = {"identity": first, "paused": "operator", "topics": {"keptTopic": "operator"}}
+    assert api.get("cluster/deletion") == status(cluster) == expected
+    cluster.cli("cluster", "deletion", "resume")
+    wait_until(lambda: not consume(cluster, "keptTopic"), "the records to expire")
+    wait_until(lambda: node.metric("martlet_deletion_paused") == 0, "the metric")
