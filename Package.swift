@@ -114,13 +114,13 @@ let table = """
                         Streams |
     FlagModel           JSON |
     Kubernetes          JSON Resilience YAML AsyncHTTPClient Logging NIOCore NIOHTTP1 NIOSSL |
-    Mirroring           Bytes Client ClientCore Compression EtcdWire JSON KafkaWire KeyspaceModel
-                        Model Resilience Streams | Groups
+    Mirroring           Bytes Client ClientCore Compression Controller EtcdWire JSON KafkaWire
+                        KeyspaceModel Model Records Resilience Streams | Groups
     OperatorCore        JSON Kubernetes Resources Crypto |
     Query               Bytes CSQLite Client ClientCore Compression JSON KafkaWire KeyspaceModel
                         Model Records SchemaDecoding Schemas NIOPosix |
     Resilience          CoreMetrics Logging |
-    Resources           ClientCore Controller KeyspaceModel |
+    Resources           ClientCore Controller KafkaWire KeyspaceModel |
     SchemaDecoding      Client JSON Schemas
     ServiceModel
     Workloads           Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Model NodeSettings
@@ -131,12 +131,12 @@ let table = """
                         KafkaWire KeyspaceModel Model NodeClient Resources Sessions HTTPTypes
                         Hummingbird NIOCore |
     AdminAPI            APIKit Backup BackupService Bytes Client ClientCore Controller Credentials
-                        DiagnosticReports Digests Doctor EtcdWire HTTPFront JSON KafkaWire
+                        DiagnosticReports Digests Doctor EtcdFront EtcdWire HTTPFront JSON KafkaWire
                         KeyspaceModel Metering Model NodeClient Resources SchemaRegistry Sessions
                         Streams WebAssets YAML HTTPTypes Hummingbird NIOCore |
     BackupService       Backup Bytes ClientCore Controller CoordinatorService Credentials EtcdWire
-                        Groups KafkaFront KafkaWire KeyspaceModel Model NodeClient NodeRuntime
-                        ObjectStorage ServiceModel Sessions Streams Telemetry
+                        Groups KafkaFront KafkaWire KeyspaceModel KeyspaceWire Model NodeClient
+                        NodeRuntime ObjectStorage ServiceModel Sessions Streams Telemetry
     CacheFront          APIKit Bytes CacheStore ClientCore Controller Credentials Environment
                         EtcdWire Groups JSON KeyspaceModel Model NodeClient NodeRuntime RESPWire
                         Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird
@@ -144,8 +144,8 @@ let table = """
                         NodeClient ServiceModel Sessions SystemKeyspaces Telemetry HTTPTypes
                         Hummingbird NIOCore NIOPosix |
     EtcdFront           Access Bcrypt Bytes Controller Credentials Digests Environment EtcdWire
-                        Groups HTTP2Wire Keyspace KeyspaceModel Model RaftCore Sessions Telemetry
-                        TraceWire DequeModule | EtcdHTTP NodeRuntime NIOCore NIOEmbedded
+                        Groups HTTP2Wire JSON Keyspace KeyspaceModel Model RaftCore Sessions
+                        Telemetry TraceWire DequeModule | EtcdHTTP NodeRuntime NIOCore NIOEmbedded
     EtcdHTTP            Bytes EtcdFront HTTP2Wire SessionsNIO Transport NIOCore NIOHTTP1
     FeatureFlags        APIKit Bytes ClientCore Controller Digests EtcdWire FlagModel KeyspaceModel
                         Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
@@ -161,8 +161,8 @@ let table = """
     SchemaRegistry      APIKit Bytes Client ClientCore Controller Digests EtcdWire JSON
                         KeyspaceModel NodeClient Schemas Sessions SystemKeyspaces DequeModule
                         HTTPTypes Hummingbird |
-    SystemKeyspaces     APIKit Bytes ClientCore Controller EtcdWire JSON KeyspaceModel Model
-                        NodeClient Sessions
+    SystemKeyspaces     APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel Model NodeClient
+                        Sessions
     WebAssets
     XDSFront            APIKit Bytes ClientCore Controller Discovery EtcdWire GRPCServer Groups
                         HTTP2Wire HTTPFront KeyspaceModel Model PKI Sessions SystemKeyspaces
@@ -204,11 +204,11 @@ let table = """
                         UserInput XDSProtocol YAML ArgumentParser NIOCore NIOPosix
     StorageCommands     AdminClient Backup BackupService Bcrypt Bytes CLISupport ClientCore
                         Controller Digests Encryption Environment EtcdSnapshot EtcdWire Groups
-                        Journal Keyspace KeyspaceModel Model Node NodeSettings ObjectStorage
-                        RaftCore SystemEnvironment ArgumentParser
+                        Journal KafkaWire Keyspace KeyspaceModel Model Node NodeSettings
+                        ObjectStorage RaftCore Streams SystemEnvironment Tiering ArgumentParser
     StreamCommands      Bytes CLISupport Client ClientCore EtcdFront EtcdWire JSON KafkaWire
-                        KeyspaceModel Mirroring Model NodeSettings Query SchemaDecoding Schemas
-                        Streams UserInput ArgumentParser HTTPTypes Hummingbird NIOCore
+                        KeyspaceModel Mirroring Model NodeSettings Query Resources SchemaDecoding
+                        Schemas Streams UserInput ArgumentParser HTTPTypes Hummingbird NIOCore
 
     [Programs]
     HistoryCheck        Bytes Checkers EtcdWire JSON KeyspaceModel ArgumentParser |
