@@ -61,6 +61,9 @@ public enum TieringError: Error, Sendable, Equatable {
     /// An object is missing, or its content is not what was written.
     case damaged(String)
 
+    /// The store lacks the cluster's ID; the payload is what `object-store adopt` takes.
+    case wrongStore(String)
+
     /// The partition, its leader or its settings changed meanwhile; this is not a fault.
     case superseded
 }

@@ -26,7 +26,9 @@ final class SharedStoreProbe {
 
     /// Whether a majority of the voters, and every member that is up, has a marker in this store.
     var isShared: Bool {
-        guard let keys = context.keys, let image = context.shard.metadata else { return false }
+        guard let keys = context.keys, let image = context.shard.metadata,
+            !context.identity.isWrongStore
+        else { return false }
         let voters = image.votingMembers
         let found = voters.count { markers.contains(keys.marker(of: $0)) }
         return found * 2 > voters.count && missing(keys, image).isEmpty
@@ -38,7 +40,7 @@ final class SharedStoreProbe {
         guard !isRunning else { return }
         if let lastProbe {
             guard now >= lastProbe + interval / Self.hurry,
-                now >= lastProbe + interval || !isShared
+                now >= lastProbe + interval || !isShared || context.identity.state == .unused
             else { return }
         }
         (isRunning, lastProbe) = (true, now)
@@ -48,10 +50,15 @@ final class SharedStoreProbe {
             if isShared || lastConfirmed == nil { lastConfirmed = now }
             if isShared { onShared() } else { warnIfOverdue(keys) }
         }
-        guard context.shard.id == .home else { return list(keys, after: nil, [], then: done) }
-        context.request(
-            .put(keys.marker(of: context.shard.node), "martlet node marker 1\n"),
-            then: onSuccess(else: done) { _ in self.list(keys, after: nil, [], then: done) }
+        context.identity.verify(
+            keys,
+            then: onSuccess(else: done) { [self] _ in
+                guard context.shard.id == .home else { return list(keys, then: done) }
+                context.request(
+                    .put(keys.marker(of: context.shard.node), RemoteKeys.markerContent),
+                    then: onSuccess(else: done) { _ in self.list(keys, then: done) }
+                )
+            }
         )
     }
 
@@ -63,21 +70,15 @@ final class SharedStoreProbe {
         }
     }
 
-    private func list(
-        _ keys: RemoteKeys,
-        after: String?,
-        _ earlier: [StoredObject],
-        then done: @escaping Then<Void>
-    ) {
-        context.list(
+    private func list(_ keys: RemoteKeys, then done: @escaping Then<Void>) {
+        context.listAll(
             keys.nodes,
-            after: after,
-            then: onSuccess(else: done) { [self] page in
-                let all = earlier + page.objects
-                if page.hasMore { return list(keys, after: all.last?.key, all, then: done) }
+            then: onSuccess(else: done) { [self] all in
+                let newest = all.map(\.modifiedAt).max()
+                context.storeClock = newest.map { ($0, context.now) }
                 // Only the store's clock is compared with itself, and it may count in seconds.
                 let age = context.settings.probeNanoseconds * Self.markerIntervals / 1_000_000
-                let oldest = (all.map(\.modifiedAt).max() ?? 0) - Int64(age) - 1_000
+                let oldest = (newest ?? 0) - Int64(age) - 1_000
                 markers = Set(all.filter { $0.modifiedAt >= oldest }.map(\.key))
                 done(.success(()))
             }

@@ -40,6 +40,10 @@ final class TieringContext {
     let settings: TieringSettings
     unowned let host: any TieringHost
     var counters = TieringCounters()
+    private(set) lazy var identity = StoreIdentity(self)
+
+    /// A time in milliseconds that the store's clock had passed at an instant of this node's.
+    var storeClock: (time: Int64, at: Instant)?
 
     private let post: TieringService.Poster
     private var continuations: [UInt64: (any Sendable) -> Void] = [:]
@@ -63,12 +67,22 @@ final class TieringContext {
     var now: Instant { environment.clock.now }
     var wallTime: Int64 { environment.wallClock.milliseconds }
 
+    /// A lower bound of the store's clock; nil until a probe has read it.
+    var storeTime: Int64? {
+        storeClock.map { $0.time + Int64((now.number - $0.at.number) / 1_000_000) }
+    }
+
+    /// Tells this cluster from those that share its namespace because of a forced recovery.
+    var history: String { environment.cluster.hex }
+
+    func setting(_ name: String) -> String? {
+        shard.metadata?.clusterSettings.first { $0.name == name }?.value
+    }
+
     /// Nil until the cluster has chosen its namespace, which never changes.
     var keys: RemoteKeys? {
         if knownKeys == nil {
-            let name = ClusterConfigChange.remoteNamespaceSetting
-            let setting = shard.metadata?.clusterSettings.first { $0.name == name }
-            knownKeys = setting.map { RemoteKeys(namespace: $0.value) }
+            knownKeys = setting(ClusterConfigChange.remoteNamespaceSetting).map(RemoteKeys.init)
         }
         return knownKeys
     }
@@ -88,6 +102,13 @@ final class TieringContext {
         case .damaged(let reason):
             counters.damagedObjects += 1
             warn("a tiered object is missing or damaged: \(reason)")
+        case .wrongStore(let arguments):
+            counters.storeErrors += 1
+            warn(
+                "tiering is paused, because this node's object store is not the one that the cluster "
+                    + "has used: check its mount and --object-store; if that store is lost for good, "
+                    + "run 'martlet object-store adopt \(arguments)'"
+            )
         case .superseded: break
         }
     }
@@ -122,11 +143,63 @@ final class TieringContext {
         }
     }
 
-    func delete(_ keys: [String], then: @escaping Then<Void>) {
+    /// Lists a prefix that has few objects.
+    func listAll(
+        _ prefix: String,
+        after earlier: [StoredObject] = [],
+        then: @escaping Then<[StoredObject]>
+    ) {
+        list(
+            prefix,
+            after: earlier.last?.key,
+            then: onSuccess(else: then) { [unowned self] page in
+                guard page.hasMore else { return then(.success(earlier + page.objects)) }
+                listAll(prefix, after: earlier + page.objects, then: then)
+            }
+        )
+    }
+
+    func head(_ key: String, then: @escaping Then<StoredObject?>) {
+        request(
+            .head(key),
+            then: onSuccess(else: then) { reply in
+                guard case .objects(let found, _) = reply else {
+                    return then(.failure(.unavailable("unexpected reply to a HEAD request")))
+                }
+                then(.success(found.first))
+            }
+        )
+    }
+
+    /// Writes an object, and confirms that the store has it.
+    func put(_ key: String, _ bytes: ByteSlice, then: @escaping Then<Void>) {
+        let verified: Then<StoredObject?> = onSuccess(else: then) { found in
+            guard found?.size != bytes.count else { return then(.success(())) }
+            then(.failure(.unavailable("\(key) is missing after its upload")))
+        }
+        request(
+            .put(key, bytes),
+            then: onSuccess(else: then) { [unowned self] _ in head(key, then: verified) }
+        )
+    }
+
+    /// Deletes a partition's objects, if a linearizable read of the metadata confirms `rules`.
+    func delete(
+        _ keys: [String],
+        of group: GroupID,
+        confirming rules: DeletionRules,
+        then: @escaping Then<Void>
+    ) {
         guard !keys.isEmpty else { return then(.success(())) }
-        request(.delete(keys)) { [unowned self] result in
-            if case .success = result { counters.deletedObjects += UInt64(keys.count) }
-            then(result.map { _ in })
+        precondition(!rules.isHeld, "objects are deleted while deletion is held")
+        host.syncMetadata { [unowned self] isCurrent in
+            guard isCurrent, DeletionRules(self, for: group) == rules else {
+                return then(.failure(.superseded))
+            }
+            request(.delete(keys)) { [unowned self] result in
+                if case .success = result { counters.deletedObjects += UInt64(keys.count) }
+                then(result.map { _ in })
+            }
         }
     }
 
@@ -164,7 +237,17 @@ final class TieringContext {
         guard let key = keys?.key(of: segment.id, part: block?.part, in: group) else {
             preconditionFailure("a download was started before the namespace was known")
         }
-        request(.get(key, range: block?.range)) { [unowned self] result in
+        download(key, range: block?.range, then: then, decode: decode)
+    }
+
+    /// Reads an object, and decodes it on a worker thread.
+    func download<Value: Sendable>(
+        _ key: String,
+        range: Range<Int>? = nil,
+        then: @escaping Then<Value>,
+        decode: @escaping @Sendable (ByteSlice) throws(DecodeError) -> Value
+    ) {
+        request(.get(key, range: range)) { [unowned self] result in
             switch result {
             case .failure(let error): then(.failure(error))
             case .success(.bytes(let bytes)):

@@ -35,6 +35,13 @@ public final class TieringService {
         var mayUploadRest = true
         var backlog = Backlog()
         var remoteBytes = 0
+        var unencryptedBytes = 0
+
+        /// The last manifest that this leader wrote.
+        var published: ManifestJob.Version?
+
+        /// Whether that was the previous job; constant changes must not starve the other jobs.
+        var hasJustPublished = false
 
         init(term: Term, sweeps: SweepSchedule) {
             self.term = term
@@ -51,7 +58,7 @@ public final class TieringService {
     /// The partitions that wait for a job slot, each once.
     private var queue: [GroupID] = []
     private var jobCount = 0
-    private var isNamingCluster = false
+    private var hasStore = false
     private var nextCleanup = Instant.zero
 
     public init(
@@ -80,17 +87,7 @@ public final class TieringService {
 
     /// A topic wants to be tiered: gives the cluster its namespace in the store, if it has none.
     public func prepare() {
-        guard context.shard.id == .home, context.keys == nil, !isNamingCluster else { return }
-        isNamingCluster = true
-        let random = context.environment.random
-        let setting = TopicSetting(
-            name: ClusterConfigChange.remoteNamespaceSetting,
-            value: FileNumber.text(random.next()) + FileNumber.text(random.next())
-        )
-        context.shard.propose(
-            .clusterConfigured(ClusterConfigChange(settings: [setting])),
-            for: context.host.waiter { [unowned self] _ in isNamingCluster = false }
-        )
+        if context.shard.id == .home { context.identity.chooseNamespace() }
     }
 
     /// Looks for work in a partition; the front calls it periodically for each one on the shard.
@@ -116,8 +113,11 @@ public final class TieringService {
         guard let keys = context.keys else { return }
         reader.tick()
         probe.tick(keys) { [unowned self] in
+            if context.shard.id == .home { context.identity.assign(keys) }
             for (group, state) in led.sorted(by: { $0.key < $1.key }) { enqueue(group, state) }
         }
+        hasStore = hasStore || context.identity.state != .unused
+        guard hasStore else { return }
         if context.shard.id == .home { deletedTopics.tick(keys) }
         startJobs()
         guard context.now >= nextCleanup else { return }
@@ -131,6 +131,7 @@ public final class TieringService {
         let states = led.filter { context.shard.servingTerm($0.key) == $0.value.term }.values
         page.write(.tieredBytes, UInt64(states.reduce(0) { $0 + $1.remoteBytes }))
         page.write(.tieredLagBytes, UInt64(states.reduce(0) { $0 + $1.backlog.byteCount }))
+        page.write(.tieredUnencryptedBytes, UInt64(states.reduce(0) { $0 + $1.unencryptedBytes }))
         page.write(.tieredUploadedBytes, counters.uploadedBytes)
         page.write(.tieredDownloadedBytes, counters.downloadedBytes)
         page.write(.tieredDeletedObjects, counters.deletedObjects)
@@ -150,6 +151,9 @@ public final class TieringService {
     ) {
         let start = partition.uploadStartOffset
         state.remoteBytes = partition.remote.segments.reduce(0) { $0 + $1.byteCount }
+        state.unencryptedBytes = partition.remote.segments.reduce(0) {
+            $0 + ($1.encryptionKey == nil ? $1.byteCount : 0)
+        }
         guard isTiered, start < partition.highWatermark,
             let manifest = context.shard.partitions.segments(of: group)
         else {
@@ -199,14 +203,15 @@ public final class TieringService {
 
     /// Returns false if there is nothing to do.
     private func startJob(in scope: LeaderScope, _ state: Leadership) -> Bool {
-        guard let partition = scope.partition,
-            let policy = context.host.tieringPolicy(of: scope.group)
-        else { return false }
+        guard let partition = scope.partition, let policy = scope.policy else { return false }
         measure(partition, of: scope.group, state, isTiered: policy.mode == .copy)
         let done: Then<Void> = { [unowned self] in finishJob($0, in: scope, state) }
+        if startManifest(of: partition, in: scope, state, then: done) { return true }
         if startSweep(of: partition, in: scope, state, then: done) { return true }
         switch policy.mode {
-        case .readOnly: return false
+        case .readOnly:
+            return probe.isShared
+                && startEncryption(partition, policy, in: scope, state, then: done)
         case .discard:
             guard !partition.remote.segments.isEmpty else { return false }
             let command = RemoteLogCommand.discard(generation: partition.remote.generation)
@@ -225,6 +230,29 @@ public final class TieringService {
         }
     }
 
+    private func startManifest(
+        of partition: Partition,
+        in scope: LeaderScope,
+        _ state: Leadership,
+        then done: @escaping Then<Void>
+    ) -> Bool {
+        let yields =
+            state.hasJustPublished && state.published?.generation == partition.remote.generation
+        state.hasJustPublished = false
+        guard !yields, let topic = context.shard.metadata?.partition(of: scope.group)?.topic,
+            state.published != ManifestJob.Version(partition, of: topic, context.settings)
+        else { return false }
+        let job = ManifestJob(
+            scope: scope,
+            done: onSuccess(else: done) {
+                (state.published, state.hasJustPublished) = ($0, true)
+                done(.success(()))
+            }
+        )
+        job.run()
+        return true
+    }
+
     private func startSweep(
         of partition: Partition,
         in scope: LeaderScope,
@@ -235,10 +263,16 @@ public final class TieringService {
         let hasExpired = state.firstSegment != nil && state.firstSegment != first
         state.firstSegment = first
         guard partition.remote.generation > 0 else { return false }
-        let isDue = state.sweeps.take(at: context.now)
+        let rules = DeletionRules(context, for: scope.group)
+        let isDue = state.sweeps.take(at: context.now, under: rules)
         guard isDue || hasExpired else { return false }
-        let job = SweepJob(scope: scope, isComplete: isDue) { result in
-            if case .success(true) = result { state.sweeps.requestNow() }
+        let job = SweepJob(.leader(scope), context, scope.keys, rules: rules, isComplete: isDue) {
+            result in
+            switch try? result.get() {
+            case .fenced: state.sweeps.requestNow()
+            case .waiting: state.sweeps.wait(under: rules, from: scope.context.now)
+            case .clean, nil: break
+            }
             done(result.map { _ in })
         }
         job.run()
@@ -253,7 +287,11 @@ public final class TieringService {
     ) -> Bool {
         let partition = planner.partition
         if let start = planner.localStart {
-            scope.propose(.trimLocal(before: start), then: done)
+            let segments = partition.remote.segments(from: partition.localStartOffset)
+                .prefix(TieringLimits.segmentsTrimmedMax).prefix { $0.endOffset <= start }
+            scope.verify(segments, else: done) {
+                scope.propose(.trimLocal(before: segments.last?.endOffset ?? start), then: done)
+            }
             return true
         }
         let local = context.shard.partitions.segments(of: scope.group)?.compaction
@@ -272,7 +310,8 @@ public final class TieringService {
         }
         state.prefersRewrite = true
         if planner.backlog.byteCount < planner.segmentBytes { state.mayUploadRest = false }
-        UploadJob(scope, of: partition, segmentBytes: planner.segmentBytes, then: done).run()
+        let job = UploadJob(scope, of: partition, segmentBytes: planner.segmentBytes, then: done)
+        scope.verify(partition.remote.segments.suffix(1), else: done, job.run)
         return true
     }
 
@@ -283,7 +322,9 @@ public final class TieringService {
         then done: @escaping Then<Void>
     ) -> Bool {
         let compacted = planner.segmentsToCompact
-        guard let segments = compacted ?? planner.segmentsToMerge else { return false }
+        guard let segments = compacted ?? planner.segmentsToMerge else {
+            return startEncryption(planner.partition, planner.policy, in: scope, state, then: done)
+        }
         let job = RewriteJob(
             scope,
             segments,
@@ -294,7 +335,33 @@ public final class TieringService {
             if case .success = result { state.sweeps.requestNow() }
             done(result)
         }
-        job.run()
+        scope.verify([], else: done, job.run)
+        return true
+    }
+
+    /// Rewrites one plaintext segment, chosen at random so that a damaged one blocks no other.
+    private func startEncryption(
+        _ partition: Partition,
+        _ policy: TieringPolicy,
+        in scope: LeaderScope,
+        _ state: Leadership,
+        then done: @escaping Then<Void>
+    ) -> Bool {
+        guard context.settings.encrypts, state.unencryptedBytes > 0 else { return false }
+        let all = partition.remote.segments
+        let plain = all.indices.filter { all[$0].encryptionKey == nil }
+        let index = plain[Int(context.environment.random.next() % UInt64(plain.count))]
+        let job = RewriteJob(
+            scope,
+            all[index...index],
+            of: partition,
+            policy: policy,
+            compacts: false
+        ) {
+            if case .success = $0, plain.count == 1 { state.sweeps.requestNow() }
+            done($0)
+        }
+        scope.verify([], else: done, job.run)
         return true
     }
 }

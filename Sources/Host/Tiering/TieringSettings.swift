@@ -2,6 +2,10 @@ public import MartletStreams
 
 /// A node's object store and its limits for tiering.
 public struct TieringSettings: Sendable {
+    /// The cluster setting for the grace period of unreferenced objects, in milliseconds.
+    public static let deletionDelaySetting = "remote.storage.delete.delay.ms"
+    public static let defaultDeletionDelay: Int64 = 86_400_000
+
     public var store: any RemoteStore
 
     /// False for the default directory, which only this node can read.
@@ -9,6 +13,12 @@ public struct TieringSettings: Sendable {
 
     /// Whether this node encrypts what it uploads; it can read encrypted segments regardless.
     public var encrypts = false
+
+    /// The current key for manifests, without which a node that `encrypts` does no tiering.
+    public var manifestKey: @Sendable () -> ManifestKey? = { nil }
+
+    /// The grace period, unless the cluster setting gives one.
+    public var deletionDelayMilliseconds = defaultDeletionDelay
 
     /// The memory for downloaded blocks and indexes, which the shards divide.
     public var cacheBytes = 64 << 20
@@ -75,6 +85,9 @@ public struct TieringPolicy: Sendable, Equatable {
 enum TieringLimits {
     /// Uploads, rewrites and sweeps that one shard runs at a time.
     static let jobsMax = 2
+
+    /// Segments that are looked up in the store and then dropped from the disks in one step.
+    static let segmentsTrimmedMax = 64
 
     /// Small segments that one merge joins.
     static let segmentsMergedMax = 8

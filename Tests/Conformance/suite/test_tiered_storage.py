@@ -203,6 +203,7 @@ def test_deletion_removes_the_objects(tiered, s3):
         return sum(size for key, size in s3.objects("cluster/tiered/").items() if key in before)
 
     before = objects(s3)
+    tiered.tenants.admin.cli("cluster", "config", "set", "remote.storage.delete.delay.ms=0")
     admin = AdminClient(acme.kafka_config())
     for future in admin.delete_records([TopicPartition("events", 0, 250)]).values():
         future.result(60)

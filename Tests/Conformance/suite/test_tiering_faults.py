@@ -21,6 +21,7 @@ def test_a_damaged_object_is_an_error_and_orphans_go_after_a_restart(make_cluste
     create_tiered(cluster, "events")
     produce(cluster, "events", [b"precious"])
     wait_until(lambda: local_start(cluster, "events") == 1, "the upload")
+    cluster.cli("cluster", "config", "set", "remote.storage.delete.delay.ms=1000")
     assert node.stop() == 0
     (part,) = (node.data / "objects").rglob("*.0")
     sound = part.read_bytes()

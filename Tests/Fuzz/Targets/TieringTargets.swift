@@ -3,12 +3,31 @@ import MartletModel
 import MartletStreams
 import MartletTiering
 
-/// The commands and index objects of tiered storage.
+/// The commands, indexes and manifests of tiered storage.
 extension FuzzTarget {
     static let tieringTargets: [FuzzTarget] = [
         FuzzTarget("remote-log-command", samples: remoteCommandSamples, remoteCommand),
         FuzzTarget("remote-index", samples: remoteIndexSamples, remoteIndex),
+        FuzzTarget("remote-manifest", samples: remoteManifestSamples, remoteManifest),
     ]
+
+    private static func remoteManifestSamples() -> [ByteSlice] {
+        var writer = ByteWriter()
+        writer.lengthPrefixed("topic")
+        for number: Int64 in [1, 2, 0] { writer.integer(number) }
+        for number: UInt32 in [0, 1, 0] { writer.integer(number) }
+        let stored = try? RemoteManifest(decoding: writer.slice).encoded(key: nil, salt: "salt")
+        return [writer.slice, stored ?? .empty]
+    }
+
+    /// The input is a whole object or only its body, which the checksum would shield.
+    private static func remoteManifest(_ input: ByteSlice, _ run: FuzzRun) {
+        let decoded = run.decoding {
+            (try? StoredManifest(input).open(secret: nil)) ?? (try? RemoteManifest(decoding: input))
+        }
+        guard let decoded else { return }
+        run.expect(decoded.partition < decoded.partitionCount, "a partition outside its topic")
+    }
 
     private static func remoteCommandSamples() -> [ByteSlice] {
         var segment = RemoteSegment(

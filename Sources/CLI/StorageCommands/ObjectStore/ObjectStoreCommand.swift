@@ -6,8 +6,8 @@ import MartletObjectStorage
 struct ObjectStoreCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "object-store",
-        abstract: "Test an object store.",
-        subcommands: [Check.self]
+        abstract: "Test an object store, and inspect or recover its tiered topics.",
+        subcommands: [Check.self, Status.self, Recover.self, Release.self, Adopt.self]
     )
 
     struct Check: AsyncParsableCommand {

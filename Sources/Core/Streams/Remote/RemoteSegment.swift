@@ -57,7 +57,7 @@ public struct RemoteSegment: Sendable, Equatable {
         LogExtent(end: endOffset, byteCount: byteCount, maxTimestamp: retentionTimestamp)
     }
 
-    func encode(into writer: inout ByteWriter) {
+    public func encode(into writer: inout ByteWriter) {
         writer.integer(id.generation)
         writer.integer(id.nonce)
         writer.integer(baseOffset.number)
@@ -69,7 +69,7 @@ public struct RemoteSegment: Sendable, Equatable {
         writer.lengthPrefixed(encryptionKey ?? .empty)
     }
 
-    init(_ reader: inout ByteReader) throws(DecodeError) {
+    public init(_ reader: inout ByteReader) throws(DecodeError) {
         id = ID(generation: try reader.integer(), nonce: try reader.integer())
         baseOffset = Offset(try reader.integer())
         endOffset = Offset(try reader.integer())

@@ -1,5 +1,6 @@
 internal import MartletController
 internal import MartletKafkaWire
+internal import MartletTiering
 
 /// The definition of a cluster setting: one of Kafka's broker settings, stored by the control group.
 struct ClusterSetting: Sendable {
@@ -45,9 +46,19 @@ struct ClusterSetting: Sendable {
         objection: TopicSettingDefinition.oneOf("false", "true")
     )
 
+    static let remoteDeletionDelay = ClusterSetting(
+        name: TieringSettings.deletionDelaySetting,
+        kind: .long,
+        defaultValue: "\(TieringSettings.defaultDeletionDelay)",
+        documentation:
+            "How long tiered objects are kept after they expired, were replaced or lost their topic.",
+        objection: TopicSettingDefinition.number(0...Int64.max)
+    )
+
     /// All settings; those for the same topic setting are in order of precedence.
     static let all: [ClusterSetting] =
-        [partitionCount, replicationFactor, autoCreation, remoteRegion] + ofBalancer
+        [partitionCount, replicationFactor, autoCreation, remoteRegion, remoteDeletionDelay]
+        + ofBalancer
         + TopicSettingDefinition.all.compactMap(ClusterSetting.init(defaultOf:)) + durations
 
     private static let durations = [

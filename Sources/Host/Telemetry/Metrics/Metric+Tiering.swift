@@ -5,7 +5,7 @@ extension Metric {
         [
             tieredBytes, tieredLagBytes, tieredUploadedBytes, tieredDownloadedBytes,
             tieredDeletedObjects, tieredStoreErrors, tieredDamagedObjects, tieredCacheBytes,
-            tieredCacheHits, tieredCacheMisses, tieredPaused,
+            tieredCacheHits, tieredCacheMisses, tieredPaused, tieredUnencryptedBytes,
         ]
     }
 
@@ -18,6 +18,11 @@ extension Metric {
         "martlet_tiered_upload_lag_bytes",
         .gauge,
         "Estimated record bytes not yet uploaded, of the tiered partitions that this node leads."
+    )
+    public static let tieredUnencryptedBytes = Metric(
+        "martlet_tiered_unencrypted_bytes",
+        .gauge,
+        "The part of martlet_tiered_bytes that is not encrypted."
     )
     public static let tieredUploadedBytes = Metric(
         "martlet_tiered_uploaded_bytes_total",

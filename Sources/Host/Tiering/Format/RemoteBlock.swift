@@ -41,6 +41,14 @@ struct RemoteBlock: Sendable {
         }
     }
 
+    func recordBatches() throws(DecodeError) -> [RecordBatch] {
+        do {
+            return try zip(positions, positions.dropFirst()).map { try RecordBatch(bytes[$0..<$1]) }
+        } catch {
+            throw .malformed("invalid record batch: \(error)")
+        }
+    }
+
     /// The bytes of memory that the block takes.
     var memoryBytes: Int { bytes.count + batches.count * (MemoryLayout<StoredBatch>.stride + 8) }
 

@@ -20,7 +20,9 @@ public struct RemoteIndex: Sendable, Equatable {
     }
 
     static let format: UInt32 = 1
-    private static let magic: ByteSlice = "MRTLTIER"
+
+    /// How an index begins unless it is encrypted.
+    public static let magic: ByteSlice = "MRTLTIER"
 
     var blocks: [Block] = []
 
@@ -31,6 +33,26 @@ public struct RemoteIndex: Sendable, Equatable {
 
     /// The number of objects that hold the blocks.
     public var partCount: Int { blocks.last.map { $0.part + 1 } ?? 0 }
+
+    /// Where each block is stored.
+    public var locations: [(part: Int, range: Range<Int>)] { blocks.map { ($0.part, $0.range) } }
+
+    /// Checks and decrypts block `number`, and leaves out markers and aborted transactions.
+    public func committedBatches(
+        in stored: ByteSlice,
+        _ number: Int,
+        of segment: RemoteSegment
+    ) throws(DecodeError) -> [RecordBatch] {
+        let byProducer = Dictionary(grouping: aborted, by: \.producerID)
+        return try RemoteBlock(stored: stored, number, of: segment, self).recordBatches().filter {
+            let header = $0.header
+            guard header.attributes.isTransactional else { return true }
+            return !byProducer[header.producerID, default: []].contains {
+                ($0.firstOffset...$0.lastOffset).contains(header.baseOffset)
+            }
+        }
+        .filter { !$0.header.attributes.isControl && $0.header.recordCount > 0 }
+    }
 
     var encoded: ByteSlice {
         var writer = ByteWriter()

@@ -14,6 +14,8 @@ struct SegmentCipher: Sendable {
 
     init(_ segment: RemoteSegment) { key = segment.encryptionKey }
 
+    init(key: ByteSlice?) { self.key = key }
+
     /// `block` is nil for the index.
     func seal(_ plain: ByteSlice, block: Int?) -> ByteSlice {
         guard let key else { return plain }
@@ -36,6 +38,10 @@ struct SegmentCipher: Sendable {
     /// `checksum` is the CRC-32C of the stored bytes.
     func open(_ stored: ByteSlice, block: Int?, checksum: UInt32) throws(DecodeError) -> ByteSlice {
         guard CRC32C.of(stored) == checksum else { throw .malformed("checksum mismatch") }
+        return try open(stored, block: block)
+    }
+
+    func open(_ stored: ByteSlice, block: Int?) throws(DecodeError) -> ByteSlice {
         guard let key else { return stored }
         let length = stored.count - Self.tagBytes
         guard length >= 0,

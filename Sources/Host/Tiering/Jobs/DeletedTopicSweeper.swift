@@ -2,7 +2,7 @@ internal import MartletController
 internal import MartletGroups
 internal import MartletModel
 
-/// On the control leader, deletes the objects of partitions that no longer exist.
+/// On the control leader, deletes the objects of partitions that no longer exist, after a grace period.
 ///
 /// Group IDs are never reused, so even stale metadata cannot condemn a live partition.
 final class DeletedTopicSweeper {
@@ -28,35 +28,84 @@ final class DeletedTopicSweeper {
             seen = (term, deletedCount)
             schedule.requestNow()
         }
-        guard schedule.take(at: context.now) else { return }
+        let rules = DeletionRules(context, for: nil)
+        guard schedule.take(at: context.now, under: rules) else { return }
         isRunning = true
-        sweep(keys, after: nil) { [self] result in
+        let done: Then<Void> = { [self] result in
             isRunning = false
             guard case .failure(let error) = result else { return }
             context.report(error)
             schedule.requestSoon(after: context.now)
         }
+        let found: Then<Set<GroupID>> = onSuccess(else: done) {
+            self.sweep($0.sorted()[...], keys, rules, then: done)
+        }
+        context.identity.verify(
+            keys,
+            then: onSuccess(else: done) { _ in
+                self.findDeleted(in: [keys.partitions, keys.manifests], then: found)
+            }
+        )
     }
 
-    private func sweep(_ keys: RemoteKeys, after: String?, then done: @escaping Then<Void>) {
+    /// Finds the deleted partitions that have a folder under one of `prefixes`.
+    private func findDeleted(
+        in prefixes: ArraySlice<String>,
+        after: String? = nil,
+        _ earlier: Set<GroupID> = [],
+        then done: @escaping Then<Set<GroupID>>
+    ) {
+        guard let prefix = prefixes.first else { return done(.success(earlier)) }
         context.list(
-            keys.partitions,
+            prefix,
             after: after,
             then: onSuccess(else: done) { [self] page in
-                let listed = page.objects.map(\.key)
-                let garbage = listed.filter { keys.parse($0).map { isDeleted($0.group) } ?? false }
-                var next = page.hasMore ? listed.last : nil
-                // The rest of a live partition's objects is left to its leader.
-                if let group = next.flatMap({ keys.parse($0)?.group }), !isDeleted(group) {
-                    next = keys.prefix(of: group) + "~"
+                let folders = page.objects.map {
+                    $0.key.dropFirst(prefix.count).prefix { $0 != "/" }
                 }
-                context.delete(
-                    garbage,
-                    then: onSuccess(else: done) { [self, next] _ in
-                        guard let next else { return done(.success(())) }
-                        sweep(keys, after: next, then: done)
-                    }
-                )
+                let groups = folders.compactMap { UInt64($0, radix: 16) }.map { GroupID($0) }
+                let all = earlier.union(groups.filter(isDeleted))
+                guard page.hasMore, let folder = folders.last, let last = page.objects.last else {
+                    return findDeleted(in: prefixes.dropFirst(), all, then: done)
+                }
+                let next = max(last.key, "\(prefix)\(folder)/~")
+                findDeleted(in: prefixes, after: next, all, then: done)
+            }
+        )
+    }
+
+    /// One partition's failure does not hold up the others.
+    private func sweep(
+        _ groups: ArraySlice<GroupID>,
+        _ keys: RemoteKeys,
+        _ rules: DeletionRules,
+        then done: @escaping Then<Void>
+    ) {
+        guard let group = groups.first else { return done(.success(())) }
+        let next: Then<Void> = { [self] result in
+            if case .failure(let error) = result {
+                context.report(error)
+                schedule.requestSoon(after: context.now)
+            }
+            sweep(groups.dropFirst(), keys, rules, then: done)
+        }
+        let markerKey = keys.deletionMarker(of: group, in: context.history)
+        context.listAll(
+            keys.manifests(of: group, in: context.history),
+            then: onSuccess(else: next) { [self] objects in
+                let marker = objects.first { $0.key == markerKey }
+                guard rules.allowDeletion(since: marker, now: context.storeTime) else {
+                    schedule.wait(under: rules, from: context.now)
+                    guard marker == nil else { return next(.success(())) }
+                    return context.put(markerKey, RemoteKeys.markerContent, then: next)
+                }
+                let own = objects.map(\.key).filter {
+                    $0 == markerKey || keys.manifestName($0) != nil
+                }
+                let swept: Then<SweepJob.Outcome> = onSuccess(else: next) { _ in
+                    self.context.delete(own, of: group, confirming: rules, then: next)
+                }
+                SweepJob(.deleted(group), context, keys, rules: rules, then: swept).run()
             }
         )
     }

@@ -1,3 +1,4 @@
+internal import MartletController
 internal import MartletGroups
 internal import MartletModel
 internal import MartletStreams
@@ -12,6 +13,37 @@ struct LeaderScope {
     /// The partition's current state; nil once the term is over.
     var partition: Partition? {
         context.shard.servingTerm(group) == term ? context.shard.partition(group) : nil
+    }
+
+    /// The topic's policy, without compaction while deletion is paused.
+    var policy: TieringPolicy? {
+        guard let image = context.shard.metadata, let topic = image.partition(of: group)?.topic
+        else { return nil }
+        var policy = context.host.tieringPolicy(of: group)
+        if image.deletionPause(of: topic) != nil { policy?.compaction = nil }
+        return policy
+    }
+
+    /// Calls `next` if the store is the cluster's and has the indexes of `segments`.
+    ///
+    /// An outdated copy of the store has the right ID, and differs only in its contents.
+    func verify<Final>(
+        _ segments: ArraySlice<RemoteSegment>,
+        else done: @escaping Then<Final>,
+        _ next: @escaping () -> Void
+    ) {
+        func find(_ rest: ArraySlice<RemoteSegment>) {
+            guard let segment = rest.first else { return next() }
+            let key = keys.key(of: segment.id, part: nil, in: group)
+            context.head(
+                key,
+                then: onSuccess(else: done) { object in
+                    guard object == nil else { return find(rest.dropFirst()) }
+                    done(.failure(.damaged("\(key) does not exist, so newer records stay on disk")))
+                }
+            )
+        }
+        context.identity.verify(keys, then: onSuccess(else: done) { _ in find(segments) })
     }
 
     /// A failure does not mean that the command will not be applied.
@@ -36,7 +68,7 @@ struct LeaderScope {
         then: @escaping Then<Void>
     ) {
         context.host.syncMetadata { isCurrent in
-            guard isCurrent, context.host.tieringPolicy(of: group) == policy else {
+            guard isCurrent, self.policy == policy else {
                 return then(.failure(.superseded))
             }
             propose(command, then: then)

@@ -1,7 +1,7 @@
 internal import MartletModel
 internal import MartletStreams
 
-/// Compacts or merges consecutive remote segments, and replaces them with one command.
+/// Compacts, merges or encrypts consecutive remote segments, and replaces them with one command.
 ///
 /// A compaction reads the new segments to learn their keys, and then all of them to filter them.
 final class RewriteJob {
@@ -109,7 +109,9 @@ final class RewriteJob {
 
     private func commit() {
         let command = RemoteLogCommand.replace(new, from: start, compaction: compactor?.compaction)
-        scope.propose(command, confirming: policy, then: done)
+        scope.verify(new[...], else: done) { [self] in
+            scope.propose(command, confirming: policy, then: done)
+        }
     }
 
     /// Downloads a segment block by block; `body` calls its last argument to get the next one.

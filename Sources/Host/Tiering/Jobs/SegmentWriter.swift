@@ -70,16 +70,12 @@ final class SegmentWriter {
             return then(.failure(.superseded))
         }
         let key = scope.keys.key(of: id, part: object.part, in: scope.group)
-        let verified: Then<StoreReply> = onSuccess(else: then) { [self] reply in
-            guard case .objects(let found, _) = reply, found.first?.size == object.bytes.count
-            else { return then(.failure(.unavailable("\(key) is missing after its upload"))) }
-            scope.context.counters.uploadedBytes += UInt64(object.bytes.count)
-            upload(objects.dropFirst(), then: then)
-        }
-        scope.context.request(
-            .put(key, object.bytes),
+        scope.context.put(
+            key,
+            object.bytes,
             then: onSuccess(else: then) { [self] _ in
-                scope.context.request(.head(key), then: verified)
+                scope.context.counters.uploadedBytes += UInt64(object.bytes.count)
+                upload(objects.dropFirst(), then: then)
             }
         )
     }

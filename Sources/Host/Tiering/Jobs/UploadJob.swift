@@ -84,10 +84,12 @@ final class UploadJob {
             undatedAt: scope.context.wallTime,
             then: onSuccess(else: done) { [self] segment in
                 guard let segment else { return done(.failure(.superseded)) }
-                scope.propose(
-                    .append(segment, from: start, tombstonesEnd: tombstonesEnd),
-                    then: done
-                )
+                scope.verify([], else: done) { [self] in
+                    scope.propose(
+                        .append(segment, from: start, tombstonesEnd: tombstonesEnd),
+                        then: done
+                    )
+                }
             }
         )
     }

@@ -20,6 +20,10 @@ extension NodeConfiguration {
         settings.encrypts = wrappingKey != nil
         settings.cacheBytes = recordMemoryBytes / 2
         settings.warn = { log.tell(LogRecord(.warn, "tiered storage", [.text("problem", $0)])) }
+        if let wrappingKey {
+            let keys = ManifestKeys(wrappingKey, warn: settings.warn)
+            settings.manifestKey = { keys.current() }
+        }
         return settings
     }
 }

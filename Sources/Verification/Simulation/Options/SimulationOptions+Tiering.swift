@@ -30,12 +30,20 @@ extension SimulationOptions {
         return [("remote.storage.enable", "true"), ("local.retention.\(unit)", value)]
     }
 
+    /// The grace period of unreferenced objects.
+    var deletionDelayMilliseconds: Int64 {
+        var random = SeededGenerator(seed: seed, subsystem: "grace period")
+        return random.pick([0, 500, 2_000])
+    }
+
     /// A node's settings, scaled down to the size of a run; nil unless it is tiered.
     func tieringSettings(store: StoreRequests) -> TieringSettings? {
         guard streams.isTiered else { return nil }
         var random = SeededGenerator(seed: seed, subsystem: "tiering")
         var settings = TieringSettings(store: store)
         settings.encrypts = random.happens(permille: 300)
+        settings.manifestKey = { TieringCheck.manifestKey }
+        settings.deletionDelayMilliseconds = deletionDelayMilliseconds
         settings.cacheBytes = random.pick([1, 200_000, settings.cacheBytes])
         settings.shardCacheBytesMin = 1
         settings.blockBytes = random.pick([300, 2_000])

@@ -35,7 +35,7 @@ final class SimulatedObjectStore: SimulationComponent {
     private(set) var inflightCount = 0
 
     /// Called after objects were deleted.
-    var didDelete: () throws -> Void = {}
+    var didDelete: ([String]) throws -> Void = { _ in }
     private var random: SeededGenerator
     private var downUntil: UInt64 = 0
     private let faultPermille: Int
@@ -111,7 +111,7 @@ final class SimulatedObjectStore: SimulationComponent {
             log("the store deletes \(keys)")
             for key in keys { objects[key] = nil }
             mark(.objectsDeleted, keys.count)
-            try didDelete()
+            try didDelete(keys)
             return .success(.done)
         }
     }

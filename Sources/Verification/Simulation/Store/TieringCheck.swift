@@ -6,7 +6,10 @@ internal import MartletStreams
 internal import MartletTiering
 
 /// Checks that every object that a partition references exists, and in the end that no other does.
+///
+/// An object must also outlast its last reference by the grace period, and manifests must catch up.
 final class TieringCheck: SimulationComponent, Workload {
+    static let manifestKey = ManifestKey(secret: "secret", wrapped: "wrapped")
     private static let interval: UInt64 = 50_000_000
 
     /// An object of another cluster, in a generation that would be garbage in this one.
@@ -22,6 +25,9 @@ final class TieringCheck: SimulationComponent, Workload {
     /// The keys of the objects of each segment that has been seen.
     private var objectKeys: [RemoteSegment.ID: [String]] = [:]
 
+    /// When each object was last seen referenced.
+    private var lastReferenced: [String: UInt64] = [:]
+
     init(_ cluster: Cluster, monitor: StreamMonitor) {
         context = cluster.context
         store = SimulatedObjectStore(context)
@@ -32,7 +38,7 @@ final class TieringCheck: SimulationComponent, Workload {
     func start() {
         guard options.streams.isTiered else { return }
         store.put(Self.foreignKey, "foreign")
-        store.didDelete = { [unowned self] in try checkReferences() }
+        store.didDelete = { [unowned self] in try checkDeletion(of: $0) }
         poll()
     }
 
@@ -43,6 +49,30 @@ final class TieringCheck: SimulationComponent, Workload {
             store.keys(from: $0.partitions).first { !referenced.contains($0) }
         }
         return orphan.map { Violation(.tiering, "the orphan \($0) is never deleted") }
+            ?? outdatedManifest
+    }
+
+    private var outdatedManifest: Violation? {
+        guard let keys else { return nil }
+        let outdated = monitor.partitions.first { partition in
+            let latest = store.keys(from: keys.manifests(of: partition.group)).last
+            let stored = latest.flatMap { store.objects[$0] }.flatMap {
+                try? StoredManifest($0.bytes)
+            }
+            let manifest = try? stored?.open(secret: stored?.wrappedKey == nil ? nil : "secret")
+            return manifest?.segments ?? [] != partition.remote.log.segments
+        }
+        return outdated.map { Violation(.tiering, "the manifest of \($0.group) stays outdated") }
+    }
+
+    private func checkDeletion(of deleted: [String]) throws(Violation) {
+        try checkReferences()
+        // A fifth is allowed for the drift of the nodes' clocks.
+        let delay = UInt64(options.deletionDelayMilliseconds) * 800_000
+        for key in deleted {
+            guard let time = lastReferenced[key], now < time + delay else { continue }
+            throw Violation(.tiering, "\(key) was deleted within its grace period")
+        }
     }
 
     private func poll() {
@@ -72,6 +102,7 @@ final class TieringCheck: SimulationComponent, Workload {
         if let missing = referenced.first(where: { store.objects[$0] == nil }) {
             throw Violation(.tiering, "\(missing) is referenced, but does not exist")
         }
+        for key in referenced { lastReferenced[key] = now }
         return referenced
     }
 

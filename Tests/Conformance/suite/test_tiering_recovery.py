@@ -1,0 +1,174 @@
+"""Tiered records outlive wrong stores, rollbacks, forced recoveries and their cluster."""
+
+import json
+import os
+import re
+import shutil
+
+import pytest
+from confluent_kafka import KafkaException
+
+from harness import MARTLET, consume, create_topic, produce, run, wait_until
+from harness.tiering import TIERED, local_start
+from test_tiered_storage import values, write_transactions
+
+COMPACTED = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}
+
+
+@pytest.fixture
+def store(tmp_path):
+    (tmp_path / "store").mkdir()
+    return tmp_path / "store"
+
+
+def start(make_cluster, store, topic, size=1, config=None):
+    cluster = make_cluster(size, flags=["--object-store", store, "--admin-api", "anonymous"])
+    config = TIERED | (config or {})
+    wait_until(lambda: create_topic(cluster, topic, config=config), topic, ignore=KafkaException)
+    return cluster
+
+
+def tier(cluster, topic, records, end):
+    produce(cluster, topic, records)
+    wait_until(lambda: local_start(cluster, topic) == end, "the upload")
+
+
+def set_grace(cluster, milliseconds):
+    cluster.cli("cluster", "config", "set", f"remote.storage.delete.delay.ms={milliseconds}")
+
+
+def command(store, *words, **options):
+    return run(MARTLET, "object-store", *words, "--object-store", store, "-o", "json", **options)
+
+
+def status(store, *flags):
+    return json.loads(command(store, "status", *flags, check=False).stdout)
+
+
+def recover(cluster, store, *words, **options):
+    return command(store, "recover", *words, "--endpoints", cluster.bootstrap, "--timeout", "30", **options)
+
+
+def test_a_deleted_topic_is_recovered_by_another_cluster(make_cluster, store):
+    old, new = start(make_cluster, store, "transactions"), make_cluster(1)
+    write_transactions(old)
+    wait_until(lambda: local_start(old, "transactions") == 6, "the upload")
+    old.cli("topic", "delete", "transactions", "--yes")
+    wait_until(lambda: list(store.rglob("deleted")), "the grace period to begin")
+    part = min(store.rglob("*.0"))
+    sound = part.read_bytes()
+    part.write_bytes(sound.replace(b"first", b"worst"))
+    for flags in ([], ["--as", "gaps", "--skip-damaged"]):
+        failed = recover(new, store, "transactions", *flags, check=False)
+        assert failed.returncode == 1
+        assert part.name in json.loads(failed.stdout)["problems"][0]
+    produce(new, "gaps", [b"writable"])
+    part.write_bytes(sound)
+    recover(new, store, "transactions")
+    produce(new, "transactions", [b"third"])
+    found = [(message.offset(), message.value()) for message in consume(new, "transactions")]
+    assert found == [(0, b"first"), (4, b"second"), (6, b"third")]
+    assert "already exists" in recover(new, store, "transactions", check=False).stderr
+    set_grace(old, 500)
+    wait_until(lambda: not part.exists() and not status(store)["topics"], "the objects to go")
+
+
+def test_nothing_is_written_to_another_store(make_cluster, store):
+    cluster = start(make_cluster, store, "events")
+    node = cluster.nodes[0]
+    tier(cluster, "events", [b"first"], 1)
+    node.stop()
+    volume = store.rename(store.with_name("volume"))
+    cluster.start()
+    produce(cluster, "events", [b"second"])
+    hint = wait_until(lambda: re.search(r"object-store (adopt \w+ \w+)", node.log), "the warning")
+    assert node.metric("martlet_tiered_paused") == 1
+    assert not store.exists()
+    # With the right ID and without the objects, it is like an outdated copy.
+    command(store, *hint[1].split())
+    wait_until(lambda: node.metric("martlet_tiered_damaged_reads_total") > 0, "the upload to be refused")
+    assert local_start(cluster, "events") == 1
+    assert not list(store.rglob("*.index"))
+    node.stop()
+    shutil.rmtree(store)
+    volume.rename(store)
+    assert values(cluster.start(), "events") == [b"first", b"second"]
+
+
+@pytest.mark.long
+def test_a_lagging_survivor_reads_its_records_and_keeps_the_others(make_cluster, store):
+    cluster = start(make_cluster, store, "state", 3, COMPACTED)
+    survivor = cluster.nodes[2]
+    tier(cluster, "state", [(b"a", b"1")], 1)
+    wait_until(lambda: list(store.rglob("*.garbage")), "the first compaction")
+    survivor.stop()
+    known = set(store.rglob("*.index"))
+    tier(cluster, "state", [(b"b", b"2")], 2)
+    wait_until(lambda: all(file.with_suffix(".garbage").exists() for file in known), "the next compaction")
+    for node in cluster.running:
+        node.kill()
+    (former,) = (topic["source"] for topic in status(store)["topics"])
+    history = former.rpartition("/")[0]
+    assert command(store, "release", history, check=False).returncode == 1
+    before = set(store.rglob("*.index"))
+    survivor.flags += ["--force-new-cluster"]
+    survivor.start()
+    set_grace(cluster, 0)
+    assert values(cluster, "state") == [b"1"]
+    tier(cluster, "state", [(b"c", b"3")], 2)
+    assert before < set(store.rglob("*.index"))
+    cluster.cli("cluster", "deletion", "resume")
+    wait_until(lambda: status(store)["unreferenced_segments"] == 0, "the garbage to go")
+    assert "--from" in recover(cluster, store, "state", "--as", "lost", check=False).stderr
+    recover(cluster, store, "state", "--as", "lost", "--from", former)
+    assert values(cluster, "lost") == [b"1", b"2"]
+    command(store, "release", history)
+    survivor.restart()
+    wait_until(lambda: not any(file.exists() for file in before), "the released objects to go")
+    assert values(cluster, "state") == [b"1", b"3"]
+
+
+@pytest.mark.long
+def test_a_rollback_keeps_the_newer_objects(make_cluster, store, tmp_path):
+    cluster = start(make_cluster, store, "events")
+    node = cluster.nodes[0]
+    set_grace(cluster, 0)
+    tier(cluster, "events", [b"first"], 1)
+    node.stop()
+    shutil.copytree(node.data, tmp_path / "copy")
+    tier(cluster.start(), "events", [b"lost"], 2)
+    node.stop()
+    shutil.rmtree(node.data)
+    shutil.copytree(tmp_path / "copy", node.data)
+    tier(cluster.start(), "events", [b"new"], 2)
+    (source,) = (topic["source"] for topic in status(store)["topics"] if "rollback" in topic["source"])
+    recover(cluster, store, "events", "--as", "before", "--from", source)
+    assert values(cluster, "before") == [b"first", b"lost"]
+    assert values(cluster, "events") == [b"first", b"new"]
+
+
+@pytest.mark.long
+def test_encryption_covers_existing_objects_and_follows_the_key(make_cluster, store, tmp_path):
+    cluster = start(make_cluster, store, "cards")
+    tier(cluster, "cards", [b"card-number"], 1)
+    key, next_key = tmp_path / "key", tmp_path / "next-key"
+    for file in (key, next_key):
+        file.write_text(os.urandom(32).hex())
+    flags = ["--encryption-key-file", key]
+    node = cluster.new_node()
+    node.flags += flags
+    cluster.replace(cluster.nodes[0], new=node)
+    wait_until(lambda: list(store.rglob("*.garbage")), "the rewrite")
+    assert node.metric("martlet_tiered_unencrypted_bytes") == 0
+    assert status(store, *flags)["unencrypted_segments"] == 1
+    set_grace(cluster, 0)
+    wait_until(lambda: status(store, *flags)["unencrypted_segments"] == 0, "the plaintext to go")
+    run(MARTLET, "encryption", "rewrap", "--data-dir", node.data, *flags, "--new-key-file", next_key)
+    next_key.replace(key)
+    wait_until(lambda: not status(store, *flags)["problems"], "a manifest under the new key")
+    node.stop()
+    assert not [file for file in store.rglob("*") if file.is_file() and b"card" in file.read_bytes()]
+    other = make_cluster(1)
+    assert "fingerprint" in recover(other, store, "cards", check=False).stderr
+    recover(other, store, "cards", *flags)
+    assert values(other, "cards") == [b"card-number"]
