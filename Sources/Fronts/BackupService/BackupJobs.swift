@@ -19,6 +19,9 @@ public actor BackupJobs {
         let isShared: Bool
         let nodeName: String
 
+        /// Whether the node accepts OIDC tokens, which makes more ACLs valid.
+        let acceptsTokens: Bool
+
         /// The node's current and older wrapping keys; nil if it has none.
         let keys: (any KeyUnwrapper)?
 
@@ -29,12 +32,14 @@ public actor BackupJobs {
             _ repository: BackupRepository,
             isShared: Bool,
             nodeName: String,
+            acceptsTokens: Bool,
             keys: (any KeyUnwrapper)?,
             wrapper: @escaping @Sendable () throws -> (any KeyWrapper)?
         ) {
             self.repository = repository
             self.isShared = isShared
             self.nodeName = nodeName
+            self.acceptsTokens = acceptsTokens
             self.keys = keys
             self.wrapper = wrapper
         }
@@ -77,8 +82,9 @@ public actor BackupJobs {
         )
     }
 
-    /// Frees the space that a killed backup took in the data directory; other stores wait for a backup.
+    /// Undoes what killed jobs left behind; their uploads to a shared store wait for the next backup.
     public func cleanUpAfterRestart() {
+        backgroundTasks.append(Task { @concurrent in await QuotaReverter(jobs: self).run() })
         guard !options.isShared else { return }
         backgroundTasks.append(
             Task { @concurrent in try? await self.runner.cleanUpLostJobs(in: self.jobStore()) }
@@ -145,7 +151,9 @@ public actor BackupJobs {
     ) async throws(BackupError) -> BackupJob {
         try await checkReady()
         let job = JobProgress(.restore, of: request.backup, on: options.nodeName)
-        try await runner.start(job, isScheduled: false, in: jobStore()) { [self] in
+        let store = try await jobStore()
+        try await runner.start(job, isScheduled: false, in: store) { [self] in
+            _ = try? await QuotaReverter(jobs: self).revert()
             try await recording("RestoreBackup", job, from: host) { cluster in
                 try await options.repository.withLease(named: job.job.id, isRequired: false) { _ in
                     let reader = try await BackupReader(
@@ -153,8 +161,14 @@ public actor BackupJobs {
                         in: options.repository,
                         wrapper: options.keys
                     )
-                    try await Restorer(cluster: cluster, reader: reader, request: request, job: job)
-                        .run()
+                    try await Restorer(
+                        cluster: cluster,
+                        reader: reader,
+                        request: request,
+                        job: job,
+                        jobStore: store,
+                        acceptsTokens: options.acceptsTokens
+                    ).run()
                 }
             }
         }
@@ -179,6 +193,7 @@ public actor BackupJobs {
         let task = try await runner.start(job, isScheduled: isScheduled, in: store) { [self] in
             // If this fails, the next backup tries again.
             try? await runner.cleanUpLostJobs(in: store)
+            _ = try? await QuotaReverter(jobs: self).revert()
             do {
                 try await recording("CreateBackup", job, from: host) { cluster in
                     let finished = try await write(summary, isFull: isFull, of: cluster, job)
@@ -247,7 +262,7 @@ public actor BackupJobs {
         )
     }
 
-    private nonisolated func jobStore() async throws(BackupError) -> JobStore {
+    nonisolated func jobStore() async throws(BackupError) -> JobStore {
         JobStore(options.repository, of: try await owner())
     }
 

@@ -6,7 +6,9 @@ internal import FoundationEssentials
 /// A 256-bit key from a key file, which wraps a keyring with AES-256-GCM.
 public struct LocalWrappingKey: Sendable {
     private static let context = [UInt8]("martlet keyring 1".utf8)
-    private let key: SymmetricKey
+
+    /// The key itself, for its successor to wrap.
+    public let secret: [UInt8]
 
     /// Parses 64 hexadecimal digits or base64, ignoring white space; nil for anything but 32 bytes.
     public init?(text: String) {
@@ -21,7 +23,7 @@ public struct LocalWrappingKey: Sendable {
             bytes = Data(base64Encoded: padded).map { [UInt8]($0) } ?? []
         }
         guard bytes.count == Keyring.keyBytes else { return nil }
-        key = SymmetricKey(data: bytes)
+        secret = bytes
     }
 
     /// Accepts 32 raw bytes, unless they are all ASCII and therefore a password or a shorter key.
@@ -29,17 +31,16 @@ public struct LocalWrappingKey: Sendable {
         guard bytes.count == Keyring.keyBytes, bytes.contains(where: { $0 >= 0x80 }) else {
             return nil
         }
-        key = SymmetricKey(data: bytes)
+        secret = bytes
     }
 
     /// Takes back the bytes of `secret`.
     public init?(secret: [UInt8]) {
         guard secret.count == Keyring.keyBytes else { return nil }
-        key = SymmetricKey(data: secret)
+        self.secret = secret
     }
 
-    /// The key itself, for its successor to wrap.
-    public var secret: [UInt8] { key.withUnsafeBytes { [UInt8]($0) } }
+    private var key: SymmetricKey { SymmetricKey(data: secret) }
 
     /// Identifies the key without revealing it.
     public var fingerprint: String {

@@ -82,6 +82,7 @@ public final class Node: Sendable {
                 configuration,
                 certificates,
                 tokens,
+                keys,
                 directory,
                 recovered,
                 log,
@@ -105,6 +106,7 @@ public final class Node: Sendable {
         _ configuration: NodeConfiguration,
         _ certificates: CertificateStore,
         _ tokens: OIDCVerifier?,
+        _ keys: UnlockedKeys?,
         _ directory: DataDirectory,
         _ recovered: NodeStorage,
         _ log: Log,
@@ -121,8 +123,8 @@ public final class Node: Sendable {
                 recovered: recovered,
                 certificates: certificates,
                 tokens: tokens,
-                tiering: try configuration.tieringSettings(log: log),
-                backupOptions: try configuration.backupOptions(),
+                tiering: try configuration.tieringSettings(unlocked: keys, log: log),
+                backupOptions: try configuration.backupOptions(acceptsTokens: tokens != nil),
                 isolation: isolation
             )
         } catch {

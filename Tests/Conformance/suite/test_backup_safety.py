@@ -131,9 +131,13 @@ def test_the_default_store_names_unfinished_topics_and_spares_the_disk_reserve(m
     node.flags = OPEN
     cluster.start()
     create_topic(cluster, "half", config={"import.source": "backup:1:1"})
+    create_topic(cluster, "part", config={"import.source": "tiered:1/1/1"})
     backup = create(node)
     assert "topic half is left out" in backup["notes"][0]
-    assert ask(node, "restore", backup["id"], "--topic", "half", "--as", "whole", check=False).returncode == 1
+    for topic in ("half", "part"):
+        failed = ask(node, "restore", backup["id"], "--topic", topic, "--as", "whole", check=False)
+        assert failed.returncode == 1
+        assert "it was left out" in failed.stderr
     restart(cluster, "--disk-reserve-bytes", str(1 << 50))
     assert "disk reserve" in ask(node, "create", check=False).stderr
 

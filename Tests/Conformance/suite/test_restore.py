@@ -1,5 +1,6 @@
 """Restores in place, past quotas and limits, with items that fail, and with a cancellation."""
 
+import hashlib
 import json
 import os
 import tarfile
@@ -97,6 +98,14 @@ def test_a_topic_is_not_replaced_with_an_invalid_setting_or_under_its_consumers(
     assert values(root, "used") == [b"old"]
 
 
+def test_a_mirrors_keyspace_is_not_replaced(tenants, root):
+    admin = tenants.create_tenant("standby")
+    command = ["restore", backup(root, "create")["id"], "--keyspace", "standby/default", "--replace"]
+    admin.cli("kv", "put", "__martlet_mirror/checkpoint", "1")
+    for flags in (["--dry-run"], []):
+        assert "mirror's target" in backup(root, *command, *flags, code=1)["failures"][0]
+
+
 def test_lowered_quotas_and_defaults_stop_nothing(tenants, root):
     admin = tenants.create_tenant("full")
     settings = {"remote.storage.enable": "true", "local.retention.ms": "259200000"}
@@ -135,6 +144,34 @@ def test_a_dry_run_names_every_access_change(tenants, root):
             "tenant gone: allow bob read on topic orders from host *",
         ]
     assert backup(root, *command, "--skip-existing")["access_changes"] == []
+
+
+def test_a_dry_run_rejects_the_same_settings_and_acls(root, store):
+    saved = backup(root, "create")["id"]
+    manifest = store / "backups/manifests" / saved
+    head = manifest.read_text().splitlines()[0]
+    name = json.loads(head)["catalog"]
+    acl = {
+        "type": "topic",
+        "isPrefix": False,
+        "user": "bob",
+        "host": "*",
+        "operation": "read",
+        "isDeny": False,
+    }
+    tenant = {"name": "odd", "isSuspended": False, "quotas": {}, "users": {}}
+    tenant |= {key: [] for key in ("admins", "regions", "groups", "keyspaces", "topics")}
+    tenant["acls"] = [acl | {"name": "valid"}, acl | {"name": "not valid"}]
+    tenant["groupSettings"] = {"g": {"share.auto.offset.reset": "earliest", "unknown": "1"}}
+    catalog = json.dumps(
+        {"requiresAuthentication": True, "settings": {"num.partitions": "x"}, "tenants": [tenant]}
+    )
+    (store / "backups/data" / name).write_text(catalog)
+    body = f"{head}\n{name} {len(catalog)} {hashlib.sha256(catalog.encode()).hexdigest()}\n"
+    manifest.write_text(body + hashlib.sha256(body.encode()).hexdigest() + "\n")
+    dry, real = (backup(root, "restore", saved, *flags, code=1) for flags in (["--dry-run"], []))
+    assert len(real["failures"]) == len(real["access_changes"]) == 2
+    assert (dry["failures"], dry["access_changes"]) == (real["failures"], real["access_changes"])
 
 
 def test_expired_records_stay_until_deletion_resumes(root):
@@ -183,3 +220,26 @@ def test_a_cancelled_restore_leaves_nothing(make_cluster, s3, kind):
     finally:
         proxy.mode = "pass"
     assert "partial" not in cluster.cli(kind, "list").stdout
+
+
+@pytest.mark.long
+def test_a_crash_leaves_no_quota_raised(make_cluster, s3):
+    proxy = s3.proxy()
+    cluster = make_cluster(1, flags=[*proxy.flags("raised"), "--admin-api", "anonymous"])
+    (node,) = cluster.nodes
+    produce(cluster, create_topic(cluster, "orders"), [os.urandom(100_000)])
+    cluster.cli("quota", "set", "--tenant", "default", "partitions=1")
+    saved = json.loads(run(MARTLET, "backup", "create", "-o", "json", "--endpoints", node.http).stdout)["id"]
+    sizes = s3.objects("raised/backups/data/")
+    records = max(sizes, key=sizes.get)
+    proxy.mode = lambda verb, path: "stall" if verb == "GET" and path.endswith(records) else "pass"
+    request = {"backup": saved, "topic": "orders", "new_name": "copy", "skip_verify": True}
+    AdminAPI(f"http://{node.http}").post("restores", request)
+    wait_until(lambda: "copy" in cluster.cli("topic", "list").stdout, "the restore to begin")
+    node.kill()
+    proxy.mode = "pass"
+    cluster.start()
+    wait_until(
+        lambda: all("quotas/" not in key for key in s3.objects("raised/backups/jobs/")), "the cleanup", 120
+    )
+    assert "quota of 1 partitions" in cluster.cli("topic", "create", "more", check=False).stderr

@@ -10,6 +10,7 @@ from confluent_kafka import KafkaException
 
 from harness import MARTLET, consume, create_topic, produce, run, wait_until
 from harness.tiering import TIERED, local_start
+from harness.vault import VAULT, Vault
 from test_tiered_storage import values, write_transactions
 
 COMPACTED = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}
@@ -172,3 +173,48 @@ def test_encryption_covers_existing_objects_and_follows_the_key(make_cluster, st
     assert "fingerprint" in recover(other, store, "cards", check=False).stderr
     recover(other, store, "cards", *flags)
     assert values(other, "cards") == [b"card-number"]
+
+
+@pytest.mark.long
+def test_a_pause_keeps_the_objects_of_its_topic(make_cluster, store):
+    cluster = start(make_cluster, store, "paused", config=COMPACTED)
+    tier(cluster, "paused", [(b"a", b"1")], 1)
+    kept = set(wait_until(lambda: list(store.rglob("*.garbage")), "the first compaction"))
+    tier(cluster, create_topic(cluster, "control", config=TIERED | COMPACTED), [(b"a", b"1")], 1)
+    swept = wait_until(lambda: set(store.rglob("*.garbage")) - kept, "the second compaction")
+    cluster.cli("cluster", "deletion", "pause", "--topic", "paused")
+    set_grace(cluster, 0)
+    wait_until(lambda: not any(file.exists() for file in swept), "the other topic's sweep")
+    tier(cluster, "paused", [(b"b", b"2")], 2)
+    assert all(file.with_suffix(".index").exists() for file in kept)
+    cluster.cli("cluster", "deletion", "resume")
+    wait_until(lambda: not any(file.with_suffix(".index").exists() for file in kept), "the sweep")
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not VAULT, reason="vault is not installed")
+def test_tiering_follows_vault_with_a_token_that_only_decrypts(make_cluster, store, tmp_path):
+    with Vault(tmp_path) as vault:
+        vault.wait_ready()
+        vault.cli("secrets", "enable", "transit")
+        vault.cli("write", "-f", "transit/keys/martlet")
+        (tmp_path / "policy").write_text('path "transit/decrypt/martlet" { capabilities = ["update"] }')
+        vault.cli("policy", "write", "reader", tmp_path / "policy")
+        flags = ["--encryption-vault-address", vault.address, "--encryption-vault-ca-file", vault.ca]
+        flags += ["--encryption-vault-key", "martlet"]
+        cluster = make_cluster(1, start=False, flags=[*flags, "--object-store", store])
+        (node,) = cluster.nodes
+        node.env = vault.env
+        cluster.start()
+        node.stop()
+        node.env = {"VAULT_TOKEN": vault.cli("token", "create", "-policy=reader", "-field=token").stdout}
+        tier(cluster.start(), create_topic(cluster, "cards", config=TIERED), [b"card"], 1)
+        vault.cli("write", "-f", "transit/keys/martlet/rotate")
+        run(MARTLET, "encryption", "rewrap", "--data-dir", node.data, *flags, env=vault.env)
+        vault.cli("write", "transit/keys/martlet/config", "min_decryption_version=2")
+        wait_until(
+            lambda: command(store, "status", *flags, env=node.env, check=False).returncode == 0,
+            "a new manifest",
+        )
+        recover(cluster, store, "cards", "--as", "copy", *flags, env=node.env)
+        assert values(cluster, "copy") == [b"card"]

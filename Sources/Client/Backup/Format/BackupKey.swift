@@ -38,7 +38,7 @@ struct BackupKey: Sendable {
     let secret: [UInt8]
 
     func seal(_ plaintext: ByteSlice, as name: String) throws -> ByteSlice {
-        let box = try plaintext.withUnsafeBytes { try AES.GCM.seal($0, using: key(of: name)) }
+        let box = try AES.GCM.seal(plaintext.array, using: key(of: name))
         guard let combined = box.combined else { preconditionFailure("the nonce is standard") }
         return ByteSlice([UInt8](combined))
     }

@@ -126,6 +126,13 @@ public struct RestorePlan: Sendable {
             whole.name = request.newName ?? name
             return whole
         }
+        guard whole.omitted?.contains("\(kind) \(whole.qualify(local))") != true else {
+            throw BackupError(
+                failure: missing.failure,
+                cause: "it was left out, because its restore or import was unfinished",
+                fix: "choose another backup: martlet backup list"
+            )
+        }
         var part = BackupCatalog.Tenant(name: owner)
         let newName = request.newName ?? local
         if request.keyspace != nil {

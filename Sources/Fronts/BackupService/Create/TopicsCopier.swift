@@ -243,7 +243,7 @@ struct TopicsCopier {
             return offsets.isEmpty ? nil : BackupCatalog.Group(id: group.id, offsets: offsets)
         }
         let shareGroups = cut.shareGroups.compactMap(withinCut)
-        let unfinished = cut.image.topics(of: tenant).filter { $0.restoringBackup != nil }
+        let unfinished = cut.image.topics(of: tenant).filter(\.isUnfinished)
         return (
             topics, cut.groups.compactMap(withinCut), shareGroups.isEmpty ? nil : shareGroups,
             unfinished.map(\.name)
@@ -257,12 +257,18 @@ extension TopicRecord {
         let parts = setting(KafkaClient.importSourceSetting)?.split(separator: ":") ?? []
         return parts.count > 1 && parts[0] == "backup" ? String(parts[1]) : nil
     }
+
+    /// Whether it is still being filled from a backup, or by `object-store recover`.
+    fileprivate var isUnfinished: Bool {
+        restoringBackup != nil
+            || setting(KafkaClient.importSourceSetting)?.hasPrefix("tiered:") == true
+    }
 }
 
 extension MetadataImage {
     /// The tenant's topics without those whose restore is unfinished.
     func wholeTopics(of tenant: TenantRecord) -> [TopicRecord] {
-        topics(of: tenant).filter { $0.restoringBackup == nil }
+        topics(of: tenant).filter { !$0.isUnfinished }
     }
 }
 

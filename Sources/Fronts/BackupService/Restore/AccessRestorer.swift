@@ -114,6 +114,14 @@ struct AccessRestorer {
             let existing = Set(listed.map(\.encoded))
             missing.removeAll { existing.contains($0.encoded) }
         }
+        if restorer.isDryRun {
+            let image = try await cluster.metadata()
+            missing = missing.filter { acl in
+                guard let problem = problem(with: acl, in: image) else { return true }
+                noteSkipped(acl, TenancyError.invalidACL(problem).description)
+                return false
+            }
+        }
         let acls = missing.filter(\.isDeny) + missing.filter { !$0.isDeny }
         for start in stride(from: 0, to: acls.count, by: Self.aclsPerRequest) {
             try await add(Array(acls[start...].prefix(Self.aclsPerRequest)))
@@ -128,14 +136,36 @@ struct AccessRestorer {
             }
             report.changeACLs(acls.map { "tenant \(tenant.name): \($0.rule)" })
         } catch ClientError.refused(Self.invalidArgument, let reason) {
-            if acls.count == 1, let acl = acls.first.map(tenant.qualified) {
-                let rule = "\(acl.user) on \(acl.resourceType) \(acl.resourceName)"
-                return restorer.job.note(
-                    "tenant \(tenant.name): skipped an ACL for \(rule): \(reason)"
-                )
-            }
+            guard acls.count > 1 else { return noteSkipped(acls[0], reason) }
             for acl in acls { try await add([acl]) }
         }
+    }
+
+    private func noteSkipped(_ stored: TenantACL, _ reason: String) {
+        let acl = tenant.qualified(stored)
+        let rule = "\(acl.user) on \(acl.resourceType) \(acl.resourceName)"
+        restorer.job.note("tenant \(tenant.name): skipped an ACL for \(rule): \(reason)")
+    }
+
+    /// Why the cluster would reject an ACL once the tenant and its users are restored.
+    private func problem(with acl: TenantACL, in image: MetadataImage) -> String? {
+        guard let type = ACLResourceType.allCases.first(where: { $0.name == acl.resourceType }),
+            let operation = ACLOperation.allCases.first(where: { $0.name == acl.operation })
+        else { return "its resource type or operation is unknown" }
+        let user = ACLPrincipal.userName(in: acl.user)
+        let binding = ACLBinding(
+            type,
+            type == .cluster ? ACLResource.cluster.name : ByteSlice(acl.resourceName),
+            pattern: acl.isPrefix ? .prefixed : .literal,
+            principal: ACLBinding.principal(of: user),
+            host: acl.host,
+            operation: operation,
+            isAllowed: !acl.isDeny
+        )
+        guard tenant.users[user] == nil else { return binding.problem }
+        let record =
+            image.tenancy[name: tenant.name] ?? TenantRecord(id: TenantID(.max), name: tenant.name)
+        return binding.problem(in: record, of: image, acceptsTokens: restorer.acceptsTokens)
     }
 }
 

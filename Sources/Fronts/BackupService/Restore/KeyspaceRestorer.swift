@@ -12,6 +12,9 @@ internal import MartletSessions
 
 /// Restores one keyspace; one that is replaced keeps serving its contents until the copy is complete.
 struct KeyspaceRestorer: Sendable {
+    /// The key that marks a mirror's copy until it is promoted.
+    private static let mirrorCheckpoint: ByteSlice = "__martlet_mirror/checkpoint"
+
     private let restorer: Restorer
     private let keyspace: BackupCatalog.Keyspace
     private let tenant: BackupCatalog.Tenant
@@ -43,6 +46,7 @@ struct KeyspaceRestorer: Sendable {
         try await restorer.report.attempt(item) {
             let image = try await cluster.metadata()
             let exists = image.keyspace(named: name) != nil
+            if isReplacement { try await checkReplaceable(in: image) }
             let changes = try await keepsAccess(in: image) ? [] : accessChanges()
             do {
                 if !restorer.isDryRun { try await fill(exists: exists) }
@@ -116,6 +120,21 @@ struct KeyspaceRestorer: Sendable {
                 try await etcd.abortImport(name, id: importID)
             }
         }
+    }
+
+    private func checkReplaceable(in image: MetadataImage) async throws {
+        let id = try image.tenant(for: tenant).id
+        let found: RangeResponse = try await cluster.retrying {
+            try await cluster.withEtcd(in: id, keyspace: keyspace.name) {
+                try await $0.call(.range, RangeRequest(key: Self.mirrorCheckpoint))
+            }
+        }
+        guard !found.kvs.isEmpty else { return }
+        throw BackupError(
+            failure: "it was left as it is",
+            cause: "it is a mirror's target",
+            fix: "run 'martlet mirror promote' first"
+        )
     }
 
     private func keepsAccess(in image: MetadataImage) async throws -> Bool {

@@ -2,6 +2,7 @@ internal import MartletBackup
 internal import MartletClientCore
 internal import MartletController
 internal import MartletKeyspaceModel
+internal import MartletModel
 
 /// Raises an existing tenant's quotas of partitions and keyspaces while its resources are created.
 ///
@@ -21,40 +22,61 @@ struct QuotaHeadroom: Sendable {
             (.partitions, image.partitionCount(of: record), partitions),
             (.keyspaces, image.keyspaces(of: record).count, keyspaces),
         ]
-        var raised = Quotas()
+        var raise = JobStore.QuotaRaise(job: restorer.job.job.id, tenant: UInt64(record.id.number))
         for (kind, used, added) in counts where added > 0 {
             guard let limit = record.quotas[kind], limit < used + added else { continue }
-            raised[kind] = UInt64(used + added)
+            raise.original[kind.name] = limit
+            raise.raised[kind.name] = UInt64(used + added)
             restorer.job.note(
                 "tenant \(tenant.name): the quota of \(limit) \(kind.name) is raised to "
                     + "\(used + added) for the duration of the restore"
             )
         }
-        guard !raised.isEmpty, !restorer.isDryRun else { return try await body() }
+        guard !raise.raised.isEmpty, !restorer.isDryRun else { return try await body() }
+        if (try? await restorer.jobStore.remember(raise)) == nil {
+            restorer.job.note(
+                "tenant \(tenant.name): the store is not writable, so a crash would leave the quotas raised"
+            )
+        }
+        let cluster = restorer.cluster
         var failure: (any Error)?
         do {
-            try await restorer.cluster.retrying {
-                try await change(record, from: record.quotas, to: raised)
-            }
+            try await cluster.retrying { [raise] in try await raise.apply(in: cluster) }
             try await body()
         } catch {
             failure = error
         }
-        await restorer.cleanUp("quotas of tenant \(tenant.name)") { [raised] in
-            try await change(record, from: raised, to: record.quotas)
+        await restorer.cleanUp("quotas of tenant \(tenant.name)") { [raise] in
+            try await raise.undo(in: cluster)
+            try? await restorer.jobStore.forget(raise)
         }
         if let failure { throw failure }
     }
+}
+
+extension JobStore.QuotaRaise {
+    static let kinds: [QuotaKind] = [.partitions, .keyspaces]
+
+    fileprivate func apply(in cluster: ClusterAccess) async throws {
+        try await change(from: original, to: raised, in: cluster)
+    }
+
+    func undo(in cluster: ClusterAccess) async throws {
+        try await change(from: raised, to: original, in: cluster)
+    }
 
     /// Leaves a quota alone that an admin has changed in the meantime.
-    private func change(_ record: TenantRecord, from old: Quotas, to new: Quotas) async throws {
-        let current = try await restorer.cluster.metadata().tenancy[record.id]?.quotas
-        let limits = old.kinds.filter { current?[$0] == old[$0] }.compactMap { kind in
-            new[kind].map { QuotaLimit(name: kind.name, value: $0) }
+    private func change(
+        from old: [String: UInt64],
+        to new: [String: UInt64],
+        in cluster: ClusterAccess
+    ) async throws {
+        let tenants = try await cluster.metadata().tenancy.tenants
+        guard let record = tenants.first(where: { $0.id.number == tenant }) else { return }
+        let limits = Self.kinds.filter { record.quotas[$0] == old[$0.name] }.compactMap { kind in
+            new[kind.name].map { QuotaLimit(name: kind.name, value: $0) }
         }
         guard !limits.isEmpty else { return }
-        _ = try await restorer.cluster.withEtcd {
-            try await $0.setQuotas(limits, tenant: record.name)
-        }
+        _ = try await cluster.withEtcd { try await $0.setQuotas(limits, tenant: record.name) }
     }
 }

@@ -12,6 +12,8 @@ struct Restorer: Sendable {
     let reader: BackupReader
     let request: RestoreRequest
     let job: JobProgress
+    let jobStore: JobStore
+    let acceptsTokens: Bool
     let report = RestoreReport()
 
     var isDryRun: Bool { request.dryRun == true }

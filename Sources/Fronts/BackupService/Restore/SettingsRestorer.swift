@@ -2,11 +2,15 @@ internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
+internal import MartletKafkaWire
 internal import MartletKeyspaceModel
 internal import MartletModel
 
 /// Adds a backup's cluster settings, group settings and quotas; what the cluster has set already stays.
 struct SettingsRestorer {
+    /// Kafka's resource type for a group's settings.
+    private static let groupResource: Int8 = 32
+
     private let restorer: Restorer
     private var cluster: ClusterAccess { restorer.cluster }
 
@@ -16,7 +20,10 @@ struct SettingsRestorer {
         let current = try await cluster.metadata().clusterSettings.byName
         try await add(settings, to: current, "cluster setting") { part in
             try await cluster.withKafka {
-                try await $0.changeClusterSettings(part.map { ($0.key, $0.value) })
+                try await $0.changeClusterSettings(
+                    part.map { ($0.key, $0.value) },
+                    isDryRun: restorer.isDryRun
+                )
             }
         }
     }
@@ -32,6 +39,9 @@ struct SettingsRestorer {
             }
             try await add(settings, to: current ?? [:], "group \(tenant.qualify(group)): setting") {
                 part in
+                guard !restorer.isDryRun else {
+                    return try await validate(part, ofGroup: group, in: record?.id ?? .default)
+                }
                 try await cluster.withKafka(in: image.tenant(for: tenant).id) {
                     try await $0.setGroup(group, part.map { ($0.key, $0.value) })
                 }
@@ -43,6 +53,7 @@ struct SettingsRestorer {
             let subject = (user.isEmpty ? "tenant \(tenant.name)" : "user \(name)") + ": quota"
             let current = existing.first { ExactName($0.key) == ExactName(user) }?.value ?? [:]
             let added = try await add(quotas, to: current, subject) { part in
+                guard !restorer.isDryRun else { return }
                 // Earlier releases accepted higher values through Kafka's API; neither is ever reached.
                 let limits = part.map {
                     QuotaLimit(name: $0.key, value: min($0.value, UInt64(Int64.max)))
@@ -52,6 +63,27 @@ struct SettingsRestorer {
                 }
             }
             restorer.report.changeAccess(added.map { "\(subject) \($0.key)=\($0.value)" }.sorted())
+        }
+    }
+
+    private func validate(
+        _ settings: [String: String],
+        ofGroup group: String,
+        in tenant: TenantID
+    ) async throws {
+        typealias Request = IncrementalAlterConfigsRequest
+        let resource = Request.Resource(
+            resourceType: Self.groupResource,
+            resourceName: group,
+            configs: settings.map {
+                Request.Config(name: $0.key, configOperation: 0, value: $0.value)
+            }
+        )
+        let response: IncrementalAlterConfigsResponse = try await cluster.withKafka(in: tenant) {
+            try await $0.call(Request(resources: [resource], validateOnly: true))
+        }
+        for result in response.resources {
+            try result.errorCode.check(result.errorMessage, about: "group '\(group)'")
         }
     }
 
@@ -68,7 +100,7 @@ struct SettingsRestorer {
             restorer.job.note("\(subject) \(name) stays \(kept); the backup has \(value)")
         }
         var added = wanted.filter { current[$0.key] == nil }
-        guard !added.isEmpty, !restorer.isDryRun else { return added }
+        guard !added.isEmpty else { return added }
         do {
             // Some values are valid only together.
             try await cluster.retrying { try await write(added) }

@@ -173,5 +173,13 @@ struct ForcedStart {
         )
         let fix = "check the topics and their retention, then run: martlet cluster deletion resume"
         log.tell(LogRecord(.warn, "automatic deletion is paused", [.text("fix", fix)]))
+        guard configuration.objectStore.isShared else { return }
+        log.tell(
+            LogRecord(
+                .warn,
+                "the object store may have tiered records that this node missed",
+                [.text("fix", "list them with 'martlet object-store status'")]
+            )
+        )
     }
 }

@@ -5,7 +5,7 @@ internal import MartletTelemetry
 
 extension NodeConfiguration {
     /// Opens the backup store without contacting it; the wrapping keys are read again for each job.
-    func backupOptions() throws(CLIError) -> BackupJobs.Options {
+    func backupOptions(acceptsTokens: Bool) throws(CLIError) -> BackupJobs.Options {
         for path in oldBackupKeyFiles {
             _ = try WrappingKey(.file(path), dataDirectory: dataDirectory)
         }
@@ -23,6 +23,7 @@ extension NodeConfiguration {
             },
             isShared: backupStore.isShared,
             nodeName: name,
+            acceptsTokens: acceptsTokens,
             keys: wrappingKey == nil && oldBackupKeyFiles.isEmpty ? nil : keys,
             wrapper: { [wrappingKey] in try wrappingKey.map { try BackupKeyWrapper($0) } }
         )

@@ -14,14 +14,14 @@ extension NodeConfiguration {
     }
 
     /// Does not contact the object store.
-    func tieringSettings(log: Log) throws(CLIError) -> TieringSettings {
+    func tieringSettings(unlocked: UnlockedKeys?, log: Log) throws(CLIError) -> TieringSettings {
         var settings = TieringSettings(store: TieringStore(store: try openObjectStore()))
         settings.isStoreShared = objectStore.isShared
         settings.encrypts = wrappingKey != nil
         settings.cacheBytes = recordMemoryBytes / 2
         settings.warn = { log.tell(LogRecord(.warn, "tiered storage", [.text("problem", $0)])) }
-        if let wrappingKey {
-            let keys = ManifestKeys(wrappingKey, warn: settings.warn)
+        if let wrappingKey, let unlocked {
+            let keys = ManifestKeys(wrappingKey, unlocked, in: dataDirectory, warn: settings.warn)
             settings.manifestKey = { keys.current() }
         }
         return settings

@@ -4,15 +4,16 @@ public import MartletNodeSettings
 internal import MartletTiering
 internal import Synchronization
 
-/// Keeps a random key for tiered manifests, wrapped by the node's wrapping key.
+/// Keeps the key for tiered manifests, which follows a rotation of the wrapping key without a restart.
 ///
-/// It is replaced when the key file is, so that manifests follow a rotation without a restart.
+/// With a key file it is random. With Vault it is the directory's keyring, which is wrapped already:
+/// the node's token may be unable to encrypt, and may expire after the start.
 final class ManifestKeys: Sendable {
     private struct State {
+        var keys: UnlockedKeys? { didSet { key = keys?.manifestKey } }
         var key: ManifestKey?
-        var fingerprint: String?
 
-        /// Nil while a refresh runs, and once Vault has wrapped a key.
+        /// Nil while a refresh runs.
         var nextRefresh: ContinuousClock.Instant? = .now
         var hasWarned = false
     }
@@ -20,12 +21,20 @@ final class ManifestKeys: Sendable {
     private static let refreshInterval = Duration.seconds(4)
 
     private let source: WrappingKeySource
+    private let directory: String
     private let warn: @Sendable (String) -> Void
     private let state = Mutex(State())
 
-    init(_ source: WrappingKeySource, warn: @escaping @Sendable (String) -> Void) {
+    init(
+        _ source: WrappingKeySource,
+        _ unlocked: UnlockedKeys,
+        in directory: String,
+        warn: @escaping @Sendable (String) -> Void
+    ) {
         self.source = source
+        self.directory = directory
         self.warn = warn
+        if case .vault = source { state.withLock { $0.keys = unlocked } }
         _ = current()
     }
 
@@ -42,13 +51,8 @@ final class ManifestKeys: Sendable {
 
     private func refresh() async {
         do throws(CLIError) {
-            let wrapping = try WrappingKey(source, dataDirectory: nil)
-            guard case .file(_, let local) = wrapping.location else {
-                return try await replaceKey(using: wrapping)
-            }
-            if local.fingerprint != state.withLock({ $0.fingerprint }) {
-                try await replaceKey(using: wrapping)
-            }
+            let keys = try await successor(of: state.withLock { $0.keys })
+            state.withLock { ($0.keys, $0.hasWarned) = (keys, false) }
         } catch {
             let hadWarned = state.withLock { exchange(&$0.hasWarned, with: true) }
             if !hadWarned {
@@ -58,16 +62,35 @@ final class ManifestKeys: Sendable {
         state.withLock { $0.nextRefresh = .now + Self.refreshInterval }
     }
 
-    private func replaceKey(using wrapping: WrappingKey) async throws(CLIError) {
-        let keys = try await UnlockedKeys.create(wrappedBy: wrapping)
-        let fields = [keys.file.wrapper.rawValue, keys.file.wrappingKey, keys.file.wrapped]
-        let key = ManifestKey(
-            secret: ByteSlice(keys.keyring.encoded),
+    private func successor(of old: UnlockedKeys?) async throws(CLIError) -> UnlockedKeys {
+        if case .vault = source, let old {
+            let file = try KeyringFile.read(in: directory)
+            guard file.dataKeys.map(\.id) != old.file.dataKeys.map(\.id) else {
+                return UnlockedKeys(keyring: old.keyring, file: file)
+            }
+            let keyring = try await WrappingKey(source, dataDirectory: nil).unwrap(
+                file,
+                of: directory
+            )
+            return UnlockedKeys(keyring: keyring, file: file)
+        }
+        let wrapping = try WrappingKey(source, dataDirectory: nil)
+        if case .file(_, let key) = wrapping.location, let old,
+            key.fingerprint == old.file.wrappingKey
+        {
+            return old
+        }
+        return try await UnlockedKeys.create(wrappedBy: wrapping)
+    }
+}
+
+extension UnlockedKeys {
+    fileprivate var manifestKey: ManifestKey {
+        let fields = [file.wrapper.rawValue, file.wrappingKey, file.wrapped]
+        return ManifestKey(
+            secret: ByteSlice(keyring.encoded),
             wrapped: ByteSlice(fields.joined(separator: "\n"))
         )
-        state.withLock {
-            $0 = State(key: key, fingerprint: keys.file.wrappingKey, nextRefresh: nil)
-        }
     }
 }
 
