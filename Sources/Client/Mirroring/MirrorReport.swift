@@ -66,6 +66,9 @@ public struct MirrorReport: Sendable {
         var isTranslated = false
         var isBeingPromoted = false
 
+        /// A keyspace's name on the source.
+        var sourceName: String?
+
         /// What differs apart from the lag and the state.
         public var mismatches: [String] = []
 

@@ -18,7 +18,8 @@ public struct Promotion {
     /// With `acceptsIncomplete`, a keyspace may be promoted in the middle of a full copy.
     public func run(
         _ copies: [MirrorReport.Copy],
-        acceptsIncomplete: Bool
+        acceptsIncomplete: Bool,
+        warn: (String) -> Void
     ) async throws -> [MirrorReport.Copy] {
         var promoted: [MirrorReport.Copy] = []
         let topics = copies.filter {
@@ -26,8 +27,9 @@ public struct Promotion {
         }
         if let port = settings.target.kafka, !topics.isEmpty {
             promoted += try await port.withKafka { client in
-                try await topics.concurrentMap(limit: Limits.concurrentCallsMax) {
-                    try await Self.promote(topic: $0, on: client)
+                let kept = await topicsToKeep(among: topics, on: client, warn)
+                return try await topics.concurrentMap(limit: Limits.concurrentCallsMax) {
+                    try await Self.promote(topic: $0, keepsAll: kept.contains($0.name), on: client)
                 }
             }
         }
@@ -48,11 +50,39 @@ public struct Promotion {
         return promoted
     }
 
+    /// The topics that lose their time limit for the sake of unread records; a failover goes on if that is unknown.
+    private func topicsToKeep(
+        among topics: [MirrorReport.Copy],
+        on client: KafkaClient,
+        _ warn: (String) -> Void
+    ) async -> Set<String> {
+        let names = Set(topics.filter(\.isPromotable).map(\.name))
+        do {
+            let found = try await ExpiredBacklog.find(
+                in: names,
+                groups: settings.groups,
+                on: client
+            )
+            for (name, retention) in found.sorted(by: { $0.key < $1.key }) {
+                warn(
+                    "topic '\(name)' gets retention.ms=-1, because a group has not read records that would "
+                        + "expire: set retention.ms=\(retention) again once it has"
+                )
+            }
+            return Set(found.keys)
+        } catch {
+            warn("unread records that are past retention.ms may expire: \(explain(error))")
+            return []
+        }
+    }
+
     private static func promote(
         topic copy: MirrorReport.Copy,
+        keepsAll: Bool,
         on client: KafkaClient
     ) async throws -> MirrorReport.Copy {
         var ends: [Int32: Int64] = [:]
+        if keepsAll { try await client.setTopic(copy.name, [(ExpiredBacklog.setting, "-1")]) }
         if copy.isTranslated {
             guard
                 let topic = try await TopicDescription.all(
@@ -65,7 +95,7 @@ public struct Promotion {
                     try await fence(partition, of: topic, on: client)
                 }
             }
-            try await applyDeferredSettings(of: topic, on: client)
+            try await applyDeferredSettings(of: topic, keepsAll: keepsAll, on: client)
         } else {
             // The status tells a mirror that the topic is promoted, and not somebody else's.
             let first = TopicPartition(copy.name, 0)
@@ -78,6 +108,8 @@ public struct Promotion {
             }
             ends = try await client.promoteTopic(copy.name)
         }
+        // A running mirror may have copied the source's value again.
+        if keepsAll { try await client.setTopic(copy.name, [(ExpiredBacklog.setting, "-1")]) }
         var result = copy
         result.state = .promoted
         for index in result.positions.indices {
@@ -91,6 +123,7 @@ public struct Promotion {
     /// Applies them only once, so that a repeated promotion does not undo an operator's later changes.
     private static func applyDeferredSettings(
         of topic: TopicDescription,
+        keepsAll: Bool,
         on client: KafkaClient
     ) async throws {
         let first = TopicPartition(topic.name, 0)
@@ -102,7 +135,8 @@ public struct Promotion {
             ],
             try PartitionCheckpoint.decode(checkpoint).hasFinalSettings != true
         else { return }
-        try await client.setTopic(topic.name, deferred.map { ($0.key, $0.value) })
+        let values = deferred.filter { !keepsAll || $0.key != ExpiredBacklog.setting }
+        try await client.setTopic(topic.name, values.map { ($0.key, $0.value) })
         _ = try await repeating {
             try await fence(first, of: topic, on: client, hasFinalSettings: true)
         }

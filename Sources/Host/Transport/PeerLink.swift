@@ -147,7 +147,9 @@ extension PeerLink {
 
     /// Returns false if the verdict is another cluster's; older versions do not name their `directory`.
     func acceptRemoval(by node: NodeID, in directory: Incarnation?) -> Bool {
-        if let directory, office.directories?.trustsVerdict(of: node, in: directory) == false {
+        if let directory, office.directories?.trustsVerdict(of: node, in: directory) == false,
+            !office.yields(to: node)
+        {
             return false
         }
         tell(.removed(by: node))

@@ -20,6 +20,7 @@ final class PeerOffice: Sendable {
     private let open = Mutex(OpenConnections())
     private let refusals = Mutex(RecentRefusals())
     private let knownDirectories = Mutex<ClusterDirectories?>(nil)
+    private let objectors = Mutex<Set<NodeID>>([])
 
     /// Without them, peers are known by their IDs alone.
     var directories: ClusterDirectories? {
@@ -49,6 +50,18 @@ final class PeerOffice: Sendable {
     private struct Directory {
         var peers: [PeerAddress]
         var removed: Set<NodeID> = []
+    }
+
+    /// Records that a peer rejects this node's directory, and returns whether to believe it.
+    ///
+    /// An unregistered node does once the other nodes are no majority, and so cannot found a cluster with it.
+    func yields(to node: NodeID) -> Bool {
+        guard directories?.isEstablished == false else { return false }
+        let count = objectors.withLock { nodes in
+            nodes.insert(node)
+            return nodes.count
+        }
+        return count * 2 > directory.withLock { $0.peers.count }
     }
 
     func verdict(on node: NodeID) -> PeerHello.Verdict {

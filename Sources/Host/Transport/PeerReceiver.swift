@@ -199,7 +199,7 @@ final class PeerReceiver: ChannelInboundHandler {
             close(context, "node \(node.hex) sent a corrupt frame: \(error)")
             return false
         }
-        switch screen?.examine(frame, from: node, office.directories) {
+        switch screen?.examine(frame, from: node, office) {
         case nil: office.deliver(node, frame)
         case .undecided?: break
         case .admitted(let frames)?:
@@ -207,7 +207,7 @@ final class PeerReceiver: ChannelInboundHandler {
             for frame in frames { office.deliver(node, frame) }
         case .foreign?:
             let reason =
-                "ignoring node \(node.hex): it was wiped, or belongs to another cluster with the same "
+                "ignoring node \(node.hex): it or this node was wiped, or it belongs to another cluster with the same "
                 + "node names; see docs/operations/after-recovery.md"
             office.refused(reason, from: context.remoteAddress)
         }

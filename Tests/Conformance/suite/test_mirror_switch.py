@@ -1,5 +1,6 @@
 """A mirror keeps what only its standby has, and "caught up" means that a switch loses nothing."""
 
+import json
 import shutil
 import time
 import urllib.request
@@ -20,6 +21,7 @@ from harness.mirror import Operator, wait_for_log
 from harness.real_etcd import RealEtcd
 from harness.regions import commit, committed, keys, records, setting
 from harness.system import wait_until
+from harness.wan import Link
 from ports import free_port
 
 HOUR = 3_600_000
@@ -119,6 +121,77 @@ def test_a_copy_expires_only_what_is_old_and_gone_from_the_source(operator, east
     west.cli("topic", "set", topic, "retention.ms=-1")
     operator.cli("mirror", "promote", *failover, "--yes")
     assert setting(west, topic, "retention.ms") == "-1"
+
+
+@pytest.mark.parametrize(
+    "flags",
+    [(), pytest.param(("--translate-offsets",), marks=pytest.mark.long)],
+    ids=["imported", "translated"],
+)
+def test_expired_records_stay_only_where_the_mirror_can_trim_them(operator, east, west, both, flags):
+    kept, denied = (f"backlog{len(flags)}-{name}" for name in ("kept", "denied"))
+    for topic in (kept, denied):
+        create_topic(east, topic, config={"retention.ms": str(HOUR)})
+        east.cli("cluster", "deletion", "pause", "--topic", topic)
+        produce(east, topic, [b"old"], timestamp=int(time.time() * 1000) - 1000 * HOUR)
+    commit(east, "slow", kept, 0)
+    for rule, operation in (("--allow", "all"), ("--deny", "delete")):
+        west.cli("acl", "add", rule, "*", "--operation", operation, "--topic", denied)
+    with operator.start(*both, "--topics", f"{kept},{denied}", *flags) as mirror:
+        wait_for_log(mirror, "lacks Delete")
+        wait_until(lambda: setting(west, denied, "retention.ms") == str(HOUR), "the target's own retention")
+        if not flags:
+            wait_until(lambda: "has deleted" in str(operator.status(*both, "--topics", denied)), "the expiry")
+        operator.catch_up(*both, "--topics", kept)
+    promoted = operator.cli("mirror", "promote", *side("target", west), "--topics", kept, "--yes")
+    assert f"set retention.ms={HOUR} again" in promoted.stderr
+    assert (setting(west, kept, "retention.ms"), len(records(west, kept))) == ("-1", 1)
+
+
+def test_writes_during_a_promotion_are_reported(operator, east, west, both):
+    topic = create_topic(east, "late")
+    selection = ("--topics", topic, "--keyspaces=default=late")
+    with operator.start(*both, *selection):
+        operator.catch_up(*both, *selection)
+
+    class LateWriter(Link):
+        """Writes to the source between the promotions of the topic and of the keyspace."""
+
+        def _connect(self, client, port):
+            if not setting(west, topic, "import.source"):
+                produce(east, topic, [b"late"])
+                east.etcd().put(b"late", b"1")
+            super()._connect(client, port)
+
+    with LateWriter(round_trip=0) as link:
+        detour = f"--target-etcd-endpoints=127.0.0.1:{link.forward(west.nodes[0].ports['etcd'])}"
+        sides = (*both[:3], detour, "--timeout=30")
+        done = operator.cli("mirror", "promote", *sides, *selection, "--yes", "-o", "json", check=False)
+    assert (done.returncode, "was promoted, but" in done.stderr) == (1, True), done.stderr
+    assert len(json.loads(done.stdout)["differences"]) == 2
+
+
+def test_a_rollback_after_an_interrupted_resync_is_noticed(operator, tmp_path, west):
+    def selection(etcd):
+        return f"--source-etcd-endpoints={etcd.address}", *side("target", west), "--keyspaces=default=resync"
+
+    with RealEtcd(tmp_path) as etcd, operator.start(*selection(etcd)):
+        etcd.client().put(b"shared", b"1")
+        operator.catch_up(*selection(etcd))
+    shutil.copytree(etcd.data, tmp_path / "earlier" / etcd.data.name)
+    with RealEtcd(tmp_path) as etcd:
+        source = etcd.client()
+        source.put(b"only here", b"1")
+        last = source.put(b"too large", bytes((3 << 19) - 100)).header.revision
+        source.kv.Compact(rpc.CompactionRequest(revision=last))
+        for _ in range(2):
+            with operator.start(*selection(etcd)) as mirror:
+                wait_for_log(mirror, "too large for the target")
+    with RealEtcd(tmp_path / "earlier") as etcd:
+        for value in (b"1", b"2"):
+            etcd.client().put(b"other", value)
+        wait_for_log(operator.start(*selection(etcd)), "lost revisions")
+    assert set(keys(west.etcd(keyspace="resync"))) == {b"shared", b"only here"}
 
 
 def test_a_copy_is_compacted_as_far_as_its_source(operator, east, west, both):

@@ -4,8 +4,11 @@ import json
 import re
 import time
 
+import pytest
+
 from harness import consume, create_topic, produce, wait_until
 from harness.admin import AdminAPI
+from released import FIRST, stored_cluster
 
 
 def status(cluster):
@@ -30,6 +33,12 @@ def test_an_old_node_cannot_stop_a_rebuilt_cluster(make_cluster):
         node.kill()
     for node in rebuilt:
         node.data = node.folder / "rebuilt"
+    old.start(wait=False)
+    rebuilt[0].start(wait=False)
+    wait_until(lambda: "ignoring node" in rebuilt[0].log, "a node that is not registered to meet the old one")
+    rebuilt[1].start()
+    for node in cluster.nodes:
+        node.kill()
     cluster.nodes.remove(old)
     try:
         cluster.start()
@@ -62,6 +71,16 @@ def test_an_old_node_cannot_stop_a_rebuilt_cluster(make_cluster):
         assert cluster.etcd(node).get(b"key") == b"new"
 
 
+@pytest.mark.long
+def test_a_forced_recovery_at_a_held_level_can_be_resumed(make_cluster):
+    cluster = stored_cluster(make_cluster, FIRST, flags=["--hold-feature-level"])
+    cluster.nodes[0].flags.append("--force-new-cluster")
+    cluster.nodes[0].start()
+    assert set(status(cluster)["topics"].values()) == {"forced recovery"}
+    cluster.cli("cluster", "deletion", "resume")
+    assert status(cluster) == {"identity": None, "paused": None, "topics": {}}
+
+
 def test_a_pause_keeps_expired_records_until_it_is_resumed(make_cluster):
     cluster = make_cluster(1, flags=["--admin-api", "anonymous"])
     (node,) = cluster.nodes
@@ -73,6 +92,8 @@ def test_a_pause_keeps_expired_records_until_it_is_resumed(make_cluster):
         produce(cluster, topic, [b"old"], timestamp=int(time.time() - 3600) * 1000)
     cluster.cli("cluster", "deletion", "pause", "--topic", "keptTopic")
     cluster.cli("topic", "set", "copy", "import.source=elsewhere")
+    # An older mirror does not trim its copy.
+    cluster.cli("topic", "set", "other", "import.source=mirror:a/b")
     for topic in ("keptTopic", "copy", "other"):
         cluster.cli("topic", "set", topic, "retention.ms=1000")
     node.restart()

@@ -112,7 +112,7 @@ struct MirrorPromote: AsyncParsableCommand {
 
     func run() async throws {
         let (settings, _, target) = try options.resolve(sourceTimeout: 10)
-        var report = try await MirrorReport.read(settings, target)
+        let report = try await MirrorReport.read(settings, target)
         let chosen = report.copies.filter { $0.isPromotable || $0.state == .promoted }
         guard !chosen.isEmpty else {
             throw CommandFailure(
@@ -142,16 +142,40 @@ struct MirrorPromote: AsyncParsableCommand {
         if isPlanned, confirmation.isInteractive {
             try requireNoDifference(await MirrorReport.read(settings, target))
         }
-        let compared = report
+        try await promote(chosen, of: report, settings, target)
+    }
+
+    private func promote(
+        _ chosen: [MirrorReport.Copy],
+        of earlier: MirrorReport,
+        _ settings: MirrorSettings,
+        _ target: MirrorSide
+    ) async throws {
+        var (report, compared) = (earlier, earlier)
+        var warnings: [String] = []
         let others = report.copies.filter { !$0.isPromotable && $0.state != .promoted }
         do {
             report.copies =
-                try await Promotion(settings).run(chosen, acceptsIncomplete: force) + others
+                try await Promotion(settings).run(
+                    chosen,
+                    acceptsIncomplete: force,
+                    warn: { warnings.append($0) }
+                ) + others
         } catch {
+            for warning in warnings { Output.warn(warning) }
             Output.warn("the promotion is not complete: run the command again")
             throw try await target.explain(error)
         }
+        report.warnings += warnings
+        await report.addLateWrites(settings, to: &compared)
         report.show(as: output.format, promotedFrom: compared)
+        guard !force, earlier.isCaughtUp, let cause = compared.summary ?? compared.sourceProblem
+        else { return }
+        throw CommandFailure(
+            failure: "the target was promoted, but may lack writes that the source took meanwhile",
+            cause: cause,
+            fix: "stop the source's clients, and repeat their last writes on the target"
+        )
     }
 
     private func requireNoDifference(_ report: MirrorReport) throws {

@@ -10,6 +10,9 @@ enum FullCopy {
     static func run(_ writer: inout KeyspaceWriter, at revision: Int64) async throws {
         writer.monitor.observe(sourceEnd: revision, of: writer.subject)
         var checkpoint = writer.target.checkpoint
+        if checkpoint.newestRevision > 0 {
+            checkpoint.sourceDigest = try await KeyCursor.digest(of: writer.source, at: revision)
+        }
         checkpoint.phase = .copying
         (checkpoint.sourceRevision, checkpoint.time) = (revision, wallTime())
         try await writer.target.write(
@@ -33,7 +36,7 @@ enum FullCopy {
             operations += change.operationCount
         }
         try await writer.writeInParts(changes[...], checkpoint)
-        checkpoint.phase = .following
+        (checkpoint.phase, checkpoint.sourceDigest) = (.following, nil)
         checkpoint.revision = revision
         (checkpoint.probe, checkpoint.lastPut) = (source.probe, source.lastPut)
         try await writer.target.write([], checkpoint)

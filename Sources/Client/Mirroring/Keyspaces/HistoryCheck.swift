@@ -63,8 +63,17 @@ struct HistoryCheck {
     ) async throws {
         let checkpoint = target.checkpoint
         let isReadable = try await !source.hasCompacted(checkpoint.newestRevision)
-        // A mixture of revisions equals no state of the source, but a first copy is part of one.
-        guard checkpoint.isWhole || checkpoint.revision == 0 || !isReadable else { return }
+        // An interrupted resync equals no state of the source, so the source is compared with itself.
+        if isReadable, checkpoint.phase == .copying, let digest = checkpoint.sourceDigest {
+            guard try await KeyCursor.digest(of: source, at: checkpoint.sourceRevision) == digest
+            else { throw MirrorError.keyspaceRewound }
+            return
+        }
+        // Within a revision that is applied in parts, a key may still have its previous value.
+        var previous: KeyCursor?
+        if checkpoint.phase == .partial, try await !source.hasCompacted(checkpoint.revision) {
+            previous = KeyCursor(client: source, revision: checkpoint.revision)
+        }
         var check = HistoryCheck(checkpoint, isExact: isReadable && checkpoint.isWhole)
         var originals = KeyCursor(
             client: source,
@@ -74,6 +83,11 @@ struct HistoryCheck {
         while check.verdict != .diverged,
             let (original, copy) = try await KeyCursor.nextPair(&originals, &copies)
         {
+            if let copy, copy.value != original?.value,
+                try await previous?.value(of: copy.key) == copy.value
+            {
+                continue
+            }
             check.add(original, copy)
         }
         switch check.verdict {

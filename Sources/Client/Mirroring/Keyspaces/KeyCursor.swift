@@ -33,6 +33,29 @@ struct KeyCursor {
         return (original, copy?.key == original.key ? target.page.removeFirst() : nil)
     }
 
+    /// A 64-bit FNV-1a hash of all keys, values and modification revisions.
+    static func digest(of client: EtcdClient, at revision: Int64) async throws -> String {
+        var cursor = KeyCursor(client: client, revision: revision)
+        var hash: UInt64 = 0xcbf2_9ce4_8422_2325
+        while let pair = try await cursor.peek() {
+            cursor.page.removeFirst()
+            let header = ByteSlice("\(pair.modRevision) \(pair.key.count) \(pair.value.count) ")
+            for part in [header, pair.key, pair.value] {
+                for byte in part.array { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01b3 }
+            }
+        }
+        return String(hash, radix: 16)
+    }
+
+    /// Skips the keys before `key`, and returns its value.
+    mutating func value(of key: ByteSlice) async throws -> ByteSlice? {
+        while let pair = try await peek(), pair.key <= key {
+            if pair.key == key { return pair.value }
+            page.removeFirst()
+        }
+        return nil
+    }
+
     /// The next key, which stays until it is removed from `page`.
     private mutating func peek() async throws -> KeyValue? {
         while page.isEmpty, let start = next {

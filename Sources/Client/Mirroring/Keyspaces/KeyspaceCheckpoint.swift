@@ -65,6 +65,9 @@ struct KeyspaceCheckpoint: StoredJSON, Equatable {
     /// The mirror's patterns with `*`, by which a report finds keyspaces that have no copy yet.
     var patterns: [String]?
 
+    /// While a full copy replaces earlier keys, the digest of the source at `sourceRevision`.
+    var sourceDigest: String?
+
     /// The latest source revision of which the copy may have a part.
     var newestRevision: Int64 {
         switch phase {

@@ -60,7 +60,7 @@ struct KeyspaceInspector {
         _ report: inout MirrorReport
     ) async {
         let checkpoint = found.checkpoint
-        copy.isPromotable = true
+        (copy.isPromotable, copy.sourceName) = (true, checkpoint.name)
         copy.positions = [
             MirrorReport.Position(copied: checkpoint.revision, sourceEnd: checkpoint.sourceRevision)
         ]

@@ -33,6 +33,8 @@ struct RetentionFollower: Sendable {
                 try await trim(tracker, from: start, sourceStart: sourceStart)
                 return nil
             } catch {
+                // `RetentionClaims` has then left retention to the target.
+                if error.kafkaCode == .topicAuthorizationFailed { return nil }
                 return "topic '\(tracker.partition.topic)' keeps expired records: \(explain(error))"
             }
         }

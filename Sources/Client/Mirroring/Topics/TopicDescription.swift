@@ -50,8 +50,10 @@ struct TopicDescription: Sendable {
     var isTrimmed: Bool { self["cleanup.policy"]?.firstRange(of: "delete") != nil }
 
     /// The timestamp before which records are past `retention.ms`; nil if none are.
-    var expiryTime: Int64? {
-        guard isTrimmed, let age = self["retention.ms"].flatMap({ Int64($0) }), age >= 0 else {
+    var expiryTime: Int64? { expiryTime(retention: self["retention.ms"]) }
+
+    func expiryTime(retention: String?) -> Int64? {
+        guard isTrimmed, let age = retention.flatMap({ Int64($0) }), age >= 0 else {
             return nil
         }
         let time = wallTime() - age

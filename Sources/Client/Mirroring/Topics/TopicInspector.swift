@@ -153,8 +153,8 @@ struct TopicInspector {
                         < first
                 }
             }.map {
-                "group '\($0.0.name)' has not read records of '\(topic)' that are past retention.ms, and can "
-                    + "expire right after the promotion: raise it on the source first"
+                "group '\($0.0.name)' has not read records of '\(topic)' that are past retention.ms, so the "
+                    + "promotion will lift that limit: to avoid it, raise it on the source first"
             }
         }.flatMap(\.self)
     }

@@ -118,6 +118,7 @@ struct TopicMirror: Sendable {
         let sources = try await TopicDescription.all(matching: filter, on: session.source)
         let copies = try await TopicDescription.all(matching: filter, on: session.target)
         let ledger = try await TopicLedger(on: session.target)
+        try await session.reconciler.retention.readPermissions(on: session.target)
         let tenant =
             sources.values.contains(where: \.isOnMartlet)
             ? try await session.tenant.read() : Residency()

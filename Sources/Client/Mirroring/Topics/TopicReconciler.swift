@@ -9,6 +9,7 @@ struct TopicReconciler {
 
     /// The values that the target has rejected, by topic and setting; they are not sent again.
     private var rejected: [String: [String: String?]] = [:]
+    var retention = RetentionClaims()
 
     init(target: KafkaClient, settings: MirrorSettings, monitor: MirrorMonitor) {
         self.target = target
@@ -46,6 +47,7 @@ struct TopicReconciler {
             guard error.kafkaCode?.isRetriable == false else { throw error }
             throw residency.violation(explain(error))
         }
+        try await retention.claim(copy, on: target, monitor)
         try await copySettings(of: source, to: copy)
         guard copy.partitions.count < source.partitions.count else { return true }
         try await target.growTopic(source.name, to: Int32(source.partitions.count))
@@ -65,6 +67,7 @@ struct TopicReconciler {
 
     mutating func retain(_ topics: Set<String>) {
         rejected = rejected.filter { topics.contains($0.key) }
+        retention.retain(topics)
     }
 
     private func checkOwnership(
@@ -127,7 +130,9 @@ struct TopicReconciler {
     ) async throws {
         let plan = TopicSettingsPlan(source: source, isTranslating: settings.translatesOffsets)
         let known = rejected[source.name] ?? [:]
-        let changes = plan.changes(to: copy).filter { known[$0.name] != .some($0.value) }
+        let changes = plan.changes(to: copy, trims: retention.mayTrim(copy.name)).filter {
+            known[$0.name] != .some($0.value)
+        }
         guard !changes.isEmpty, try await rejection(of: changes, source.name) != nil else { return }
         for change in changes {
             guard let reason = try await rejection(of: [change], source.name) else { continue }

@@ -47,12 +47,17 @@ struct TopicSettingsPlan {
     }
 
     /// The changes that `target` needs now, by name; nil removes a setting.
-    func changes(to target: TopicDescription) -> [(name: String, value: String?)] {
+    ///
+    /// Unless the mirror `trims` the copy, the target must apply retention.
+    func changes(
+        to target: TopicDescription,
+        trims: Bool = true
+    ) -> [(name: String, value: String?)] {
         let current = target.ownSettings.filter { !Self.local.matches($0.key) }
         var values = values(on: target)
         for (name, value) in Self.whileTranslating
         where isTranslating && (values[name] != nil || target.supports(name)) {
-            values[name] = value
+            if trims || !name.hasPrefix("retention.") { values[name] = value }
         }
         return Set(current.keys).union(values.keys).sorted().filter { current[$0] != values[$0] }
             .map { ($0, values[$0]) }

@@ -87,6 +87,7 @@ final class OperationsHandler: CallHandler {
         case .metadataChanged where call.method == .drainNode:
             calls.reply(call, DrainNodeResponse())
         case .metadataChanged where call.method == .setDeletion:
+            if let query = queries.remove(call.id) { return read(call, query) }
             calls.reply(call, SetDeletionResponse())
         case .metadataChanged: calls.reply(call, SetRebalancingResponse())
         default: return
@@ -111,7 +112,7 @@ final class OperationsHandler: CallHandler {
     }
 
     private func propose(_ call: Call, _ record: ClusterRecord) {
-        guard calls.requireBalancer(call) else { return }
+        guard call.method == .setDeletion || calls.requireBalancer(call) else { return }
         shard.propose(record, for: call.waiter)
         calls.tracer.didPropose(call, to: .control)
         context.requestTurn()
@@ -174,7 +175,13 @@ final class OperationsHandler: CallHandler {
     private func setDeletion(_ call: Call, _ request: SetDeletionRequest, _ image: MetadataImage) {
         let level = shard.controlPlane.cluster.commonLevel
         if let problem = request.problem(in: image, at: level) { return calls.fail(call, problem) }
-        let topic = request.topic.isEmpty ? nil : request.topic
+        var topic = request.topic.isEmpty ? nil : request.topic
+        if topic == nil, level < .lifecycle, image.deletionPause == nil {
+            // Without cluster settings, the topics are resumed one after another.
+            topic = image.pausedTopics.first?.name
+            guard topic != nil else { return calls.reply(call, SetDeletionResponse()) }
+            queries.insert(.setDeletion(request), for: call.id)
+        }
         let subject = topic.map { "topic \($0)" } ?? "cluster"
         calls.audit(
             call,

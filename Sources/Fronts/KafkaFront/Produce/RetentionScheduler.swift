@@ -127,8 +127,9 @@ final class RetentionScheduler: RequestHandler {
             let milliseconds = settings.compaction.tombstoneMilliseconds
             cleanup.commands.append(.compact(before: end, tombstoneMilliseconds: milliseconds))
         }
-        // Only the importer knows which records its source still holds, so it trims the copy.
-        guard settings.isTrimmed, settings.importSource == nil else { return cleanup }
+        guard settings.isTrimmed,
+            !RetentionHandover.applies(to: entry.topic, importedFrom: settings.importSource)
+        else { return cleanup }
         let rules = RetentionRules(
             oldest: settings.retentionMilliseconds.map { wallTime - $0 },
             bytesMax: settings.retentionBytes.map { Int(clamping: $0) }

@@ -123,7 +123,12 @@ public struct ForcedRecovery: Sendable {
         if image.isDrained(node) { records.append(.memberDrained(node, false)) }
         records += image.members.filter { $0.id != node }.map { .memberRemoved($0.id) }
         if image.identity != nil { records.append(.identityRetired) }
-        if image.deletionPause == nil {
+        if let level = image.level, level < .lifecycle {
+            // A cluster that stays at this level has no cluster settings, and could not resume.
+            for topic in image.topics {
+                records.append(.deletionPaused("forced recovery", topic: topic.name))
+            }
+        } else if image.deletionPause == nil {
             records.append(.deletionPaused("forced recovery", topic: nil))
         }
         for record in records { _ = controller.apply(record) }

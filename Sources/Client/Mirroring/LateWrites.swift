@@ -1,0 +1,52 @@
+internal import MartletClientCore
+internal import MartletKeyspaceModel
+
+extension MirrorReport {
+    /// Reads the source's ends again after a promotion, which cannot stop the source's clients.
+    ///
+    /// `compared`, the report before the promotion, gets the final positions, so that late writes are differences.
+    public mutating func addLateWrites(
+        _ settings: MirrorSettings,
+        to compared: inout MirrorReport
+    ) async {
+        let current = copies.indices.filter {
+            copies[$0].isPromotable && copies[$0].recordedAt == nil
+        }
+        let names = Set(current.map { copies[$0] }.filter { $0.kind == .topic }.map(\.name))
+        var ends: [String: [Int32: Int64]] = [:]
+        if !names.isEmpty {
+            let found = await readSource(settings.source.kafka) { port, _ in
+                try await port.withKafka { client -> [TopicPartition: Int64] in
+                    let topics = try await TopicDescription.all(on: client) { names.contains($0) }
+                    return try await client.allOffsets(.end, in: Array(topics.values))
+                }
+            }
+            for (partition, end) in found ?? [:] {
+                ends[partition.topic, default: [:]][partition.index] = end
+            }
+        }
+        for index in current {
+            var copy = copies[index]
+            if let name = copy.sourceName {
+                let revision = await readSource(settings.source.etcd) { port, _ in
+                    try await port.withEtcd(keyspace: name) {
+                        try await $0.currentHeader().revision
+                    }
+                }
+                if let revision { copy.positions[0].sourceEnd = revision }
+            } else if let ends = ends[copy.name] {
+                let copied = Dictionary(copy.positions.map { ($0.partition, $0.copied) }) { $1 }
+                copy.positions = ends.keys.sorted().map {
+                    Position(partition: $0, copied: copied[$0] ?? 0, sourceEnd: ends[$0])
+                }
+            }
+            copies[index] = copy
+            if let earlier = compared.copies.firstIndex(where: {
+                $0.kind == copy.kind && $0.name == copy.name
+            }) {
+                compared.copies[earlier].positions = copy.positions
+            }
+        }
+        compared.sourceProblem = sourceProblem
+    }
+}
