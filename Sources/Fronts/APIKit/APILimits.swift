@@ -13,14 +13,19 @@ public enum APILimits {
     static let applicationRequestsMax = 8_192
     static let callerApplicationRequestsMax = 2_048
 
-    /// Users whose passwords a node remembers having verified.
-    static let verifiedPasswordsMax = 4_096
+    /// A body of up to this size, such as a login or a heartbeat, needs no room in the memory budget.
+    static let smallBodyBytes = 16 << 10
+
+    /// The copies of a body that exist while it is decoded.
+    static let bodyCopies = 4
+
+    /// How long a request waits for room in the memory budget.
+    static let memoryPatience = Duration.seconds(2)
 
     public static let pageSize = 50
     public static let pageSizeMax = 500
     public static let searchLengthMax = 256
     public static let waitMillisecondsMax = 30_000
-    public static let sessionMilliseconds: Int64 = 12 * 3_600_000
 
     /// The largest integer that JavaScript represents exactly.
     public static let integerMax: Int64 = 1 << 53 - 1

@@ -45,8 +45,7 @@ public final class CacheNode: Sendable {
     let settings: Settings
     let now: @Sendable () -> Moment
     let state: Mutex<CacheState>
-    let buffers: ByteBudget
-    let loginThrottle = LoginThrottle()
+    let buffers: SharedBudget
     private let rules = Mutex(RuleFollowers())
 
     public init(
@@ -57,7 +56,7 @@ public final class CacheNode: Sendable {
     ) {
         self.settings = settings
         self.now = now
-        buffers = ByteBudget(limitBytes: settings.bufferBytes)
+        buffers = SharedBudget(limit: settings.bufferBytes)
         let policy = EvictionPolicy(settings.eviction, seed: seed)
         let store = Store(limitBytes: settings.memoryBytes, policy: policy)
         state = Mutex(CacheState(store: store, leases: PartitionLeases(node: id)))
@@ -109,6 +108,9 @@ public final class CacheNode: Sendable {
 
     /// Forgets the keys and rules of the tenants that have been deleted.
     func retainTenants(in tenancy: Tenancy) {
+        state.withLock {
+            $0.timeShares = tenancy.dividesBudgets ? $0.timeShares ?? TimeShares() : nil
+        }
         for follower in rules.withLock({ $0.remove { tenancy[$0] == nil } }) {
             Task {
                 await follower.stop()
@@ -130,6 +132,13 @@ public final class CacheNode: Sendable {
         }
     }
 
+    /// Charges work that has just ended to a tenant's share of the time, if it was costly.
+    func chargeTime(since start: Instant, to tenant: TenantID) {
+        let end = now().instant
+        guard end >= start + TimeShares.costlyNanoseconds else { return }
+        state.withLock { $0.timeShares?.charge(tenant, from: start, to: end) }
+    }
+
     /// Executes a batch as its keys' owner.
     ///
     /// It returns nil if a keyspace is needed; the function that `later` returns then gets the result.
@@ -142,6 +151,7 @@ public final class CacheNode: Sendable {
             return .failure(error, count: batch.units.first ?? 1)
         }
         let now = now()
+        defer { chargeTime(since: now.instant, to: batch.tenant) }
         switch state.withLock({ $0.execute(operations, of: batch, at: now) }) {
         case .done(let result): return result
         case .rulesDiffer:

@@ -8,11 +8,18 @@ internal import MartletRESPWire
 final class Routing: Sendable {
     let ownership: CacheOwnership
     let rules: TenantRules
+    fileprivate let tenant: TenantID
 
     /// `CacheState`'s count of rule changes at the time.
     fileprivate let version: UInt64
 
-    fileprivate init(ownership: CacheOwnership, rules: TenantRules, version: UInt64) {
+    fileprivate init(
+        ownership: CacheOwnership,
+        rules: TenantRules,
+        tenant: TenantID,
+        version: UInt64
+    ) {
+        self.tenant = tenant
         self.ownership = ownership
         self.rules = rules
         self.version = version
@@ -47,6 +54,9 @@ struct CacheState {
     var counters = Counters()
 
     var stage = Stage.running
+
+    /// Nil while the cluster has only one tenant.
+    var timeShares: TimeShares?
 
     /// The lease by the time of day, because the monotonic clock stands still in a suspended machine.
     private var leaseEndMilliseconds: Int64 = 0
@@ -86,7 +96,9 @@ struct CacheState {
 
     /// Nil until the tenant's rules are known.
     func routing(for tenant: TenantID) -> Routing? {
-        rules[tenant].map { Routing(ownership: leases.ownership, rules: $0, version: rulesVersion) }
+        rules[tenant].map {
+            Routing(ownership: leases.ownership, rules: $0, tenant: tenant, version: rulesVersion)
+        }
     }
 
     mutating func setRules(_ latest: TenantRules?, of tenant: TenantID) {
@@ -105,13 +117,16 @@ struct CacheState {
     /// Whether a session that knows `routing` may execute a command on the key without a batch.
     func serves(_ key: CacheKey, by routing: Routing, at now: Moment) -> Bool {
         routing.version == rulesVersion && tenure(of: key.partition, at: now) != nil
+            && timeShares?.mustWait(routing.tenant, at: now.instant) != true
     }
 
     func execute(_ operations: [Operation], of batch: Batch, at now: Moment) -> Execution {
         let isOwner = operations.allSatisfy { operation in
             tenure(of: operation.partition, at: now).map { $0 <= batch.epoch } ?? false
         }
-        guard isOwner else { return .done(.rejected) }
+        guard isOwner, timeShares?.mustWait(batch.tenant, at: now.instant) != true else {
+            return .done(.rejected)
+        }
         guard let rules = rules[batch.tenant], rules.fingerprint == batch.rules else {
             return .rulesDiffer
         }

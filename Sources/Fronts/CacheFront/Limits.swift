@@ -15,7 +15,7 @@ enum Limits {
     /// Replies that are gathered before they are handed to the socket.
     static let outputBytes = 64 << 10
 
-    /// A connection that holds less is never closed for exceeding the node's buffer budget.
+    /// Without tenants, a connection that holds less is never closed for exceeding the buffer budget.
     static let smallConnectionBytes = 1 << 20
 
     /// Commands of one connection that run before the shard's other work does.

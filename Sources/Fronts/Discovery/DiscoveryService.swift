@@ -1,6 +1,7 @@
 public import MartletAPIKit
 internal import MartletController
 internal import MartletNodeClient
+internal import MartletSessions
 public import MartletSystemKeyspaces
 public import MartletTelemetry
 
@@ -14,12 +15,16 @@ public struct DiscoveryService: Sendable {
     public init(_ keyspaces: SystemKeyspaces, domain: String) {
         let (node, catalogs) = (keyspaces.node, keyspaces.cache(of: Catalog.self, in: .services))
         self.catalogs = catalogs
+        let waiting = SharedBudget(limit: Limits.queriesMax)
         let zone = ServiceZone(domain: domain) { name in
             guard let image = await node.metadata() else { return nil }
             // Anyone can send queries, so those for a tenant without a catalogue start no view.
             guard let tenant = image.tenancy[name: name], !tenant.isSuspended,
                 image.keyspace(named: tenant.qualify(SystemKeyspaceName.services.rawValue)) != nil
             else { return Catalog() }
+            let holder = image.tenancy.holder(of: tenant.id)
+            guard waiting.reserve(for: holder) else { return nil }
+            defer { waiting.add(-1, for: holder) }
             return await catalogs.first(of: tenant.id, within: Limits.dnsLoadTime) { _ in true }?
                 .view
         }

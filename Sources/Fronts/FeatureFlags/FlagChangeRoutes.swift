@@ -23,7 +23,7 @@ struct FlagChangeRoutes: Sendable {
         add(&table, .put, "", as: "ApplyFlagSet") { name, change, request, caller in
             try request.requireJSON()
             let text = try await request.bodyBytes(bytesMax: FlagLimits.sourceBytesMax)
-            let definition = try FlagDefinition(utf8: [UInt8](text))
+            let definition = try await caller.compute { try FlagDefinition(utf8: [UInt8](text)) }
             return try await store.apply(change, to: name, for: caller) { _ in definition }
         }
         add(&table, .patch, "/flags/{key}", as: "SetFlagState") { name, change, request, caller in

@@ -97,7 +97,7 @@ struct FlagReadRoutes: Sendable {
             throw APIError(.invalidRequest, invalid.message)
         }
         let definition = try await store.current(name, for: caller).flagSet().definition
-        return .value(evaluation.evaluateAll(in: definition, metrics))
+        return try await caller.compute { .value(evaluation.evaluateAll(in: definition, metrics)) }
     }
 }
 

@@ -13,9 +13,11 @@ public struct FlagService: APIRoutes {
     }
 
     public func add(to table: inout RouteTable) {
-        FlagReadRoutes(store: store, metrics: metrics).add(to: &table)
-        FlagChangeRoutes(store: store, metrics: metrics).add(to: &table)
-        OFREPRoutes(store: store, metrics: metrics).add(to: &table)
+        table.metered(as: .feature) { table in
+            FlagReadRoutes(store: store, metrics: metrics).add(to: &table)
+            FlagChangeRoutes(store: store, metrics: metrics).add(to: &table)
+            OFREPRoutes(store: store, metrics: metrics).add(to: &table)
+        }
     }
 
     public func writeMetrics(into page: inout Exposition) { metrics.write(into: &page) }

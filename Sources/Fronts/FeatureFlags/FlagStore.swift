@@ -95,7 +95,7 @@ struct FlagStore: Sendable {
             let view = try await view(for: caller)
             let current = view.sets[name]
             try Self.check(change.expectedVersion, of: name, in: view)
-            let definition = try edit(current)
+            let definition = try await caller.compute { try edit(current) }
             let old = try? current?.decoded.get()
             if let old, old.definition.document.json() == definition.document.json() {
                 return Outcome(version: old.version, isChanged: false)
@@ -143,7 +143,10 @@ struct FlagStore: Sendable {
                 ),
                 Self.deleteHistory(of: name, through: view.lastNumber(of: name)),
             ]
-            if try await commit(operations, to: name, seen: current, for: caller) { return }
+            if try await commit(operations, to: name, seen: current, isDeletion: true, for: caller)
+            {
+                return
+            }
         }
         throw Self.contended(name)
     }
@@ -152,6 +155,7 @@ struct FlagStore: Sendable {
         _ operations: [RequestOp],
         to name: String,
         seen: FlagView.Current?,
+        isDeletion: Bool = false,
         for caller: Caller
     ) async throws -> Bool {
         let isUnchanged = Compare(
@@ -160,10 +164,8 @@ struct FlagStore: Sendable {
             key: FlagRecord.Key.current(name).bytes,
             targetUnion: .modRevision(seen?.modRevision ?? 0)
         )
-        let response: TxnResponse = try await views.keyspace.write(for: caller) {
-            try await $0.call(.txn, TxnRequest(compare: [isUnchanged], success: operations))
-        }
-        return response.succeeded
+        let transaction = TxnRequest(compare: [isUnchanged], success: operations)
+        return try await views.keyspace.commit(transaction, isDeletion: isDeletion, for: caller)
     }
 
     private static func deleteHistory(of name: String, through number: Int64) -> RequestOp {

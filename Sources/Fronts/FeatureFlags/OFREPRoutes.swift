@@ -21,11 +21,10 @@ struct OFREPRoutes: Sendable {
             table.addAtRoot(.post, path, errors: { Self.failure($0) }) { request, caller in
                 let name = try caller.flagSet(Self.selectedSet(request), toBeUsedFor: .read)
                 let evaluation = try await EvaluationRequest(reading: request)
-                let results = evaluation.evaluateAll(
-                    in: try await definition(name, caller),
-                    metrics
-                )
-                return Self.tagged(results, request)
+                let flags = try await definition(name, caller)
+                return try await caller.compute {
+                    Self.tagged(evaluation.evaluateAll(in: flags, metrics), request)
+                }
             }
             table.addAtRoot(.post, path + "/{key}", errors: { Self.failure($0) }) {
                 request,

@@ -1,5 +1,6 @@
 public import Hummingbird
 public import Logging
+public import MartletSessions
 
 /// The connection that an HTTP request arrived on.
 public struct HTTPConnection: Sendable {
@@ -7,6 +8,9 @@ public struct HTTPConnection: Sendable {
     public var host: String
     public var isLoopback: Bool
     public var isEncrypted: Bool
+
+    /// The connection's entry in the node's list, by which an admin can close it.
+    public var tracked: TrackedConnection?
 
     /// Returns the common name of the client's verified certificate, if the listener uses it.
     public var certificateName: @Sendable () async -> String?
@@ -25,22 +29,25 @@ public struct HTTPConnection: Sendable {
 }
 
 /// The request context of the HTTP port's routes.
-public struct HTTPContext: RequestContext {
+public struct HTTPContext: Hummingbird.RequestContext {
     public struct Source: RequestContextSource {
         public let logger: Logger
         let connection: HTTPConnection
+        let exchange: HTTPExchange
     }
 
     public var coreContext: CoreRequestContextStorage
     public let connection: HTTPConnection
+    public let exchange: HTTPExchange
 
     public init(source: Source) {
         coreContext = CoreRequestContextStorage(source: source)
         connection = source.connection
+        exchange = source.exchange
     }
 }
 
 /// A set of routes that the HTTP port serves besides the probes.
 public protocol HTTPService: Sendable {
-    func addRoutes(to router: Router<HTTPContext>)
+    func addRoutes(to router: Hummingbird.Router<HTTPContext>)
 }

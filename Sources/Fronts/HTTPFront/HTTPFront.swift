@@ -2,6 +2,8 @@ internal import HTTPTypes
 internal import Hummingbird
 internal import HummingbirdCore
 public import Logging
+internal import MartletController
+internal import MartletSessions
 public import NIOCore
 internal import NIOHTTP1
 internal import Synchronization
@@ -17,6 +19,9 @@ public final class HTTPFront: Sendable {
     private let responder: RouterResponder<HTTPContext>
     private let limits: HTTPLimits
     private let logger: Logger
+    private let memory: SharedBudget
+    private let ordinary: ConnectionPool<BudgetHolder>
+    private let reserve: ConnectionPool<BudgetHolder>
     private let accepted: AsyncStream<Connection>.Continuation
     private let server: Task<Void, Never>
     private let channels = Mutex([ObjectIdentifier: any Channel]())
@@ -31,6 +36,9 @@ public final class HTTPFront: Sendable {
         let (connections, accepted) = AsyncStream.makeStream(of: Connection.self)
         self.limits = limits
         self.logger = logger
+        memory = SharedBudget(limit: limits.memoryBytes)
+        ordinary = ConnectionPool(limit: limits.connections)
+        reserve = ConnectionPool(limit: limits.reserveConnections)
         self.accepted = accepted
         server = Task {
             await withDiscardingTaskGroup { group in
@@ -51,13 +59,19 @@ public final class HTTPFront: Sendable {
     ///
     /// Any TLS handlers must already be in the pipeline. This method must not be called after
     /// `shutdown()`.
-    public func accept(_ channel: any Channel, from client: HTTPConnection) throws {
+    public func accept(
+        _ channel: any Channel,
+        from client: HTTPConnection,
+        usesReserve: Bool = false
+    ) throws {
+        let pool = usesReserve ? reserve : ordinary
+        pool.add(channel, of: .unauthenticated)
         let pipeline = channel.pipeline.syncOperations
         try pipeline.addHandlers(
             IdleStateHandler(allTimeout: limits.idleTimeout),
             ConnectionCloseHandler(limits: limits)
         )
-        let http = http(for: client)
+        let http = http(for: client, in: pool)
         let connection = http.setup(channel: channel, logger: logger)
         // Hummingbird's writer traps if it is released unused, so it is handed over before any throw.
         accepted.yield((http, connection))
@@ -89,17 +103,26 @@ public final class HTTPFront: Sendable {
         _ = await deadline.result
     }
 
-    private func http(for client: HTTPConnection) -> HTTP1Channel {
+    private func http(
+        for client: HTTPConnection,
+        in pool: ConnectionPool<BudgetHolder>
+    ) -> HTTP1Channel {
         let decoder = HTTP1Channel.Configuration.DecoderConfiguration(
             maxHeaderFieldSize: limits.headBytes,
             maxHeaderListSize: limits.headBytes
         )
         return HTTP1Channel(
-            responder: { [responder, logger] (request, writer: consuming ResponseWriter, _) in
-                let context = HTTPContext(source: .init(logger: logger, connection: client))
+            responder: {
+                [responder, logger, memory] (request, writer: consuming ResponseWriter, channel) in
+                let exchange = HTTPExchange(on: channel, in: pool, memory: memory)
+                defer { exchange.release() }
+                let context = HTTPContext(
+                    source: .init(logger: logger, connection: client, exchange: exchange)
+                )
                 var response = try await responder.respond(to: request, context: context)
                 if request.method == .head { response = response.createHeadResponse() }
                 try await writer.write(response: response.head, body: response.body)
+                await exchange.waitUntilSent()
             },
             configuration: .init(httpDecoderConfiguration: decoder)
         )

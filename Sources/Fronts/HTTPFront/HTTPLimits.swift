@@ -1,7 +1,17 @@
 public import NIOCore
 
-/// The size and time limits of a connection to the HTTP port.
+/// The size and time limits of the HTTP port.
 public struct HTTPLimits: Sendable {
+    /// A response of up to this size counts as part of its connection instead of against `memoryBytes`.
+    public static let smallResponseBytes = 64 << 10
+
+    /// The memory of all large bodies and responses.
+    public var memoryBytes = 128 << 20
+    public var connections = 16_384
+
+    /// Further connections, for when the node's clients have used up their descriptors.
+    public var reserveConnections = 48
+
     /// The most bytes in a request's target and header fields together.
     public var headBytes = 16 * 1024
 

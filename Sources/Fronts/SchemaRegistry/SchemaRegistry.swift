@@ -21,10 +21,12 @@ public final class SchemaRegistry: APIRoutes {
     }
 
     public func add(to table: inout RouteTable) {
-        SubjectRoutes(registry: self).add(to: &table)
-        SchemaRoutes(registry: self).add(to: &table)
-        SettingsRoutes(registry: self).add(to: &table)
-        ConsoleRoutes(registry: self).add(to: &table)
+        table.metered(as: .feature) { table in
+            SubjectRoutes(registry: self).add(to: &table)
+            SchemaRoutes(registry: self).add(to: &table)
+            SettingsRoutes(registry: self).add(to: &table)
+            ConsoleRoutes(registry: self).add(to: &table)
+        }
     }
 
     /// The caller's registry with every change that completed before the call.
@@ -46,13 +48,22 @@ public final class SchemaRegistry: APIRoutes {
         return RegistrySnapshot(view: snapshot.view, tenant: tenant, cache: parsed)
     }
 
+    /// Runs `body`, which may parse and compare schemas, on the threads of the caller's tenant.
+    func withSnapshot<Value>(
+        for caller: Caller,
+        _ body: (RegistrySnapshot) async throws -> Value
+    ) async throws -> Value {
+        let snapshot = try await snapshot(for: caller)
+        return try await caller.compute { try await body(snapshot) }
+    }
+
     /// Plans a change and commits it, and plans it again whenever another change came first.
     func change<Value>(
         for caller: Caller,
         _ plan: (RegistrySnapshot) async throws -> Plan<Value>
     ) async throws -> Value {
         // Most registrations find their schema, and need not wait for a turn.
-        var planned = try await plan(snapshot(for: caller))
+        var planned = try await withSnapshot(for: caller, plan)
         guard planned.change != nil else { return planned.value }
         let deadline = ContinuousClock.now + RegistryLimits.requestDuration
         return try await turns.withTurn(of: caller.identity.tenant) {
@@ -61,7 +72,7 @@ public final class SchemaRegistry: APIRoutes {
                     throw RegistryError(.timeout, "The registry is busy with other changes: retry")
                 }
                 if try await commit(change, for: caller) { break }
-                planned = try await plan(snapshot(for: caller))
+                planned = try await withSnapshot(for: caller, plan)
             }
             return planned.value
         }
@@ -70,11 +81,13 @@ public final class SchemaRegistry: APIRoutes {
     /// Returns false, and writes nothing, if the registry has changed since the plan was made.
     private func commit(_ change: RegistryChange, for caller: Caller) async throws -> Bool {
         do {
-            let response: TxnResponse = try await views.keyspace.write(for: caller) {
-                try await $0.call(.txn, change.transaction)
-            }
-            if response.succeeded { caller.audit(change.action, change.resource, .succeeded) }
-            return response.succeeded
+            let isCommitted = try await views.keyspace.commit(
+                change.transaction,
+                isDeletion: change.isDeletion,
+                for: caller
+            )
+            if isCommitted { caller.audit(change.action, change.resource, .succeeded) }
+            return isCommitted
         } catch {
             caller.audit(change.action, change.resource, .failed)
             throw error

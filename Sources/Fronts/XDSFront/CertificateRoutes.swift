@@ -10,7 +10,9 @@ struct CertificateRoutes: APIRoutes {
     let issuer: CertificateIssuer
 
     func add(to table: inout RouteTable) {
-        table.add(.post, "services/{name}/certificate", for: .applications, issue)
+        table.metered(as: .feature) { table in
+            table.add(.post, "services/{name}/certificate", for: .applications, issue)
+        }
     }
 
     private func issue(_ request: APIRequest, _ caller: Caller) async throws -> Response {

@@ -19,6 +19,7 @@ extension CatalogService: ServiceRecord {}
 actor DiscoveryStream {
     private let context: StreamContext
     private let login: StreamLogin
+    private let memory: StreamMemory
     private let profile: ClientProfile
     private let nodeID: String
     private var caller: Caller
@@ -45,9 +46,11 @@ actor DiscoveryStream {
     ) async throws {
         let login = await StreamLogin(request, on: connection)
         let caller = try await login.caller(by: context.authenticator)
-        guard let message = try await request.nextMessage() else { return }
+        let holder = caller.metadata.tenancy.holder(of: caller.identity.tenant)
+        let memory = try StreamMemory(in: context.memory, for: holder)
+        guard let message = try await memory.nextMessage(of: request) else { return }
         let first = try ClientRequest(decoding: message)
-        let stream = try DiscoveryStream(first, of: caller, login, context)
+        let stream = try DiscoveryStream(first, of: caller, login, memory, context)
         guard let admission = try await context.onHomeShard({ $0.admit(caller.identity) }) else {
             throw GRPCStatus(.resourceExhausted, "the quota of connections or watches is used up")
         }
@@ -65,6 +68,7 @@ actor DiscoveryStream {
         _ first: ClientRequest,
         of caller: Caller,
         _ login: StreamLogin,
+        _ memory: StreamMemory,
         _ context: StreamContext
     ) throws {
         let profile = try first.profile()
@@ -77,6 +81,7 @@ actor DiscoveryStream {
         session.setAccess(isReadable: caller.serviceReadability)
         self.context = context
         self.login = login
+        self.memory = memory
         self.profile = profile
         self.caller = caller
         self.session = session
@@ -89,6 +94,7 @@ actor DiscoveryStream {
         _ response: GRPCResponse,
         _ accessChanges: AsyncStream<Void>
     ) async throws {
+        try await chargeRequest()
         // A linearizable read, so that a client that changes nodes never goes back in time.
         apply(try await context.catalogs.current(for: caller))
         try receive(first)
@@ -105,12 +111,16 @@ actor DiscoveryStream {
     }
 
     private func receive(from request: GRPCRequest) async throws {
-        let identity = caller.identity
-        while let message = try await request.nextMessage() {
+        while let message = try await memory.nextMessage(of: request) {
             try receive(try ClientRequest(decoding: message))
-            let delay = try await context.onHomeShard { $0.chargeRequest(of: identity) }
-            if delay > .zero { try await Task.sleep(for: delay) }
+            try await chargeRequest()
         }
+    }
+
+    private func chargeRequest() async throws {
+        let identity = caller.identity
+        let delay = try await context.onHomeShard { $0.chargeRequest(of: identity) }
+        if delay > .zero { try await Task.sleep(for: delay) }
     }
 
     private func receive(_ request: ClientRequest) throws {
@@ -139,6 +149,7 @@ actor DiscoveryStream {
         for await _ in changes.stream {
             let responses = session.takeResponses()
             guard !responses.isEmpty else { continue }
+            try await caller.confirm()
             for each in responses {
                 context.metrics.noteResponse(each.type)
                 try await response.send(each.message)

@@ -5,6 +5,9 @@ enum Limits {
 
     static let requestBytesMax = 4 << 20
 
+    /// The memory that a stream counts for besides its requests.
+    static let streamBytes = 32 << 10
+
     /// A connection is closed when it has had no authenticated stream for one to two of these.
     static let idleInterval = Duration.seconds(30)
 

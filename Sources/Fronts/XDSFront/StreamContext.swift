@@ -4,6 +4,7 @@ internal import MartletDiscovery
 internal import MartletGRPCServer
 internal import MartletHTTP2Wire
 internal import MartletHTTPFront
+internal import MartletSessions
 internal import MartletSystemKeyspaces
 internal import MartletTelemetry
 internal import MartletXDSProtocol
@@ -16,6 +17,7 @@ struct StreamContext: Sendable {
     let probe: CatalogProbe
     let issuer: CertificateIssuer
     let metrics: XDSMetrics
+    let memory: SharedBudget
     let log: Log
     let homeLoop: any EventLoop
     let front: @Sendable () -> XDSFront

@@ -27,6 +27,7 @@ public final class XDSServer: Sendable {
         authenticator: Authenticator,
         catalogs: ViewCache<Catalog>,
         issuer: CertificateIssuer,
+        memoryBytes: Int,
         log: Log,
         homeLoop: any EventLoop,
         front: @escaping @Sendable () -> XDSFront
@@ -39,6 +40,7 @@ public final class XDSServer: Sendable {
             probe: CatalogProbe(catalogs),
             issuer: issuer,
             metrics: issuer.metrics,
+            memory: SharedBudget(limit: memoryBytes),
             log: log,
             homeLoop: homeLoop,
             front: front

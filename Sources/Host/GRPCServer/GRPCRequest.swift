@@ -29,7 +29,12 @@ public struct GRPCRequest: Sendable {
     /// Returns the next message, or nil once the client has sent all of them.
     ///
     /// It throws a ``GRPCStatus`` for invalid framing, and `CancellationError` if the stream has closed.
-    public func nextMessage() async throws -> ByteSlice? { try await reader.nextMessage() }
+    /// `willBuffer` gets the size of each frame before it is buffered, and can throw to reject it.
+    public func nextMessage(
+        willBuffer: @Sendable (Int) throws -> Void = { _ in }
+    ) async throws -> ByteSlice? {
+        try await reader.nextMessage(willBuffer)
+    }
 }
 
 /// Turns a stream's frames into messages, and reads no further than it is asked to.
@@ -52,11 +57,12 @@ private actor RequestReader {
         return head.headers
     }
 
-    func nextMessage() async throws -> ByteSlice? {
+    func nextMessage(_ willBuffer: @Sendable (Int) throws -> Void) async throws -> ByteSlice? {
         while messages.isEmpty, !isComplete {
             guard case .data(let data) = try await nextFrame(),
                 case .byteBuffer(let buffer) = data.data
             else { continue }
+            try willBuffer(buffer.readableBytes)
             isComplete = data.endStream
             do {
                 try buffer.withUnsafeReadableBytes { bytes in

@@ -34,7 +34,7 @@ public struct DescriptorBudget: Sendable {
     /// Connections accepted on the peer port.
     public var peerConnections: Int { max(16, share(32, atMost: 4_096)) }
 
-    /// Connections reserved for the HTTP port; further ones count as client connections.
+    /// Connections reserved for the HTTP port, which it uses once the client connections are used up.
     public var httpConnections: Int { share(32, atMost: 64) }
 
     /// Connections on the etcd and Kafka ports together.

@@ -4,11 +4,16 @@ internal import Hummingbird
 internal import MartletBytes
 public import MartletHTTPFront
 internal import MartletJSON
+public import MartletSessions
 internal import NIOCore
 
 /// A request's path parameters, query and body; each accessor throws an error that names what is wrong.
 public struct APIRequest: Sendable {
     public let connection: HTTPConnection
+    let exchange: HTTPExchange
+
+    /// Nil for a route that needs no login.
+    var caller: Caller?
     private let request: Request
     private let parameters: Parameters
     private var query: [String: String] = [:]
@@ -17,6 +22,7 @@ public struct APIRequest: Sendable {
     init(_ request: Request, _ context: HTTPContext, accepting names: [String]?) throws(APIError) {
         self.request = request
         connection = context.connection
+        exchange = context.exchange
         parameters = context.parameters
         for pair in request.uri.query?.split(separator: "&") ?? [] {
             let parts = pair.replacing("+", with: "%20")
@@ -37,6 +43,16 @@ public struct APIRequest: Sendable {
     }
 
     public var headers: HTTPFields { request.headers }
+
+    var isHead: Bool { request.method == .head }
+
+    /// Reserves memory in the caller's share for as long as the result is kept, waiting briefly for room.
+    public func reserveMemory(_ byteCount: Int) async throws(APIError) -> BudgetLease {
+        guard let lease = await exchange.reserve(byteCount, within: APILimits.memoryPatience) else {
+            throw .outOfMemory
+        }
+        return lease
+    }
 
     public func cookie(_ name: String) -> String? { request.cookies[name]?.value }
 
@@ -113,7 +129,8 @@ public struct APIRequest: Sendable {
         guard mediaType == "application/json" else {
             throw APIError(.unsupportedMediaType, "send JSON with Content-Type: application/json")
         }
-        return try JSON.decode(type, from: await bodyBytes(bytesMax: bytesMax))
+        let data = try await bodyBytes(bytesMax: bytesMax)
+        return try await parse(data) { try JSON.decode(type, from: data) }
     }
 
     /// The type in `Content-Type`, in lower case and without parameters.
@@ -123,20 +140,49 @@ public struct APIRequest: Sendable {
 
     /// Reads a JSON body whose strings are safe to compare; the route must check `mediaType`.
     public func bodyBytes(bytesMax: Int = APILimits.bodyBytesMax) async throws(APIError) -> Data {
-        let tooLarge = APIError(.tooLarge, "the body is larger than \(bytesMax) bytes")
-        guard headers[.contentLength].flatMap(Int.init) ?? 0 <= bytesMax else { throw tooLarge }
-        let buffer: ByteBuffer
-        do {
-            buffer = try await request.body.collect(upTo: bytesMax)
-        } catch {
-            throw error is NIOTooManyBytesError
-                ? tooLarge : APIError(.invalidRequest, "the body is incomplete")
+        let data = try await receive(bytesMax: bytesMax)
+        let isCostly = try await parse(data) {
+            JSONReader.containsString(in: data, where: \.hasLongCombiningRun)
         }
-        guard !JSONReader.containsString(in: buffer.readableBytesView, where: \.hasLongCombiningRun)
-        else {
+        guard !isCostly else {
             throw APIError(.invalidRequest, "the body has too many combining marks in a row")
         }
-        return Data(buffer.readableBytesView)
+        try await caller?.confirmUnchanged()
+        return data
+    }
+
+    /// Reads no more than a small body before the memory for all of it is reserved.
+    private func receive(bytesMax: Int) async throws(APIError) -> Data {
+        let tooLarge = APIError(.tooLarge, "the body is larger than \(bytesMax) bytes")
+        let expected = headers[.contentLength].flatMap { Int($0) } ?? bytesMax
+        guard expected <= bytesMax else { throw tooLarge }
+        var data = Data()
+        do {
+            for try await part in request.body {
+                let count = data.count + part.readableBytes
+                guard count <= bytesMax else { throw tooLarge }
+                if (data.count..<count).contains(APILimits.smallBodyBytes) {
+                    exchange.keep(try await reserveMemory(expected * APILimits.bodyCopies))
+                    data.reserveCapacity(expected)
+                }
+                data.append(contentsOf: part.readableBytesView)
+            }
+        } catch {
+            throw error as? APIError ?? APIError(.invalidRequest, "the body is incomplete")
+        }
+        return data
+    }
+
+    private func parse<Value>(
+        _ data: Data,
+        by parser: () throws -> Value
+    ) async throws(APIError) -> Value {
+        do {
+            guard let caller, data.count > APILimits.smallBodyBytes else { return try parser() }
+            return try await caller.compute { try parser() }
+        } catch {
+            throw APIError(error)
+        }
     }
 
     /// Unlike the lenient decoders of URL libraries, it rejects a name that it would have to change.

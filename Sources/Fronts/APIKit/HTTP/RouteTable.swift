@@ -22,6 +22,18 @@ public struct RouteTable: Sendable {
         case applications
     }
 
+    /// Where a route's requests are counted for quotas and usage.
+    public enum Metering: Sendable {
+        /// In the fronts and operations that the route calls as its caller.
+        case fronts
+
+        /// At the HTTP port, with the response's bytes, because a feature answers from its own view.
+        case feature
+
+        /// At the HTTP port, in the budget of lease renewals.
+        case heartbeat
+    }
+
     public struct Route: Sendable {
         /// The query parameters that the route takes; nil if it ignores unknown ones.
         ///
@@ -41,6 +53,7 @@ public struct RouteTable: Sendable {
     /// The routes under `/api/v1`, by path, with parameters written as `{name}`, and method.
     public private(set) var routes: [String: [Method: Route]] = [:]
     private var rootRoutes: [String: (errors: ErrorFormat, routes: [Method: Route])] = [:]
+    private var metering = Metering.fronts
     private let authenticator: Authenticator
     private let crossSite: CrossSiteGuard
     private let operators = RequestLimiter(
@@ -65,7 +78,7 @@ public struct RouteTable: Sendable {
         for audience: Audience = .operators,
         _ respond: @escaping Handler
     ) {
-        let route = admitting("\(method) /\(path)", query: query, audience, respond)
+        let route = admitting(method, path, query: query, audience, respond)
         routes[path, default: [:]][method] = route
     }
 
@@ -78,8 +91,16 @@ public struct RouteTable: Sendable {
         errors: @escaping ErrorFormat,
         _ respond: @escaping Handler
     ) {
-        let route = admitting("\(method) /\(path)", query: nil, .applications, respond)
+        let route = admitting(method, path, query: nil, .applications, respond)
         rootRoutes[path, default: (errors, [:])].routes[method] = route
+    }
+
+    /// Sets how the routes that `add` adds are metered.
+    public mutating func metered(as kind: Metering, _ add: (inout RouteTable) -> Void) {
+        let outer = metering
+        metering = kind
+        add(&self)
+        metering = outer
     }
 
     /// Adds a route that needs no login.
@@ -107,15 +128,24 @@ public struct RouteTable: Sendable {
     }
 
     private func admitting(
-        _ action: String,
+        _ method: Method,
+        _ path: String,
         query: [String]?,
         _ audience: Audience,
         _ respond: @escaping Handler
     ) -> Route {
-        let limiter = audience == .operators ? operators : applications
+        let action = "\(method) /\(path)"
+        let admission = RouteAdmission(
+            method: method,
+            audience: audience,
+            metering: metering,
+            limiter: audience == .operators ? operators : applications
+        )
         return Route(query: query) { [authenticator] request in
             let caller = try await authenticator.admit(request, to: action)
-            return try await limiter.run(for: caller) { try await respond(request, caller) }
+            var request = request
+            request.caller = caller
+            return try await admission.run(request, for: caller, respond)
         }
     }
 

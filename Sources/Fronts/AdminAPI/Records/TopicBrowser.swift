@@ -2,6 +2,7 @@ internal import MartletAPIKit
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletKafkaWire
+internal import MartletSessions
 internal import MartletStreams
 
 /// Reads pages of a topic's committed records, without a consumer group.
@@ -58,6 +59,7 @@ struct TopicBrowser {
     func read<Item>(
         from start: Start,
         limit: Int,
+        for request: APIRequest,
         select: @escaping (Record, Int32) -> (value: Item, bytes: Int)?
     ) async throws -> Result<Item> {
         let deadline = ContinuousClock.now + Limits.scanDuration
@@ -72,6 +74,10 @@ struct TopicBrowser {
             let position = min(max(positions[slot], first), end)
             ranges[index] = isBackward ? first..<position : position..<end
         }
+        // A tail that finds nothing new needs no memory.
+        let isIdle = ranges.values.allSatisfy(\.isEmpty)
+        let memory = isIdle ? nil : try await request.reserveMemory(Limits.pageBytesMax)
+        defer { withExtendedLifetime(memory) {} }
         var scan = RecordScan(ranges, isBackward: isBackward, limit: limit, select: select)
         while case let offsets = scan.nextFetch(isLate: .now >= deadline), !offsets.isEmpty {
             scan.receive(try await client.fetchAvailable(from: offsets, in: topic), for: offsets)

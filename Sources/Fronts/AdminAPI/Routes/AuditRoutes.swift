@@ -44,9 +44,8 @@ enum AuditRoutes {
         } catch KafkaClientError.refused(.unknownTopicOrPartition, _) {
             return Page(items: [])
         }
-        let page = try await browser.read(from: cursor.map { .cursor($0) } ?? .edge, limit: limit) {
-            stored,
-            _ in
+        let start: TopicBrowser.Start = cursor.map { .cursor($0) } ?? .edge
+        let page = try await browser.read(from: start, limit: limit, for: request) { stored, _ in
             guard let json = stored.value, let record = AuditRecord(json: json),
                 outcome == nil || record.outcome == outcome?.rawValue,
                 search.isEmpty

@@ -93,7 +93,9 @@ enum MessageRoutes {
                 partition: partition,
                 isBackward: isBackward
             )
-            let page = try await browser.read(from: start, limit: limit) { record, partition in
+            let page = try await browser.read(from: start, limit: limit, for: request) {
+                record,
+                partition in
                 guard filter.matches(record) else { return nil as (MessageView, Int)? }
                 let view = MessageView(record, in: partition, isPreview: true, decodes: decodes)
                 return (view, view.byteCount)
@@ -135,7 +137,9 @@ enum MessageRoutes {
             partition: partition,
             isBackward: false
         )
-        let page = try await browser.read(from: .offset(offset), limit: 1) { record, _ in
+        let page = try await browser.read(from: .offset(offset), limit: 1, for: request) {
+            record,
+            _ in
             (record, 0)
         }
         guard page.unavailable.isEmpty else {

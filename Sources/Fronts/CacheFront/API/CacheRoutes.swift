@@ -81,7 +81,9 @@ public struct CacheRoutes: APIRoutes {
             caller.audit("FlushCache", "cache", .succeeded)
             return .done
         }
-        PrefixRoutes(node: node, connection: connection).add(to: &table)
+        table.metered(as: .feature) {
+            PrefixRoutes(node: node, connection: connection).add(to: &$0)
+        }
     }
 
     private static func key(in request: APIRequest) throws(APIError) -> ByteSlice {

@@ -50,6 +50,7 @@ public final class CacheSession: ProtocolSession {
     /// The bytes that the socket has been given since it was last writable.
     private var unsentBytes = 0
     private var accountedBytes = 0
+    private var holder = BudgetHolder.soleTenant
 
     public convenience init(_ front: CacheFront, listener: CacheListener) {
         self.init(front, listener: listener, as: nil)
@@ -68,7 +69,7 @@ public final class CacheSession: ProtocolSession {
     public var acceptsInput: Bool {
         guard parser.bufferedBytes >= Limits.backlogBytes, let interpreter else { return true }
         if case .running = phase, interpreter.isIdle, unsentBytes == 0 { return true }
-        return unsentBytes > 0 && interpreter.isAdmitted && !front.buffers.isExceeded
+        return unsentBytes > 0 && interpreter.isAdmitted && front.buffers.available(to: holder) >= 0
             && parser.bufferedBytes < Limits.blockedBacklogBytes
     }
 
@@ -76,7 +77,8 @@ public final class CacheSession: ProtocolSession {
         self.channel = channel
         number = front.register(self)
         let access = SessionAccess(front, listener: listener, host: channel.peer?.host ?? "")
-        if let presetIdentity { access.begin(SessionAccess.Login(identity: presetIdentity)) }
+        access.tracked = channel.peer?.tracked
+        if let presetIdentity { access.begin(presetIdentity) }
         let isPrivate = listener.isEncrypted || channel.peer?.isLoopback == true
         interpreter = Interpreter(front, number: number, access: access, isPrivate: isPrivate)
         if front.isShuttingDown { close() }
@@ -105,7 +107,7 @@ public final class CacheSession: ProtocolSession {
     public func channelClosed() {
         (channel, interpreter) = (nil, nil)
         front.unregister(number)
-        front.buffers.add(-accountedBytes)
+        front.buffers.add(-accountedBytes, for: holder)
         accountedBytes = 0
     }
 
@@ -168,6 +170,11 @@ public final class CacheSession: ProtocolSession {
     ) -> Interpreter.Progress {
         guard interpreter.beginBurst(certificateName: channel.certificateName) else {
             return .quits
+        }
+        defer {
+            if case .tenant(let tenant) = interpreter.access.holder {
+                front.node.chargeTime(since: interpreter.now.instant, to: tenant)
+            }
         }
         var deadline: Instant?
         for count in 1...Limits.commandsPerBurst {
@@ -239,8 +246,13 @@ public final class CacheSession: ProtocolSession {
         let held = parser.heldBytes + interpreter.heldBytes + unsentBytes
         guard held != accountedBytes, channel != nil else { return }
         let hasGrown = held > accountedBytes
-        front.buffers.add(held - accountedBytes)
+        if holder != interpreter.access.holder {
+            front.buffers.add(-accountedBytes, for: holder)
+            (holder, accountedBytes) = (interpreter.access.holder, 0)
+        }
+        front.buffers.add(held - accountedBytes, for: holder)
         accountedBytes = held
-        if hasGrown, held > Limits.smallConnectionBytes, front.buffers.isExceeded { close() }
+        let small = holder == .soleTenant ? Limits.smallConnectionBytes : Limits.outputBytes
+        if hasGrown, held > small, front.buffers.available(to: holder) < 0 { close() }
     }
 }

@@ -43,7 +43,7 @@ final class Interpreter {
     private var routing: Routing?
 
     /// Read once for each burst; every command in it had arrived by then.
-    private var now: Moment
+    private(set) var now: Moment
     private let openedAt: Instant
     private var isCertificateRead = false
 
@@ -150,7 +150,7 @@ final class Interpreter {
         switch outcome {
         case .failure(let error): output.error(error)
         case .success(let login):
-            if login.identity != access.identity { (routing, transaction) = (nil, Transaction()) }
+            if login != access.identity { (routing, transaction) = (nil, Transaction()) }
             access.begin(login)
             if let hello { client.greet(hello, &output) } else { output.ok() }
         }
@@ -269,7 +269,7 @@ final class Interpreter {
             return .quits
         case .reset:
             (transaction, routing, client.name, output.version) = (Transaction(), nil, nil, .two)
-            access.begin(SessionAccess.Login(identity: .anonymous))
+            access.begin(.anonymous)
             isCertificateRead = false
             output.status("RESET")
             // The next burst establishes who the client is.
@@ -341,11 +341,11 @@ final class Interpreter {
     }
 
     private func logIn(byCertificate name: String, in image: MetadataImage) {
-        let identity = UserRecord.isSound(name) ? image.identity(ofLogin: name) : nil
-        guard let identity, image.tenancy[identity.tenant]?.isSuspended == false else {
+        guard let identity = try? image.identity(for: .certificate(name), at: 0) else {
+            let identity = UserRecord.isSound(name) ? image.identity(ofLogin: name) : nil
             return access.audit("Authenticate", "login by certificate \(name)", of: identity)
         }
-        access.begin(SessionAccess.Login(identity: identity))
+        access.begin(identity)
     }
 
     private func wait(in round: Round, for reason: CommandError) -> Progress {

@@ -9,22 +9,17 @@ internal import MartletSessions
 
 /// Who a connection's client is, and what the current metadata allows it.
 final class SessionAccess {
-    struct Login: Sendable {
-        let identity: Identity
-
-        /// The user record of a login by password, whose deletion ends the connection.
-        var storedUser: String?
-
-        /// When an OIDC token expires, in milliseconds since the Unix epoch.
-        var expiresAt = Int64.max
-    }
-
     private static let loginRequired = CommandError("NOAUTH Authentication required.")
 
     let host: String
     private let front: CacheFront
     private let listener: CacheListener
-    private(set) var login = Login(identity: .anonymous)
+    private(set) var identity = Identity.anonymous
+    private(set) var holder = BudgetHolder.soleTenant
+    var tracked: TrackedConnection?
+
+    /// When the login expires, in milliseconds since the Unix epoch.
+    private var expiresAt = Int64.max
     private var permissions: Permissions?
 
     /// Whether checks of keys can be skipped.
@@ -41,20 +36,20 @@ final class SessionAccess {
         self.host = host
     }
 
-    var identity: Identity { login.identity }
-
     /// Whether the session is the admin API's, which is no connection and may use internal commands.
     var isInternal: Bool { listener.api != .resp }
 
-    func begin(_ new: Login) {
-        if new.identity != identity { permit = nil }
-        login = new
+    func begin(_ new: Identity) {
+        if new != identity { permit = nil }
+        identity = new
+        expiresAt = new.proof?.expiresAt ?? .max
+        tracked?.note(new)
         checkedVersion = nil
     }
 
     /// Follows changes of the metadata, and returns false if the login has been revoked.
     func refresh(at now: Moment) -> Bool {
-        if now.milliseconds >= login.expiresAt { rejection = Self.loginRequired }
+        if now.milliseconds >= expiresAt { rejection = Self.loginRequired }
         let shard = front.context.shard
         guard checkedVersion != shard.metadataVersion, let image = shard.metadata else {
             return true
@@ -63,10 +58,12 @@ final class SessionAccess {
         let permissions = Permissions(of: identity, from: host, in: image.tenancy)
         (self.permissions, isUnrestricted) = (permissions, permissions.isUnrestricted)
         let needsLogin = listener.requiresPassword || image.tenancy.requiresAuthentication
-        let lacksLogin = needsLogin && identity.isAnonymous || now.milliseconds >= login.expiresAt
+        let lacksLogin = needsLogin && identity.isAnonymous || now.milliseconds >= expiresAt
         rejection = lacksLogin ? Self.loginRequired : nil
-        if let user = login.storedUser, image.users[user] == nil { return false }
-        return image.tenancy[identity.tenant]?.isSuspended == false
+        holder = image.tenancy.holder(for: identity)
+        guard image.rejection(of: identity) != nil else { return true }
+        checkedVersion = nil
+        return false
     }
 
     /// Counts the connection against its quota, once; returns false if that is used up.

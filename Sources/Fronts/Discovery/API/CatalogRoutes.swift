@@ -15,21 +15,31 @@ struct CatalogRoutes: APIRoutes {
     let metrics: DiscoveryMetrics
 
     func add(to table: inout RouteTable) {
-        table.add(.get, "services", query: PageRequest.parameters, list)
-        table.add(.get, "services/{name}", query: ["after", "wait_ms"], for: .applications, get)
-        table.add(.put, Self.instance, for: .applications, register)
-        table.add(.patch, Self.instance, query: ["session"], for: .applications, update)
-        table.add(.delete, Self.instance, query: ["session"], for: .applications, deregister)
-        table.add(
-            .post,
-            Self.instance + "/heartbeat",
-            query: ["session"],
-            for: .applications,
-            renew
-        )
-        table.add(.put, Self.policy, query: ["if_revision"], setPolicy)
-        table.add(.delete, Self.policy, deletePolicy)
-        table.add(.get, "prometheus/targets", query: ["service"], for: .applications, targets)
+        table.metered(as: .feature) { table in
+            table.add(.get, "services", query: PageRequest.parameters, list)
+            table.add(
+                .get,
+                "services/{name}",
+                query: ["after", "wait_ms"],
+                for: .applications,
+                get
+            )
+            table.add(.put, Self.instance, for: .applications, register)
+            table.add(.patch, Self.instance, query: ["session"], for: .applications, update)
+            table.add(.delete, Self.instance, query: ["session"], for: .applications, deregister)
+            table.metered(as: .heartbeat) {
+                $0.add(
+                    .post,
+                    Self.instance + "/heartbeat",
+                    query: ["session"],
+                    for: .applications,
+                    renew
+                )
+            }
+            table.add(.put, Self.policy, query: ["if_revision"], setPolicy)
+            table.add(.delete, Self.policy, deletePolicy)
+            table.add(.get, "prometheus/targets", query: ["service"], for: .applications, targets)
+        }
     }
 
     private func list(_ request: APIRequest, _ caller: Caller) async throws -> Response {

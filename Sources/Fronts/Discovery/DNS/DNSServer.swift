@@ -1,5 +1,6 @@
 internal import MartletBytes
 internal import MartletDNSWire
+internal import MartletHTTPFront
 public import NIOCore
 internal import NIOPosix
 internal import Synchronization
@@ -12,12 +13,12 @@ public final class DNSServer: Sendable {
         var budget = AmplificationBudget()
         var tasks: [UInt64: Task<Void, Never>] = [:]
         var lastTask: UInt64 = 0
-        var connectionCount = 0
         var isStopped = false
     }
 
     private let zone: ServiceZone
     private let metrics: DiscoveryMetrics
+    private let connections = ConnectionPool<String>(limit: Limits.dnsConnectionsMax)
     private let state = Mutex(State())
 
     init(zone: ServiceZone, metrics: DiscoveryMetrics) {
@@ -42,17 +43,14 @@ public final class DNSServer: Sendable {
 
     /// Serves an accepted TCP connection; it must be called on the channel's event loop.
     ///
-    /// Connections need no login, so they have a limit of their own below the node's.
+    /// Connections need no login, so they have a limit of their own below the node's, shared by address.
     public func accept(_ channel: any Channel) throws {
-        let count = state.withLock { state in
-            state.connectionCount += 1
-            return state.connectionCount
-        }
-        channel.closeFuture.whenComplete { _ in self.state.withLock { $0.connectionCount -= 1 } }
-        guard count <= Limits.dnsConnectionsMax else {
+        let host = channel.remoteAddress?.ipAddress ?? ""
+        guard connections.nextDisplaced != host else {
             metrics.noteDropped()
             throw ChannelError.ioOnClosedChannel
         }
+        connections.add(channel, of: host)
         try channel.syncOptions?.setOption(.allowRemoteHalfClosure, value: true)
         try channel.pipeline.syncOperations.addHandler(StreamHandler(server: self))
     }

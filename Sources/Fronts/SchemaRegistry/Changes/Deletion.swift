@@ -82,6 +82,7 @@ struct Deletion {
         let action = isPermanent ? "DeleteSchemaPermanently" : "DeleteSchema"
         var change = RegistryChange(action, resource, in: view)
         change.subject = (subject, record)
+        change.isDeletion = true
         if isPermanent { change.removed = ids.filter { !remains($0) }.sorted() }
         return change
     }

@@ -11,6 +11,9 @@ struct RegistryChange {
     var added: (id: Int32, schema: StoredSchema)?
     var removed: [Int32] = []
 
+    /// Whether it deletes versions, which a tenant may do above its storage quota.
+    var isDeletion = false
+
     /// What the audit log records.
     let action: String
     let resource: String

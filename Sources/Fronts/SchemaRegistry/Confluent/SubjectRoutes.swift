@@ -138,15 +138,16 @@ struct SubjectRoutes {
         let subject = try subject(of: request, for: .read, access)
         let (deleted, normalize) = try (request.flag("deleted"), request.flag("normalize"))
         let schema = try await request.confluentBody(SchemaBody.self).submitted(by: access)
-        let snapshot = try await registry.snapshot(for: access.caller)
-        _ = try snapshot.view.version(nil, of: subject, includingDeleted: deleted)
-        let candidate = try Candidate(schema, for: subject, normalize: normalize, in: snapshot)
-        guard let found = try await candidate.match(includingDeleted: deleted) else {
-            throw RegistryError(.schemaNotFound, "Schema not found")
+        return try await registry.withSnapshot(for: access.caller) { snapshot -> Response in
+            _ = try snapshot.view.version(nil, of: subject, includingDeleted: deleted)
+            let candidate = try Candidate(schema, for: subject, normalize: normalize, in: snapshot)
+            guard let found = try await candidate.match(includingDeleted: deleted) else {
+                throw RegistryError(.schemaNotFound, "Schema not found")
+            }
+            return .confluent(
+                try SchemaResponse(found, of: subject, in: snapshot, format: request["format"])
+            )
         }
-        return .confluent(
-            try SchemaResponse(found, of: subject, in: snapshot, format: request["format"])
-        )
     }
 
     private func deletion(_ request: APIRequest, _ access: SubjectAccess) throws -> Deletion {
@@ -165,26 +166,32 @@ struct SubjectRoutes {
         let subject = try subject(of: request, for: .read, access)
         let (isVerbose, normalize) = try (request.flag("verbose"), request.flag("normalize"))
         let schema = try await request.confluentBody(SchemaBody.self).submitted(by: access)
-        let snapshot = try await registry.snapshot(for: access.caller)
-        var versions = snapshot.view[subject].live
-        if againstOneVersion, let number = try request.version {
-            versions = versions.filter { $0.version == number }
-            guard !versions.isEmpty else {
-                throw RegistryError(.versionNotFound, "Version \(number) not found.")
+        return try await registry.withSnapshot(for: access.caller) { snapshot -> Response in
+            var versions = snapshot.view[subject].live
+            if againstOneVersion, let number = try request.version {
+                versions = versions.filter { $0.version == number }
+                guard !versions.isEmpty else {
+                    throw RegistryError(.versionNotFound, "Version \(number) not found.")
+                }
+            } else if againstOneVersion {
+                versions = Array(versions.suffix(1))
             }
-        } else if againstOneVersion {
-            versions = Array(versions.suffix(1))
+            let messages: [String]
+            do throws(RegistryError) {
+                let candidate = try Candidate(
+                    schema,
+                    for: subject,
+                    normalize: normalize,
+                    in: snapshot
+                )
+                messages = try await candidate.conflicts(with: versions)
+            } catch {
+                guard isVerbose, error.code == .invalidSchema else { throw error }
+                return .confluent(Verdict(isCompatible: false, messages: [error.message]))
+            }
+            return .confluent(
+                Verdict(isCompatible: messages.isEmpty, messages: isVerbose ? messages : nil)
+            )
         }
-        let messages: [String]
-        do throws(RegistryError) {
-            let candidate = try Candidate(schema, for: subject, normalize: normalize, in: snapshot)
-            messages = try await candidate.conflicts(with: versions)
-        } catch {
-            guard isVerbose, error.code == .invalidSchema else { throw error }
-            return .confluent(Verdict(isCompatible: false, messages: [error.message]))
-        }
-        return .confluent(
-            Verdict(isCompatible: messages.isEmpty, messages: isVerbose ? messages : nil)
-        )
     }
 }

@@ -57,6 +57,9 @@ public struct TenantUsage: Sendable, Equatable {
 ///
 /// A front either rejects requests with ``check(_:_:_:)``, or serves them, calls
 /// ``charge(_:_:_:)`` and pauses the connection for ``delay(_:_:_:)``, as Kafka does.
+///
+/// Of a service's calls to its system keyspace only the written bytes count. The request that caused them,
+/// and its response, are charged where they cross the network.
 public final class QuotaEnforcer {
     /// The lowest limit on control requests, whatever the request quota.
     static let controlRateMin: UInt64 = 200
@@ -163,6 +166,7 @@ public final class QuotaEnforcer {
     /// Charges the data of a response or of a watch event.
     public func charge(_ identity: Identity, readBytes byteCount: Int) {
         let caller = caller(identity)
+        guard !identity.isService else { return }
         caller.meter.usage.readBytes += UInt64(byteCount)
         caller.load.add(byteCount / LoadShedder.bytesPerUnit, .bulk)
         for (account, quotas) in caller.limited {
@@ -238,7 +242,11 @@ public final class QuotaEnforcer {
     /// Called by the runtime at the start of each tick, which is `lateness` nanoseconds late.
     public func tick(lateness: UInt64) {
         // A cluster that has not been secured keeps queueing requests, as it always has.
-        shedder.tick(lateness: tenancy.requiresAuthentication ? lateness : 0)
+        let delay = max(
+            lateness,
+            shedder.hasCompetingTenants ? shard.load.inputDelayNanoseconds : 0
+        )
+        shedder.tick(lateness: tenancy.requiresAuthentication ? delay : 0)
         if shard.id == .home, let byteCounts = storage.tick(shard) { ledger.setStorage(byteCounts) }
         guard clock.now >= callersExpireAt else { return }
         callersExpireAt = clock.now + Self.callerNanoseconds
@@ -256,6 +264,10 @@ public final class QuotaEnforcer {
         let now = clock.now
         var delay: UInt64 = 0
         for (account, _) in caller.limited {
+            guard !caller.identity.isService else {
+                if transfer.writtenBytes > 0 { delay = max(delay, account.writes.delay(at: now)) }
+                continue
+            }
             guard priority != .control else {
                 delay = max(delay, account.controlRequests.delay(at: now))
                 continue
@@ -271,13 +283,14 @@ public final class QuotaEnforcer {
     }
 
     private func charge(_ caller: Caller, _ priority: RequestPriority, _ transfer: Transfer) {
-        caller.meter.usage.requests += 1
+        let isRequest = !caller.identity.isService
+        if isRequest { caller.meter.usage.requests += 1 }
         caller.meter.usage.writtenBytes += UInt64(transfer.writtenBytes)
         if priority != .control { caller.load.add(transfer.units, priority) }
         guard !caller.limited.isEmpty else { return }
         let now = clock.now
         for (account, quotas) in caller.limited {
-            if let rate = quotas[.requestsPerSecond] {
+            if isRequest, let rate = quotas[.requestsPerSecond] {
                 if priority == .control {
                     account.controlRequests.charge(
                         1,
@@ -304,8 +317,8 @@ public final class QuotaEnforcer {
 
     private func resolve(_ identity: Identity) -> Caller {
         if callers.count >= Self.callersMax { forgetCallers() }
-        if identity.isBackup {
-            // A tenant is neither throttled nor billed for its backups.
+        if identity.isBackup || identity.isDelegate {
+            // A tenant is neither throttled nor billed for its backups, or for a cluster admin's work.
             let accounts = [(account: ledger.account(of: identity), quotas: Quotas())]
             let caller = Caller(identity, Meter(), shedder.load(of: identity.tenant), accounts)
             callers[identity] = caller

@@ -4,7 +4,7 @@ internal import MartletNodeSettings
 internal import MartletSystemEnvironment
 
 extension NodeConfiguration {
-    /// The largest request and the largest reply must fit, while their buffers grow.
+    /// The largest request and the largest reply fit while their buffers grow, unless the node is small.
     private static let cacheBufferBytesMin = 192 << 20
 
     func cacheNode() -> CacheNode {
@@ -12,7 +12,10 @@ extension NodeConfiguration {
         settings.holdsPartitions = !listeners(of: .resp).isEmpty
         settings.memoryBytes = cache.memoryBytes
         settings.eviction = cache.eviction == .lfu ? .lfu : .lru
-        settings.bufferBytes = max(memory.etcdRequestBytes, Self.cacheBufferBytesMin)
+        settings.bufferBytes = max(
+            memory.etcdRequestBytes,
+            min(Self.cacheBufferBytesMin, memory.limit.bytes / 4)
+        )
         settings.transactionOperationsMax = txnOperationsMax
         settings.transactionBytesMax = requestBytesMax
         settings.version = Version.number

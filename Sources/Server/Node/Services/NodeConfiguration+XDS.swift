@@ -24,6 +24,7 @@ extension NodeConfiguration {
             authenticator: services.authenticator,
             catalogs: services.discovery.catalogs,
             issuer: services.certificates,
+            memoryBytes: serviceBufferBytes,
             log: log,
             homeLoop: home.loop
         ) { home.runtime.front(XDSFront.self) }

@@ -1,0 +1,71 @@
+public import MartletController
+public import MartletSessions
+internal import NIOCore
+internal import Synchronization
+
+/// What one request holds of the port's budgets, until its response has been sent.
+public final class HTTPExchange: Sendable {
+    private static let retryInterval = Duration.milliseconds(20)
+
+    private let channel: any Channel
+    private let pool: ConnectionPool<BudgetHolder>
+    private let memory: SharedBudget
+    private let holder = Mutex(BudgetHolder.unauthenticated)
+    private let leases = Mutex<[BudgetLease]>([])
+
+    init(on channel: any Channel, in pool: ConnectionPool<BudgetHolder>, memory: SharedBudget) {
+        self.channel = channel
+        self.pool = pool
+        self.memory = memory
+    }
+
+    /// Charges the connection, and the memory that is reserved from now on, to `owner`.
+    public func attribute(to owner: BudgetHolder) {
+        holder.withLock { $0 = owner }
+        pool.noteUse(of: channel, by: owner)
+    }
+
+    /// Reserves memory for as long as the result is kept; nil if the holder gets no room in time.
+    public func reserve(_ byteCount: Int, within patience: Duration) async -> BudgetLease? {
+        let (deadline, holder) = (ContinuousClock.now + patience, holder.withLock { $0 })
+        while true {
+            if let lease = memory.lease(counted(byteCount), for: holder) { return lease }
+            guard ContinuousClock.now < deadline,
+                (try? await Task.sleep(for: Self.retryInterval)) != nil
+            else { return nil }
+        }
+    }
+
+    /// Keeps a reservation until the route has returned its response.
+    public func keep(_ lease: BudgetLease) { leases.withLock { $0.append(lease) } }
+
+    /// Replaces the request's reservations by one for its response.
+    ///
+    /// Returns false, and reserves nothing, if the response `isOptional` and the holder has no room.
+    public func reserveResponse(_ byteCount: Int, isOptional: Bool) -> Bool {
+        release()
+        guard byteCount > HTTPLimits.smallResponseBytes else { return true }
+        let holder = holder.withLock { $0 }
+        guard !isOptional || memory.available(to: holder) > 0 else { return false }
+        keep(BudgetLease(counted(byteCount), of: memory, for: holder))
+        return true
+    }
+
+    /// Waits until the socket has taken a response that holds memory, or has closed.
+    func waitUntilSent() async {
+        guard leases.withLock({ !$0.isEmpty }) else { return }
+        let sent = channel.eventLoop.flatSubmit { [channel] () -> EventLoopFuture<Void> in
+            let context = try? channel.pipeline.syncOperations.context(
+                handlerType: ConnectionCloseHandler.self
+            )
+            return context?.writeAndFlush(NIOAny(ByteBuffer()))
+                ?? channel.eventLoop.makeSucceededVoidFuture()
+        }
+        try? await sent.get()
+    }
+
+    func release() { leases.withLock { $0 = [] } }
+
+    /// On a small node the largest request must neither be impossible nor leave other tenants no room.
+    private func counted(_ byteCount: Int) -> Int { min(byteCount, memory.limit / 3) }
+}
