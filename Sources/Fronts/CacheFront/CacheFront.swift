@@ -1,3 +1,4 @@
+internal import MartletCacheCluster
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
@@ -50,9 +51,16 @@ public final class CacheFront: ProtocolFront {
         router = Router(context.routes)
         buffers = BudgetAccount(node.buffers)
         let isHome = context.shard.id == .home
-        keeper = isHome ? OwnershipKeeper(context, node: node) : nil
+        keeper = isHome ? OwnershipKeeper(context, node: LocalPartitions(node: node)) : nil
         links = isHome ? PeerLinks(context, node: node, post: router.poster) : nil
         router.attach(self)
+        guard let keeper, let links else { return }
+        context.peers.handle(CacheNote.self) { note, peer in
+            switch note {
+            case .link(let id, let message): links.receive(message, on: id, from: peer)
+            case .releaseWanted, .released, .leaseLost: keeper.receive(note, from: peer)
+            }
+        }
     }
 
     public var connectionCount: Int { sessions.count }
@@ -62,7 +70,6 @@ public final class CacheFront: ProtocolFront {
         links?.tick(at: now)
         guard !sessions.isEmpty || node.settings.holdsPartitions else { return }
         if !isTrusted { confirmMetadata(at: now) }
-        if keeper != nil { node.loginThrottle.advance(to: now) }
         if reviewedVersion != context.shard.metadataVersion {
             reviewedVersion = context.shard.metadataVersion
             for session in sessions.values { session.reviewAccess() }
@@ -71,21 +78,11 @@ public final class CacheFront: ProtocolFront {
     }
 
     public func deliver(_ effects: ShardEffects) {
-        guard let keeper, let links else { return }
-        keeper.followMetadata()
-        for note in effects.notes where FrontNoteKind(of: note.bytes) == .cache {
-            switch try? CacheNote(decoding: note.bytes) {
-            case .link(let id, let message): links.receive(message, on: id, from: note.node)
-            case .releaseWanted: keeper.announceRelease(to: note.node)
-            case .released(let epoch): keeper.noteRelease(upTo: epoch, by: note.node)
-            case .leaseLost: keeper.noteLostLease(of: note.node)
-            case nil: continue
-            }
-        }
-        links.transmit()
+        keeper?.followMetadata()
+        flush()
     }
 
-    public func flush() { links?.transmit() }
+    public func flush() { context.peers.flush() }
 
     public func beginShutdown() {
         isShuttingDown = true

@@ -40,7 +40,7 @@ public final class EtcdFront: ProtocolFront {
     public init(_ host: FrontContext, settings: EtcdFrontSettings, budgets: EtcdBudgets) {
         context = ShardContext(host, settings: settings, budgets: budgets)
         connections = ConnectionRegistry(budgets)
-        let sender = NoteSender(context)
+        let sender = NoteSender(context: context, peers: host.peers)
         let inspector = KeyspaceInspector(sender)
         dispatcher = CallDispatcher(ActiveCalls(context, connections), sender)
         forwarding = ForwardingService(dispatcher, sender, inspector)
@@ -76,7 +76,7 @@ public final class EtcdFront: ProtocolFront {
         identifier.tick()
         dispatcher.tick()
         forwarding.tick()
-        for connection in connections.all { connection.tick() }
+        connections.tick()
         flush()
     }
 
@@ -96,13 +96,13 @@ public final class EtcdFront: ProtocolFront {
                 case WaiterClient.probes: probes.complete(id, completion.result)
                 case WaiterClient.inspections: forwarding.inspector.complete(id, completion.result)
                 case WaiterClient.metadata: context.sync.complete(id, completion.result)
+                case WaiterClient.operations: context.operations.complete(completion)
                 default: continue
                 }
             }
             dispatcher.deliver(effects.watches)
         }
         if !effects.droppedGroups.isEmpty { dispatcher.drop(effects.droppedGroups) }
-        if !effects.notes.isEmpty { forwarding.route(effects.notes) }
         flush()
     }
 

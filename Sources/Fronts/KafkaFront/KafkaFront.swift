@@ -42,6 +42,7 @@ public final class KafkaFront: ProtocolFront {
         retention = RetentionScheduler(context: context)
         endpointRecovery = EndpointRecovery(context: context)
         context.router.attach(self)
+        if context.isHome { context.servePeers() }
     }
 
     /// Returns the factory for the fronts of one node.
@@ -75,13 +76,7 @@ public final class KafkaFront: ProtocolFront {
 
     public func deliver(_ effects: ShardEffects) {
         context.publishMetadataVersion()
-        for note in effects.notes where FrontNoteKind(of: note.bytes) == nil { receive(note) }
-        for note in effects.notes where FrontNoteKind(of: note.bytes) == .commitBarrier {
-            context.coordinators.barrier.receive(note.bytes, from: note.node)
-        }
-        for note in effects.notes where FrontNoteKind(of: note.bytes) == .shareGroups {
-            SharePeers(context: context).receive(note)
-        }
+        login.closeRevokedSessions()
         for completion in effects.streamCompletions { context.complete(completion) }
         reader.notifySubscribers(of: effects.advancedGroups, dropped: effects.droppedGroups)
         context.shares.forget(effects.droppedGroups)
@@ -120,7 +115,7 @@ public final class KafkaFront: ProtocolFront {
         let (counters, shard) = (context.counters, context.shard)
         page.write(.kafkaConnections, UInt64(connectionCount))
         page.write(.kafkaRequests, counters.requests)
-        page.write(.kafkaBadRequests, counters.badRequests)
+        page.write(.kafkaBadRequests, counters.badRequests &+ context.peers.invalidCount)
         page.write(.kafkaReceivedBytes, counters.receivedBytes)
         page.write(.kafkaSentBytes, counters.sentBytes)
         page.write(.kafkaLogins, counters.logins)
@@ -141,19 +136,4 @@ public final class KafkaFront: ProtocolFront {
     }
 
     public var traffic: TrafficTable { context.traffic }
-
-    /// Takes a message from the front of another node; only the home shard gets them.
-    private func receive(_ note: PeerNote) {
-        if note.bytes == EndpointRecovery.request { return endpointRecovery.registerAgain() }
-        do throws(DecodeError) {
-            if let message = try QuorumMessage.decode(note.bytes) {
-                return QuorumHandler(context: context).receive(message, from: note.node)
-            }
-            if try ImportGuard(context: context).receive(note.bytes, from: note.node) { return }
-            try context.coordinators.peers.receive(note.bytes, from: note.node)
-        } catch {
-            // The sender runs another version; its request times out.
-            context.counters.badRequests &+= 1
-        }
-    }
 }

@@ -1,8 +1,8 @@
-public import MartletBytes
+internal import MartletBytes
 public import MartletController
-internal import MartletGroups
+public import MartletGroups
 public import MartletModel
-internal import MartletSessions
+public import MartletSessions
 
 /// One coordinator's state with respect to a tenant's commits.
 ///
@@ -21,7 +21,11 @@ public struct CommitBarrier {
         case release
     }
 
-    let service: CoordinatorService
+    private let shard: Shard
+    private let peers: PeerRPC
+
+    /// Both arguments must be the home shard's.
+    public init(_ shard: Shard, _ peers: PeerRPC) { (self.shard, self.peers) = (shard, peers) }
 
     /// Performs a step at a coordinator's leader, which `completion` gets with the stamp.
     ///
@@ -32,42 +36,29 @@ public struct CommitBarrier {
         at coordinator: GroupID,
         completion: @escaping ((leader: NodeID, stamp: CommitStamp)?) -> Void
     ) {
-        guard let leader = service.shard.leader(of: coordinator)?.node else {
-            return completion(nil)
-        }
-        let finish = { (stamp: CommitStamp?) in completion(stamp.map { (leader, $0) }) }
-        guard leader != service.shard.node else { return execute(step, token, coordinator, finish) }
-        service.peerRequests.send(
-            to: leader,
-            encode: {
-                BarrierNote(id: $0, body: .request(step, token: token, coordinator)).encoded
-            },
-            completion: { (answer: Answer?) in finish(answer?.stamp) }
-        )
-    }
-
-    /// Takes a note from another node; the sender of an invalid one times out.
-    public func receive(_ bytes: ByteSlice, from node: NodeID) {
-        guard let note = try? BarrierNote(decoding: bytes) else { return }
-        switch note.body {
-        case .request(let step, let token, let coordinator):
-            execute(step, token, coordinator) { [requests = service.peerRequests] stamp in
-                requests.post(BarrierNote(id: note.id, body: .response(stamp)).encoded, to: node)
-            }
-        case .response(let stamp): service.peerRequests.receive(Answer(stamp: stamp), to: note.id)
+        guard let leader = shard.leader(of: coordinator)?.node else { return completion(nil) }
+        peers.call(BarrierRequest(step: step, token: token, coordinator: coordinator), at: leader) {
+            guard case let stamp?? = $0 else { return completion(nil) }
+            completion((leader, stamp))
         }
     }
+}
 
-    private struct Answer {
-        let stamp: CommitStamp?
+/// A step of the commit barrier; on the wire 0xee, the request ID, a kind, and the kind's fields.
+struct BarrierRequest: PeerMethod, Sendable, Equatable {
+    typealias Response = CommitStamp?
+    static let kind = PeerMessageKind.commitBarrier
+
+    private enum Kind: UInt8 {
+        case hold = 1
+        case release, stamp, refusal
     }
 
-    private func execute(
-        _ step: Step,
-        _ token: UInt64,
-        _ coordinator: GroupID,
-        _ completion: @escaping (CommitStamp?) -> Void
-    ) {
+    let step: CommitBarrier.Step
+    let token: UInt64
+    let coordinator: GroupID
+
+    func execute(on service: CoordinatorService, completion: @escaping (CommitStamp?) -> Void) {
         guard let runtime = service.transactions(of: coordinator) else { return completion(nil) }
         switch step {
         case .hold(let tenant, let seconds):
@@ -75,51 +66,28 @@ public struct CommitBarrier {
         case .release: runtime.release(token, completion: completion)
         }
     }
-}
 
-/// A peer note of the commit barrier: 0xee, the request ID, a kind, and the kind's fields.
-public struct BarrierNote: Sendable, Equatable {
-    enum Body: Sendable, Equatable {
-        case request(CommitBarrier.Step, token: UInt64, GroupID)
-        case response(CommitStamp?)
-    }
-
-    private enum Kind: UInt8 {
-        case hold = 1
-        case release, stamp, refusal
-    }
-
-    var id: UInt64
-    var body: Body
-
-    public var encoded: ByteSlice {
-        var writer = ByteWriter()
-        writer.byte(FrontNoteKind.commitBarrier.rawValue)
-        writer.varint(id)
-        switch body {
-        case .request(let step, let token, let group):
-            writer.byte((step == .release ? Kind.release : .hold).rawValue)
-            writer.varints(token, group.number)
-            if case .hold(let tenant, let seconds) = step {
+    static func encode(_ call: PeerCall<Self>, into writer: inout ByteWriter) {
+        writer.byte(kind.rawValue)
+        switch call {
+        case .request(let id, let request):
+            writer.varint(id)
+            writer.byte((request.step == .release ? Kind.release : .hold).rawValue)
+            writer.varints(request.token, request.coordinator.number)
+            if case .hold(let tenant, let seconds) = request.step {
                 writer.integer(tenant.number)
                 writer.byte(seconds)
             }
-        case .response(let stamp?):
-            writer.byte(Kind.stamp.rawValue)
-            writer.varints(stamp.term.number, stamp.generation)
-        case .response(nil): writer.byte(Kind.refusal.rawValue)
+        case .response(let id, let stamp):
+            writer.varint(id)
+            writer.byte((stamp == nil ? Kind.refusal : .stamp).rawValue)
+            if let stamp { writer.varints(stamp.term.number, stamp.generation) }
         }
-        return writer.slice
     }
-}
 
-extension BarrierNote {
-    public init(decoding bytes: ByteSlice) throws(DecodeError) {
-        var reader = ByteReader(bytes)
-        guard try reader.byte() == FrontNoteKind.commitBarrier.rawValue else {
-            throw .malformed("not a commit barrier note")
-        }
-        id = try reader.varint()
+    static func decode(_ reader: inout ByteReader) throws(DecodeError) -> PeerCall<Self> {
+        try reader.skip(1)
+        let id = try reader.varint()
         guard let kind = Kind(rawValue: try reader.byte()) else {
             throw .malformed("unknown commit barrier note")
         }
@@ -129,11 +97,11 @@ extension BarrierNote {
             let step: CommitBarrier.Step =
                 try kind == .hold
                 ? .hold(TenantID(reader.integer()), seconds: reader.byte()) : .release
-            body = .request(step, token: token, group)
+            return .request(id: id, Self(step: step, token: token, coordinator: group))
         case .stamp:
             let term = Term(try reader.varint())
-            body = .response(CommitStamp(term: term, generation: try reader.varint()))
-        case .refusal: body = .response(nil)
+            return .response(id: id, CommitStamp(term: term, generation: try reader.varint()))
+        case .refusal: return .response(id: id, nil)
         }
     }
 }

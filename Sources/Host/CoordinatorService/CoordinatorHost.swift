@@ -2,6 +2,7 @@ public import MartletCoordinators
 public import MartletGroups
 public import MartletKafkaWire
 public import MartletModel
+public import MartletSessions
 public import MartletStreams
 
 /// What the coordinators need from the front that hosts them on the home shard.
@@ -19,8 +20,7 @@ public protocol CoordinatorHost: AnyObject {
     var groupSettings: GroupSettings { get }
     var transactionSettings: TransactionSettings { get }
 
-    /// Schedules a turn of the shard.
-    func requestTurn()
+    var peers: PeerRPC { get }
 
     /// Returns a waiter for one proposal or read, whose result goes to `completion`, and schedules a turn.
     func waiter(_ completion: @escaping (CompletionResult) -> Void) -> Waiter

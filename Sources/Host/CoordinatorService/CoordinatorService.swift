@@ -18,14 +18,12 @@ public final class CoordinatorService {
         let groups: GroupCoordinatorRuntime
         let transactions: TransactionCoordinatorRuntime
         let shares: ShareCoordinatorRuntime
+        let budget: CoordinatorBudget
         let endFence: EndTransactionFence
     }
 
     let shard: Shard
     unowned let host: any CoordinatorHost
-
-    /// The requests to other nodes; the host may use it for its own.
-    public let peerRequests: PeerRequestTable
 
     private var active: [GroupID: Active] = [:]
     private var catalogCache = TopicCatalogCache()
@@ -38,12 +36,15 @@ public final class CoordinatorService {
     public init(shard: Shard, host: any CoordinatorHost) {
         self.shard = shard
         self.host = host
-        peerRequests = PeerRequestTable(shard: shard, host: host)
     }
 
     public var peers: TransactionPeers { TransactionPeers(service: self) }
 
-    public var barrier: CommitBarrier { CommitBarrier(service: self) }
+    /// Serves transaction requests and the commit barrier to all nodes; call it once.
+    public func servePeers() {
+        host.peers.serve(TransactionPeerRequest.self, peers.serve)
+        host.peers.serve(BarrierRequest.self) { $0.execute(on: self, completion: $1) }
+    }
 
     /// The Raft groups of all coordinators; empty until the first Kafka client needs them.
     public var coordinators: [GroupID] {
@@ -86,8 +87,8 @@ public final class CoordinatorService {
             coordinator.transactions.tick()
             coordinator.groups.tick()
             coordinator.shares.tick()
+            coordinator.budget.tick()
         }
-        peerRequests.tick()
     }
 
     /// Submits a request to the coordinator of a consumer group.
@@ -111,6 +112,7 @@ public final class CoordinatorService {
         guard let coordinator = activate(id), let state = shard.coordinator(id) else {
             return log(id).unavailability
         }
+        guard coordinator.budget.admit(request, in: state) else { return .policyViolation }
         coordinator.groups.submit(request, state: state, completion: completion)
         return nil
     }
@@ -140,6 +142,11 @@ public final class CoordinatorService {
         }
         guard let coordinator = activate(id) else {
             return completion(.failure(log(id).unavailability))
+        }
+        if let growth = request.growth,
+            !coordinator.budget.admit(.transaction(transactionalID), growth: growth)
+        {
+            return completion(.failure(.policyViolation))
         }
         coordinator.transactions.submit(request, for: transactionalID, completion: completion)
     }
@@ -206,9 +213,11 @@ public final class CoordinatorService {
         var settings = host.transactionSettings
         let position = coordinatorIDs.firstIndex(of: id) ?? 0
         settings.producerIDBase = Int64(position) * Limits.producersPerCoordinator
+        let groups = GroupCoordinatorRuntime(log, term: term, state: state)
+        let budget = CoordinatorBudget(log, groups: groups)
         active[id] = Active(
             term: term,
-            groups: GroupCoordinatorRuntime(log, term: term, state: state),
+            groups: groups,
             transactions: TransactionCoordinatorRuntime(
                 log,
                 term: term,
@@ -216,7 +225,8 @@ public final class CoordinatorService {
                 settings: settings,
                 markers: MarkerSender(log, term: term, service: self)
             ),
-            shares: ShareCoordinatorRuntime(log, term: term),
+            shares: ShareCoordinatorRuntime(log, term: term, budget: budget),
+            budget: budget,
             endFence: EndTransactionFence(nextConnection: host.nextConnectionID)
         )
         return active[id]

@@ -9,12 +9,6 @@ enum Limits {
     /// Producers whose latest connection one coordinator remembers.
     static let fencedProducersMax = 100_000
 
-    /// How long a request to another node waits for its response.
-    static let peerRequestNanoseconds: UInt64 = 2_000_000_000
-
-    /// Requests to other nodes that can be pending at once.
-    static let peerRequestsMax = 100_000
-
     /// The delay before markers that were not written are sent again.
     static let markerRetryNanoseconds: UInt64 = 100_000_000
 

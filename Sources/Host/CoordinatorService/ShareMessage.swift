@@ -1,7 +1,7 @@
 public import MartletBytes
 public import MartletKafkaWire
 public import MartletModel
-internal import MartletSessions
+public import MartletSessions
 internal import MartletStreams
 
 /// A request of a share group to a partition's leader or to the group's coordinator.
@@ -43,10 +43,19 @@ public struct SharePeerResult: Sendable, Equatable {
     public init(_ code: KafkaErrorCode) { self.code = code }
 }
 
-/// A peer note with one share group's requests, or with their results in the same order.
-public enum ShareMessage: Sendable, Equatable {
-    case request(id: UInt64, group: ByteSlice, [SharePeerRequest])
-    case response(id: UInt64, [SharePeerResult])
+/// One share group's requests to a node, which returns their results in the same order.
+public struct SharePeerBatch: PeerMethod, Sendable, Equatable {
+    public typealias Response = [SharePeerResult]
+    public static let kind = PeerMessageKind.shareGroups
+
+    public let group: ByteSlice
+    public let requests: [SharePeerRequest]
+
+    public init(_ requests: [SharePeerRequest], of group: ByteSlice) {
+        (self.requests, self.group) = (requests, group)
+    }
+
+    public func accepts(_ response: Response) -> Bool { response.count == requests.count }
 
     private enum Kind: UInt8 {
         case request = 1
@@ -61,15 +70,14 @@ public enum ShareMessage: Sendable, Equatable {
         case append = 5
     }
 
-    public var bytes: ByteSlice {
-        var writer = ByteWriter()
-        writer.byte(FrontNoteKind.shareGroups.rawValue)
-        switch self {
-        case .request(let id, let group, let requests):
+    public static func encode(_ call: PeerCall<Self>, into writer: inout ByteWriter) {
+        writer.byte(kind.rawValue)
+        switch call {
+        case .request(let id, let batch):
             writer.byte(Kind.request.rawValue)
             writer.integer(id)
-            writer.lengthPrefixed(group)
-            for request in requests { Self.write(request, into: &writer) }
+            writer.lengthPrefixed(batch.group)
+            for request in batch.requests { Self.write(request, into: &writer) }
         case .response(let id, let results):
             writer.byte(Kind.response.rawValue)
             writer.integer(id)
@@ -81,13 +89,11 @@ public enum ShareMessage: Sendable, Equatable {
                 writer.integer(result.stamp)
             }
         }
-        return writer.slice
     }
 
-    public init(decoding bytes: ByteSlice) throws(DecodeError) {
-        var reader = ByteReader(bytes)
-        guard try reader.byte() == FrontNoteKind.shareGroups.rawValue,
-            let kind = Kind(rawValue: try reader.byte())
+    public static func decode(_ reader: inout ByteReader) throws(DecodeError) -> PeerCall<Self> {
+        try reader.skip(1)
+        guard let kind = Kind(rawValue: try reader.byte())
         else { throw .malformed("unknown share group message") }
         let id = try reader.integer(UInt64.self)
         switch kind {
@@ -95,7 +101,7 @@ public enum ShareMessage: Sendable, Equatable {
             let group = try reader.lengthPrefixed(limit: Limits.shareGroupIDBytesMax)
             var requests: [SharePeerRequest] = []
             while !reader.isAtEnd { requests.append(try Self.request(from: &reader)) }
-            self = .request(id: id, group: group, requests)
+            return .request(id: id, Self(requests, of: group))
         case .response:
             var results: [SharePeerResult] = []
             while !reader.isAtEnd {
@@ -106,7 +112,7 @@ public enum ShareMessage: Sendable, Equatable {
                 result.stamp = try reader.integer()
                 results.append(result)
             }
-            self = .response(id: id, results)
+            return .response(id: id, results)
         }
     }
 

@@ -2,15 +2,13 @@ public import MartletBytes
 public import MartletCoordinators
 public import MartletKafkaWire
 internal import MartletModel
+public import MartletSessions
 
 /// A message about a transaction between the fronts of two nodes.
 ///
 /// A transaction's coordinator, its partitions and the coordinators of its consumer groups can be led by
 /// different nodes. Messages may be lost, duplicated or late, so every request is idempotent.
-enum TransactionMessage: Equatable {
-    case request(id: UInt64, TransactionPeerRequest)
-    case response(id: UInt64, TransactionPeerResponse)
-}
+typealias TransactionMessage = PeerCall<TransactionPeerRequest>
 
 /// An operation on some partitions and consumer groups of one transaction.
 public struct TransactionPeerRequest: Sendable, Equatable {
@@ -80,13 +78,17 @@ public struct TransactionPeerResponse: Sendable, Equatable {
 }
 
 // On the wire: the kind, the request ID, then the fields; integers are little-endian.
-extension TransactionMessage {
+extension TransactionPeerRequest: PeerMethod {
+    public typealias Response = TransactionPeerResponse
+    public static let kind = PeerMessageKind.transactions
+
     /// The first byte of a response; that of a request is its `Kind`.
     private static let responseKind: UInt8 = 0
 
-    var bytes: ByteSlice {
-        var writer = ByteWriter(capacity: 128)
-        switch self {
+    public func accepts(_ response: Response) -> Bool { response.codes.count == targetCount }
+
+    public static func encode(_ call: PeerCall<Self>, into writer: inout ByteWriter) {
+        switch call {
         case .request(let id, let request):
             writer.byte(request.kind.rawValue)
             writer.integer(id)
@@ -98,11 +100,9 @@ extension TransactionMessage {
             writer.varint(UInt64(response.codes.count))
             for code in response.codes { writer.integer(code.rawValue) }
         }
-        return writer.slice
     }
 
-    init(decoding bytes: ByteSlice) throws(DecodeError) {
-        var reader = ByteReader(bytes)
+    public static func decode(_ reader: inout ByteReader) throws(DecodeError) -> PeerCall<Self> {
         let kind = try reader.byte()
         let id: UInt64 = try reader.integer()
         if kind == Self.responseKind {
@@ -110,18 +110,14 @@ extension TransactionMessage {
             let codes = try reader.list { (reader) throws(DecodeError) in
                 KafkaErrorCode(rawValue: try reader.integer())
             }
-            self = .response(id: id, TransactionPeerResponse(codes, stamp: stamp))
-        } else {
-            guard let operation = TransactionPeerRequest.Kind(rawValue: kind) else {
-                throw .malformed("unknown peer message kind \(kind)")
-            }
-            self = .request(id: id, try TransactionPeerRequest(operation, &reader))
+            return .response(id: id, TransactionPeerResponse(codes, stamp: stamp))
         }
-        guard reader.isAtEnd else { throw .malformed("trailing bytes after a peer message") }
+        guard let operation = Kind(rawValue: kind) else {
+            throw .malformed("unknown peer message kind \(kind)")
+        }
+        return .request(id: id, try Self(operation, &reader))
     }
-}
 
-extension TransactionPeerRequest {
     fileprivate func encode(into writer: inout ByteWriter) {
         writer.lengthPrefixed(identity.transactionalID)
         writer.integer(identity.producer.number)

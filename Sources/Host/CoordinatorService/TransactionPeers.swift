@@ -1,8 +1,8 @@
-public import MartletBytes
+internal import MartletBytes
 internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
-public import MartletModel
+internal import MartletModel
 internal import MartletSessions
 internal import MartletStreams
 
@@ -25,27 +25,8 @@ public struct TransactionPeers {
 
     func send(_ request: TransactionPeerRequest, to node: NodeID, completion: @escaping Completion)
     {
-        guard node != service.shard.node else { return serve(request, completion: completion) }
-        service.peerRequests.send(
-            to: node,
-            encode: { TransactionMessage.request(id: $0, request).bytes },
-            isValid: { (response: TransactionPeerResponse) in
-                response.codes.count == request.targetCount
-            },
-            completion: {
-                completion($0 ?? TransactionPeerResponse(.networkException, to: request))
-            }
-        )
-    }
-
-    /// Takes a request or response from another node.
-    public func receive(_ bytes: ByteSlice, from node: NodeID) throws(DecodeError) {
-        switch try TransactionMessage(decoding: bytes) {
-        case .request(let id, let request):
-            serve(request) {
-                service.peerRequests.post(TransactionMessage.response(id: id, $0).bytes, to: node)
-            }
-        case .response(let id, let response): service.peerRequests.receive(response, to: id)
+        service.host.peers.call(request, at: node) {
+            completion($0 ?? TransactionPeerResponse(.networkException, to: request))
         }
     }
 

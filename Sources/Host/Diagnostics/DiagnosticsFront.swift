@@ -24,27 +24,28 @@ final class DiagnosticsFront: ProtocolFront {
         self.context = context
         router = Router(context.routes)
         builder = ReportBuilder(context, router, sources)
-        collector = MemberCollector(context, router, builder, workers: sources.workers)
+        collector = MemberCollector(
+            context: context,
+            router: router,
+            builder: builder,
+            workers: sources.workers
+        )
         router.attach(self)
+        context.peers.handle(DiagnosticsNote.self) { [self] note, node in
+            if case .request(let query) = note.body {
+                return answer(query, in: note.collection, to: node)
+            }
+            collector.deliver(.received(note.body), from: node, to: note.collection)
+        }
     }
 
     var isHome: Bool { router.shard == .home }
 
     var connectionCount: Int { 0 }
 
-    func advance(to now: Instant) { collector.tick(at: now) }
+    func advance(to now: Instant) {}
 
-    func deliver(_ effects: ShardEffects) {
-        for peerNote in effects.notes where FrontNoteKind(of: peerNote.bytes) == .diagnostics {
-            // A note of a later version is treated as lost.
-            guard let note = try? DiagnosticsNote(decoding: peerNote.bytes) else { continue }
-            if case .request(let query) = note.body {
-                answer(query, in: note.collection, to: peerNote.node)
-            } else {
-                collector.receive(note, from: peerNote.node)
-            }
-        }
-    }
+    func deliver(_ effects: ShardEffects) {}
 
     func flush() {}
 
@@ -66,7 +67,6 @@ final class DiagnosticsFront: ProtocolFront {
 
 extension FrontContext {
     func send(_ body: DiagnosticsNote.Body, _ collection: UInt64, to node: NodeID) {
-        shard.send(DiagnosticsNote(collection: collection, body).bytes, to: node)
-        host.requestTurn()
+        peers.send(DiagnosticsNote(collection: collection, body), to: node)
     }
 }

@@ -44,7 +44,9 @@ enum ReportFailure: UInt8, Error, Sendable {
 /// A peer note between the node that collects reports and another member.
 ///
 ///     0xe9 · kind: UInt8 · collection: UInt64 · the kind's fields
-struct DiagnosticsNote: Sendable, Equatable {
+struct DiagnosticsNote: PeerMessage, Sendable, Equatable {
+    static let kind = PeerMessageKind.diagnostics
+
     enum Body: Sendable, Equatable {
         case request(ReportQuery)
 
@@ -61,7 +63,7 @@ struct DiagnosticsNote: Sendable, Equatable {
         case tenantRequest, acknowledgement, report, failure
     }
 
-    /// A random number, so that a late note from before a restart matches nothing.
+    /// The ID of the collecting node's call.
     var collection: UInt64
     var body: Body
 
@@ -70,10 +72,10 @@ struct DiagnosticsNote: Sendable, Equatable {
         self.body = body
     }
 
-    var bytes: ByteSlice {
+    var encoded: ByteSlice {
         var writer = ByteWriter()
         func begin(_ kind: Kind) {
-            writer.byte(FrontNoteKind.diagnostics.rawValue)
+            writer.byte(Self.kind.rawValue)
             writer.byte(kind.rawValue)
             writer.integer(collection)
         }
@@ -97,7 +99,7 @@ struct DiagnosticsNote: Sendable, Equatable {
 
     init(decoding bytes: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(bytes)
-        guard try reader.byte() == FrontNoteKind.diagnostics.rawValue,
+        guard try reader.byte() == Self.kind.rawValue,
             let kind = Kind(rawValue: try reader.byte())
         else { throw .malformed("unknown diagnostics note") }
         collection = try reader.integer()

@@ -8,79 +8,72 @@ internal import MartletSessions
 internal import MartletStreams
 
 /// Runs the collections that this node's clients have asked for.
-final class MemberCollector {
-    typealias Reply = @Sendable (CollectReportsResponse?) -> Void
-
-    private let context: FrontContext
-    private let router: Router<DiagnosticsFront>
-    private let builder: ReportBuilder
-    private let workers: any Workers
-    private var running: [UInt64: (collection: ReportCollection, reply: Reply)] = [:]
-
-    init(
-        _ context: FrontContext,
-        _ router: Router<DiagnosticsFront>,
-        _ builder: ReportBuilder,
-        workers: any Workers
-    ) {
-        self.context = context
-        self.router = router
-        self.builder = builder
-        self.workers = workers
+struct MemberCollector {
+    enum Event {
+        case received(DiagnosticsNote.Body)
+        case finished(Result<ByteSlice, ReportFailure>)
     }
 
-    func begin(_ query: ReportQuery, reply: @escaping Reply) {
-        guard running.count < query.share(of: Limits.collectionsMax) else { return reply(nil) }
+    let context: FrontContext
+    let router: Router<DiagnosticsFront>
+    let builder: ReportBuilder
+    let workers: any Workers
+
+    func begin(_ query: ReportQuery, reply: @escaping @Sendable (CollectReportsResponse?) -> Void) {
         let own = context.shard.node
-        var id = context.random.next()
-        while running[id] != nil { id &+= 1 }
         var collection = ReportCollection(
             query,
             source: own,
             at: context.clock.now,
             timeMilliseconds: context.wallClock.milliseconds
         )
+        var asked: [NodeID] = []
         for member in context.host.members {
             let isReachable = member.id == own || context.host.isConnected(to: member.id)
             collection.add(member.id, name: member.name, isConnected: isReachable)
-            if isReachable, member.id != own { context.send(.request(query), id, to: member.id) }
+            if isReachable, member.id != own { asked.append(member.id) }
         }
-        running[id] = (collection, reply)
-        builder.build(query, isCompressed: false) { [unowned self, id] result in
-            update(id) { $0.finish(own, with: result) }
+        let limit = query.share(of: Limits.collectionsMax)
+        let id = context.peers.pending.begin(Event.self, limit: limit) { id, input in
+            if let input {
+                apply(input.event, from: input.node, to: &collection, id: id)
+            } else {
+                collection.expire(at: context.clock.now)
+            }
+            guard let response = collection.response else { return context.clock.now }
+            reply(response)
+            return nil
         }
+        guard let id else { return reply(nil) }
+        for node in asked { context.send(.request(query), id, to: node) }
+        builder.build(query, isCompressed: false) { deliver(.finished($0), from: own, to: id) }
     }
 
-    func receive(_ note: DiagnosticsNote, from node: NodeID) {
-        let id = note.collection
-        switch note.body {
-        case .request: return
-        case .acknowledgement(let time):
-            let now = context.clock.now
-            update(id) { $0.acknowledge(from: node, timeMilliseconds: time, at: now) }
-        case .failure(let failure): update(id) { $0.finish(node, with: .failure(failure)) }
-        case .report(let compressed):
-            guard running[id]?.collection.beginUnpacking(from: node) == true else { return }
+    func deliver(_ event: Event, from node: NodeID, to id: UInt64) {
+        context.peers.pending.deliver(event, from: node, to: id)
+    }
+
+    private func apply(
+        _ event: Event,
+        from node: NodeID,
+        to collection: inout ReportCollection,
+        id: UInt64
+    ) {
+        switch event {
+        case .finished(let result): collection.finish(node, with: result)
+        case .received(.request): return
+        case .received(.acknowledgement(let time)):
+            collection.acknowledge(from: node, timeMilliseconds: time, at: context.clock.now)
+        case .received(.failure(let failure)): collection.finish(node, with: .failure(failure))
+        case .received(.report(let compressed)):
+            guard collection.beginUnpacking(from: node) else { return }
             let ticket = router.offload(to: workers) {
                 try? CompressionCodec.zstd.decompressed(compressed, limit: Limits.reportBytesMax)
             } completion: { (front: DiagnosticsFront, json: ByteSlice?) in
-                front.collector.update(id) {
-                    $0.finish(node, with: json.map { .success($0) } ?? .failure(.unreadable))
-                }
+                let event = Event.finished(json.map { .success($0) } ?? .failure(.unreadable))
+                front.collector.deliver(event, from: node, to: id)
             }
-            if ticket == nil { update(id) { $0.finish(node, with: .failure(.busy)) } }
+            if ticket == nil { collection.finish(node, with: .failure(.busy)) }
         }
-    }
-
-    func tick(at now: Instant) {
-        for id in running.keys.sorted() { update(id) { $0.expire(at: now) } }
-    }
-
-    /// Changes a collection that is still running, and replies if that completes it.
-    private func update(_ id: UInt64, _ change: (inout ReportCollection) -> Void) {
-        guard var entry = running.removeValue(forKey: id) else { return }
-        change(&entry.collection)
-        if let response = entry.collection.response { return entry.reply(response) }
-        running[id] = entry
     }
 }

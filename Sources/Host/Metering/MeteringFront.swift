@@ -63,6 +63,7 @@ public final class MeteringFront: ProtocolFront {
             }
         }
         router.attach(self)
+        context.peers.handle(MeteringMessage.self, receive)
     }
 
     /// Makes a graceful shutdown wait for the node's unwritten records, as if they were a connection.
@@ -86,12 +87,6 @@ public final class MeteringFront: ProtocolFront {
             let log = SystemLog(rawValue: UInt8(truncatingIfNeeded: completion.waiter.request))
             log.flatMap { appenders[$0] }?.complete(completion.result)
         }
-        for note in effects.notes where FrontNoteKind(of: note.bytes) == .metering {
-            // A note of another version is ignored; its sender tries again.
-            if let message = try? MeteringMessage(decoding: note.bytes) {
-                receive(message, from: note.node)
-            }
-        }
     }
 
     public func flush() {}
@@ -114,8 +109,7 @@ public final class MeteringFront: ProtocolFront {
 
     private func send(_ message: MeteringMessage, to node: NodeID) {
         guard node != context.shard.node else { return receive(message, from: node) }
-        context.shard.send(message.bytes, to: node)
-        context.host.requestTurn()
+        context.peers.send(message, to: node)
     }
 
     private func receive(_ message: MeteringMessage, from node: NodeID) {

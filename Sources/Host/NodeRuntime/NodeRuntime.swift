@@ -20,6 +20,7 @@ public final class NodeRuntime: Sendable {
 
     /// The audit events of all shards.
     public let audit = AuditQueue()
+    public let logins = LoginService()
     private let connectedPeers = Mutex<[NodeID]>([])
 
     /// Creates the shared state of a node.

@@ -2,7 +2,7 @@ internal import MartletBytes
 internal import MartletClusterMetrics
 internal import MartletEnvironment
 public import MartletGroups
-internal import MartletModel
+public import MartletModel
 public import MartletPeerWire
 public import MartletSessions
 internal import MartletTelemetry
@@ -18,6 +18,7 @@ public final class ShardRuntime {
 
     public let shard: Shard
     public let node: NodeRuntime
+    public let peers: PeerRPC
     let id: ShardID
     let environment: ShardEnvironment
     private let mailbox: ShardMailbox
@@ -25,7 +26,7 @@ public final class ShardRuntime {
     private let routes: RouterHub
     let host: ShardFrontHost
     private let fronts: [any ProtocolFront]
-    private let quotas: QuotaEnforcer
+    public let quotas: QuotaEnforcer
     private let tracer: RequestTracer
 
     /// When the next tick is due, counted from the end of the last one.
@@ -73,14 +74,16 @@ public final class ShardRuntime {
             quotas: quotas,
             audit: node.audit,
             tokens: node.settings.tokens,
+            logins: node.logins,
             tracing: node.settings.tracing,
             slowRequests: node.settings.slowRequests
         )
         tracer = context.tracer
+        peers = context.peers
         fronts = node.fronts.map { $0(context) }
         guard id == .home else { return }
         diskSpace = DiskSpaceMonitor()
-        scraper = MetricsScraper(shard, of: node, workers: environment.workers)
+        scraper = MetricsScraper(shard, of: node, peers: peers, workers: environment.workers)
         shard.controlPlane.upgrade.isHolding = node.settings.holdsFeatureLevel
         reconciler = PlacementReconciler(
             workers: environment.workers,
@@ -94,6 +97,8 @@ public final class ShardRuntime {
         }
         registration?.proposeFounders(to: shard)
     }
+
+    deinit { peers.close() }
 
     /// Returns this shard's front of the given type, which must have been registered.
     public func front<Front: ProtocolFront>(_ type: Front.Type) -> Front {
@@ -136,6 +141,7 @@ public final class ShardRuntime {
         quotas.tick(lateness: nextTick.map { now.number - min($0, now).number } ?? 0)
         if shard.isReady {
             for front in fronts { front.advance(to: now) }
+            peers.pending.advance(to: now)
         }
         if let event = registration?.tick(shard) { environment.observer?.report(event) }
         region?.tick(shard)
@@ -223,7 +229,8 @@ public final class ShardRuntime {
             shard.refused(read)
         }
         for front in fronts { front.deliver(effects) }
-        if !effects.notes.isEmpty { scraper?.receive(effects.notes) }
+        for note in effects.notes { peers.receive(note.bytes, from: note.node) }
+        if !effects.notes.isEmpty { flushFronts() }
         for event in effects.events {
             metrics.note(event)
             environment.observer?.report(.shard(event))
@@ -250,4 +257,11 @@ extension ShardRuntime {
     }
 
     func flushFronts() { for front in fronts { front.flush() } }
+}
+
+extension NodeRuntime {
+    /// Runs `body` later on a shard's thread; any thread may call it.
+    public func execute(on shard: ShardID, _ body: @escaping @Sendable (ShardRuntime) -> Void) {
+        mailbox(of: shard).post(.task(body))
+    }
 }

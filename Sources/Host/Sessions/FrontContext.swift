@@ -7,10 +7,13 @@ public import MartletTelemetry
 public struct FrontContext {
     public let shard: Shard
     public let cluster: ClusterID
-    public let host: any FrontHost
+    public var host: any FrontHost
 
     /// The connection to the other shards, from which a front makes its ``Router``.
     public let routes: RouterHub
+
+    /// The connection to the fronts of other nodes.
+    public let peers: PeerRPC
     public let clock: any Clock
     public let wallClock: any WallClock
     public let random: any RandomSource
@@ -29,6 +32,9 @@ public struct FrontContext {
 
     /// Nil unless the node is configured for OIDC.
     public let tokens: (any TokenVerifier)?
+
+    /// The node's authenticator and login throttle.
+    public let logins: LoginService
 
     /// This shard's tracer, which all its fronts share.
     public let tracer: RequestTracer
@@ -49,6 +55,7 @@ public struct FrontContext {
         quotas: QuotaEnforcer,
         audit: AuditQueue,
         tokens: (any TokenVerifier)?,
+        logins: LoginService = LoginService(),
         tracing: NodeTracing? = nil,
         slowRequests: SlowRequestLog = SlowRequestLog()
     ) {
@@ -64,6 +71,15 @@ public struct FrontContext {
         self.quotas = quotas
         self.audit = audit
         self.tokens = tokens
+        self.logins = logins
+        logins.hashing.attach(workers)
+        peers = PeerRPC(
+            node: shard.node,
+            boots: shard.boots,
+            clock: clock,
+            transmit: { shard.send($0, to: $1) },
+            requestTurn: { host.requestTurn() }
+        )
         tracer = RequestTracer(
             shard: shard,
             tracing: tracing,

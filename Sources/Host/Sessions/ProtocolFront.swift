@@ -13,12 +13,12 @@ public protocol ProtocolFront: AnyObject, SendableMetatype {
     /// Runs timers; it is called once per tick, after the shard's own tick.
     func advance(to now: Instant)
 
-    /// Takes the front's part of a turn: completions, watches, notes, advanced and dropped groups.
+    /// Takes the front's part of a turn: completions, watches, advanced and dropped groups.
     ///
     /// It is called after every turn, even an empty one, and must ignore what belongs to other fronts.
     func deliver(_ effects: ShardEffects)
 
-    /// Sends buffered responses; it is called after each batch of routed messages or worker results.
+    /// Sends buffered responses; it is called after each batch of routed messages, peer notes or worker results.
     func flush()
 
     /// Stops accepting requests, and closes each session once its pending requests are answered.
@@ -47,5 +47,5 @@ extension ProtocolFront {
 
 /// Creates a front; it is called once on each shard's thread.
 ///
-/// State that the instances share, such as a ``ByteBudget``, is captured by the closure.
+/// State that the instances share, such as a ``SharedBudget``, is captured by the closure.
 public typealias FrontFactory = @Sendable (FrontContext) -> any ProtocolFront

@@ -1,6 +1,7 @@
 import MartletBytes
 import MartletController
 import MartletModel
+import MartletSessions
 
 @testable import MartletBackup
 @testable import MartletCoordinatorService
@@ -8,7 +9,9 @@ import MartletModel
 extension FuzzTarget {
     static let backupTargets: [FuzzTarget] = [
         FuzzTarget("backup-manifest", samples: manifestSamples, manifest),
-        FuzzTarget("barrier-note", samples: barrierSamples, barrierNote),
+        FuzzTarget("barrier-note", samples: barrierSamples) {
+            roundTrip(PeerCall<BarrierRequest>.self, $0, $1)
+        },
     ]
 
     private static func manifestSamples() -> [ByteSlice] {
@@ -31,16 +34,13 @@ extension FuzzTarget {
     }
 
     private static func barrierSamples() -> [ByteSlice] {
-        let bodies: [BarrierNote.Body] = [
-            .request(.hold(TenantID(3), seconds: 2), token: 9, GroupID(70)),
-            .request(.release, token: 9, GroupID(70)),
-            .response(CommitStamp(term: Term(4), generation: 5)), .response(nil),
+        let steps: [CommitBarrier.Step] = [.hold(TenantID(3), seconds: 2), .release]
+        var calls = steps.map {
+            PeerCall.request(id: 7, BarrierRequest(step: $0, token: 9, coordinator: GroupID(70)))
+        }
+        calls += [
+            .response(id: 7, CommitStamp(term: Term(4), generation: 5)), .response(id: 7, nil),
         ]
-        return bodies.map { BarrierNote(id: 7, body: $0).encoded }
-    }
-
-    private static func barrierNote(_ input: ByteSlice, _ run: FuzzRun) {
-        guard let note = run.decoding({ try? BarrierNote(decoding: input) }) else { return }
-        run.expect((try? BarrierNote(decoding: note.encoded)) == note, "\(note) came back changed")
+        return calls.map(\.encoded)
     }
 }

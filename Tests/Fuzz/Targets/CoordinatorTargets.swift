@@ -1,6 +1,7 @@
 import MartletBytes
 import MartletKafkaWire
 import MartletModel
+import MartletSessions
 
 @testable import MartletCoordinatorService
 @testable import MartletCoordinators
@@ -110,13 +111,13 @@ extension FuzzTarget {
             groups: ["g"]
         )
         let reply = TransactionPeerResponse(.notCoordinator, to: question)
-        return [TransactionMessage.request(id: 1, question), .response(id: 1, reply)].map(\.bytes)
+        return [TransactionMessage.request(id: 1, question), .response(id: 1, reply)].map(\.encoded)
     }
 
     private static func transactionNote(_ input: ByteSlice, _ run: FuzzRun) {
         guard let note = run.decoding({ try? TransactionMessage(decoding: input) }) else { return }
         run.expect(
-            (try? TransactionMessage(decoding: note.bytes)) == note,
+            (try? TransactionMessage(decoding: note.encoded)) == note,
             "\(note) came back changed"
         )
     }

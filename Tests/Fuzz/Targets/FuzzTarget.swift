@@ -54,7 +54,8 @@ public struct FuzzTarget: Sendable {
         + recordImportTargets + importTargets + shareTargets
         + streamTargets + tieringTargets + coordinatorTargets + loginTargets + configurationTargets
         + backupTargets + dnsTargets + cacheTargets
-        + forwardingTargets + tunnelTargets + meteringTargets + metricsTargets + tracingTargets
+        + forwardingTargets + peerMethodTargets + tunnelTargets + meteringTargets + metricsTargets
+        + tracingTargets
         + diagnosticsTargets + xmlTargets + xdsTargets + flagTargets
         + schemaTargets + schemaFrameTargets
 }

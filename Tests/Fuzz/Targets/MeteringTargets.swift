@@ -14,7 +14,7 @@ extension FuzzTarget {
     private static func meteringSamples() -> [ByteSlice] {
         let id = SubmissionID(boot: 1, number: 2)
         let submission = Submission(id: id, records: [#"{"a":1}"#, #"{"b":2}"#])
-        return [MeteringMessage.submit(.audit, submission), .acknowledge(.usage, id)].map(\.bytes)
+        return [MeteringMessage.submit(.audit, submission), .acknowledge(.usage, id)].map(\.encoded)
     }
 
     private static var auditSample: ByteSlice {
@@ -23,7 +23,7 @@ extension FuzzTarget {
 
     private static func meteringNote(_ input: ByteSlice, _ run: FuzzRun) {
         guard let message = run.decoding({ try? MeteringMessage(decoding: input) }) else { return }
-        run.expect((try? MeteringMessage(decoding: message.bytes)) == message, "a note changed")
+        run.expect((try? MeteringMessage(decoding: message.encoded)) == message, "a note changed")
         guard case .submit(let log, let submission) = message else { return }
         let node = NodeID(1)
         let builder = LogTail().batch(of: submission, from: node, in: log, at: .zero, timestamp: 0)

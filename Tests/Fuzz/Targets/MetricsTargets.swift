@@ -1,12 +1,15 @@
 import MartletBytes
 import MartletModel
+import MartletSessions
 
 @testable import MartletClusterMetrics
 
 /// The notes with which a scrape asks other nodes for end offsets.
 extension FuzzTarget {
     static let metricsTargets: [FuzzTarget] = [
-        FuzzTarget("end-offset-note", samples: endOffsetSamples, endOffsetNote)
+        FuzzTarget("end-offset-note", samples: endOffsetSamples) {
+            roundTrip(EndOffsetNote.self, $0, $1)
+        }
     ]
 
     private static func endOffsetSamples() -> [ByteSlice] {
@@ -14,11 +17,6 @@ extension FuzzTarget {
         return [
             EndOffsetNote.request(scrape: 1, [GroupID(17), GroupID(300)]),
             .answer(scrape: 1, examined: 2, [entry]),
-        ].map(\.bytes)
-    }
-
-    private static func endOffsetNote(_ input: ByteSlice, _ run: FuzzRun) {
-        guard let note = run.decoding({ try? EndOffsetNote(decoding: input) }) else { return }
-        run.expect((try? EndOffsetNote(decoding: note.bytes)) == note, "a note changed")
+        ].map(\.encoded)
     }
 }

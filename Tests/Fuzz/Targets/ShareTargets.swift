@@ -3,6 +3,7 @@ import MartletCoordinatorService
 import MartletCoordinators
 import MartletKafkaWire
 import MartletModel
+import MartletSessions
 import MartletStreams
 
 /// The commands and peer messages of share groups; the chunk targets reach their snapshots.
@@ -10,7 +11,9 @@ extension FuzzTarget {
     static let shareTargets: [FuzzTarget] = [
         FuzzTarget("share-command", bytesPerByte: 128, samples: shareSamples, shareCommand),
         FuzzTarget("share-group-command", bytesPerByte: 128, samples: groupSamples, groupCommand),
-        FuzzTarget("share-note", bytesPerByte: 32, samples: shareNoteSamples, shareNote),
+        FuzzTarget("share-note", bytesPerByte: 32, samples: shareNoteSamples) {
+            roundTrip(PeerCall<SharePeerBatch>.self, $0, $1)
+        },
     ]
 
     private static let acquisition = ShareCommand.Action.acquire(
@@ -85,14 +88,10 @@ extension FuzzTarget {
             SharePeerRequest(GroupID(7), .reset(Offset(1), stamp: 2)),
             SharePeerRequest(GroupID(7), .append("b")),
         ]
-        let notes: [ShareMessage] = [
-            .request(id: 1, group: "g", requests), .response(id: 1, [SharePeerResult(.none)]),
+        let notes: [PeerCall<SharePeerBatch>] = [
+            .request(id: 1, SharePeerBatch(requests, of: "g")),
+            .response(id: 1, [SharePeerResult(.none)]),
         ]
-        return notes.map(\.bytes)
-    }
-
-    private static func shareNote(_ input: ByteSlice, _ run: FuzzRun) {
-        guard let note = run.decoding({ try? ShareMessage(decoding: input) }) else { return }
-        run.expect((try? ShareMessage(decoding: note.bytes)) == note, "\(note) came back changed")
+        return notes.map(\.encoded)
     }
 }

@@ -1,9 +1,10 @@
 import MartletBytes
 import MartletController
 import MartletKafkaFront
+import MartletNodeClient
 import MartletSessions
 
-@testable import MartletNodeClient
+@testable import MartletKafkaTunnel
 
 /// The peer notes of the tunnels that carry in-process clients' Kafka connections.
 extension FuzzTarget {
@@ -23,12 +24,7 @@ extension FuzzTarget {
 
     /// The input is tried as a note and as a tunnel's first message.
     private static func tunnel(_ input: ByteSlice, _ run: FuzzRun) {
-        if let note = run.decoding({ try? TunnelNote(decoding: input) }) {
-            run.expect(
-                (try? TunnelNote(decoding: note.encoded)) == note,
-                "\(note) came back changed"
-            )
-        }
+        roundTrip(TunnelNote.self, input, run)
         if let header = run.decoding({ try? TunnelHeader(decoding: input) }) {
             run.expect(
                 (try? TunnelHeader(decoding: header.encoded)) == header,

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletCoordinators
 import MartletKafkaWire
 import MartletModel
+import MartletSessions
 import Testing
 
 @testable import MartletCoordinatorService
@@ -31,10 +32,10 @@ import Testing
     ]
 
     @Test(arguments: messages) func messagesRoundTrip(message: TransactionMessage) throws {
-        #expect(try TransactionMessage(decoding: message.bytes) == message)
-        for end in 0..<message.bytes.count {
+        #expect(try TransactionMessage(decoding: message.encoded) == message)
+        for end in 0..<message.encoded.count {
             #expect(throws: DecodeError.self) {
-                try TransactionMessage(decoding: message.bytes[0..<end])
+                try TransactionMessage(decoding: message.encoded[0..<end])
             }
         }
     }

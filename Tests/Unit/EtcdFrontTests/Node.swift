@@ -194,20 +194,9 @@ final class HostOverrides: Sendable {
     let arePeersConnected = Atomic(true)
 
     func applied(to context: FrontContext) -> FrontContext {
-        FrontContext(
-            shard: context.shard,
-            cluster: context.cluster,
-            host: Host(context.host, self),
-            routes: context.routes,
-            clock: context.clock,
-            wallClock: context.wallClock,
-            random: context.random,
-            workers: context.workers,
-            codecWorkers: context.codecWorkers,
-            quotas: context.quotas,
-            audit: context.audit,
-            tokens: context.tokens
-        )
+        var context = context
+        context.host = Host(context.host, self)
+        return context
     }
 }
 

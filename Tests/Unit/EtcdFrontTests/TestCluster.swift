@@ -163,8 +163,8 @@ final class TestCluster {
         for front in running.flatMap(\.fronts) {
             let counts = [
                 front.dispatcher.calls.count, front.dispatcher.forwarder.links.count,
-                front.forwarding.inbound.count, front.context.budgets.requestsInTransit.used,
-                front.context.budgets.responsesInTransit.used,
+                front.forwarding.inbound.count, front.context.budgets.requests.used,
+                front.context.budgets.responses.used,
             ]
             #expect(counts == [0, 0, 0, 0, 0], sourceLocation: sourceLocation)
         }
@@ -180,7 +180,7 @@ final class TestCluster {
         guard var reader = try? PeerFrameReader(frame) else { return }
         var items: [PeerItem] = []
         while let item = try? reader.next() {
-            guard case .note(let note) = item, FrontNoteKind(of: note) != nil else {
+            guard case .note(let note) = item, PeerMessageKind(of: note) != nil else {
                 items.append(item)
                 continue
             }

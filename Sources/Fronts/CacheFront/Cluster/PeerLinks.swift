@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletCacheCluster
 internal import MartletCacheStore
 internal import MartletController
 internal import MartletEnvironment
@@ -14,34 +15,22 @@ internal import MartletSessions
 final class PeerLinks {
     typealias Completion = (BatchResult) -> Void
 
-    /// How long a link may stall, if its node has left the cache and otherwise.
-    private static let departedNanoseconds = 2 * ReliableStream.heartbeatNanoseconds
+    /// How long a link to a member of the cache may stall, and stay unused.
     private static let stalledNanoseconds: UInt64 = 3_000_000_000
     private static let idleNanoseconds: UInt64 = 60_000_000_000
 
     private final class Outbound {
         let id: UInt64
-        var stream: ReliableStream
-        var isOpen = false
+
+        /// Paused until the other node has confirmed the link.
+        let stream: PeerStream
         var pending: [UInt64: Completion] = [:]
-        var usedAt: Instant
+        var usedAt = Instant.zero
 
-        init(id: UInt64, at now: Instant) {
+        init(id: UInt64, to peer: NodeID, over rpc: PeerRPC) {
             self.id = id
-            stream = ReliableStream(at: now)
-            usedAt = now
-        }
-    }
-
-    private final class Inbound {
-        let id: UInt64
-
-        /// Nil once the link has ended; its ID is kept, to reject earlier ones.
-        var stream: ReliableStream?
-
-        init(id: UInt64, at now: Instant) {
-            self.id = id
-            stream = ReliableStream(at: now)
+            stream = PeerStream(to: peer, over: rpc) { CacheNote.link(id, .request($0)) }
+            stream.isPaused = true
         }
     }
 
@@ -49,9 +38,9 @@ final class PeerLinks {
     private let node: CacheNode
     private let post: @Sendable (@escaping Router<CacheFront>.Message) -> Void
     private var outbound: [NodeID: Outbound] = [:]
-    private var inbound: [NodeID: Inbound] = [:]
-    private var lastNumber: UInt64
-    private var hasOutput = false
+
+    /// A closed link stays here, so that earlier ones are rejected.
+    private var inbound: [NodeID: (id: UInt64, stream: PeerStream)] = [:]
 
     init(
         _ context: FrontContext,
@@ -61,34 +50,33 @@ final class PeerLinks {
         self.context = context
         self.node = node
         self.post = post
-        // The boot count makes the links of this process newer than those of the last.
-        lastNumber = context.shard.boots << 40
     }
 
     func send(_ batch: Batch, to peer: NodeID, completion: @escaping Completion) {
         guard context.host.isConnected(to: peer) else { return completion(.rejected) }
         let now = context.clock.now
-        lastNumber += 1
-        let link = outbound[peer] ?? Outbound(id: lastNumber, at: now)
+        let number = context.peers.pending.makeID()
+        let link = outbound[peer] ?? Outbound(id: number, to: peer, over: context.peers)
         if outbound.updateValue(link, forKey: peer) == nil { send(.open, on: link.id, to: peer) }
         var writer = ByteWriter(capacity: batch.body.count + 2 * batch.units.count + 64)
-        writer.varint(lastNumber)
+        writer.varint(number)
         batch.write(to: &writer)
         link.stream.send(writer.slice)
-        link.pending[lastNumber] = completion
+        link.pending[number] = completion
         link.usedAt = now
-        hasOutput = true
-        context.host.requestTurn()
     }
 
     func receive(_ message: CacheNote.LinkMessage, on id: UInt64, from peer: NodeID) {
-        hasOutput = true
         switch message {
         case .open:
             if id > inbound[peer]?.id ?? 0 {
-                inbound[peer] = Inbound(id: id, at: context.clock.now)
+                inbound[peer]?.stream.close()
+                let stream = PeerStream(to: peer, over: context.peers) {
+                    CacheNote.link(id, .response($0))
+                }
+                inbound[peer] = (id, stream)
             }
-            inbound[peer]?.stream?.requestHeartbeat()
+            inbound[peer]?.stream.sendHeartbeat()
         case .request(let segment): receiveRequests(segment, on: id, from: peer)
         case .response(let segment): receiveResults(segment, on: id, from: peer)
         case .reset: if outbound[peer]?.id == id { fail(peer) }
@@ -98,38 +86,23 @@ final class PeerLinks {
     func tick(at now: Instant) {
         guard !outbound.isEmpty || !inbound.isEmpty else { return }
         let members = context.shard.metadata?.cache.members ?? []
-        for (peer, link) in outbound {
-            let limit = members.contains(peer) ? Self.stalledNanoseconds : Self.departedNanoseconds
+        for (peer, link) in outbound.sorted(by: { $0.key < $1.key }) {
             let isIdle = link.pending.isEmpty && now >= link.usedAt + Self.idleNanoseconds
-            if isIdle || now >= link.stream.stalledSince + limit
+            let hasLeft = !members.contains(peer)
+            if isIdle || link.stream.hasStalled(for: Self.stalledNanoseconds, isPeerAway: hasLeft)
                 || !context.host.isConnected(to: peer)
             {
                 fail(peer)
-            } else if !link.isOpen {
+            } else if link.stream.isPaused {
                 send(.open, on: link.id, to: peer)
             }
+            link.stream.flush()
         }
-        for link in inbound.values {
-            guard let since = link.stream?.stalledSince else { continue }
-            if now >= since + 2 * Self.stalledNanoseconds { link.stream = nil }
-        }
-        hasOutput = true
-    }
-
-    /// Sends what the streams' windows allow.
-    func transmit() {
-        guard hasOutput else { return }
-        hasOutput = false
-        let now = context.clock.now
-        for (peer, link) in outbound where link.isOpen {
-            for segment in link.stream.takeSegments(at: now) {
-                send(.request(segment), on: link.id, to: peer)
+        for (_, (_, stream)) in inbound.sorted(by: { $0.key < $1.key }) where !stream.isClosed {
+            if stream.hasStalled(for: 2 * Self.stalledNanoseconds, isPeerAway: false) {
+                stream.close()
             }
-        }
-        for (peer, link) in inbound {
-            for segment in link.stream?.takeSegments(at: now) ?? [] {
-                send(.response(segment), on: link.id, to: peer)
-            }
+            stream.flush()
         }
     }
 
@@ -138,11 +111,11 @@ final class PeerLinks {
         on id: UInt64,
         from peer: NodeID
     ) {
-        guard let link = inbound[peer], link.id == id, link.stream != nil else {
+        guard let link = inbound[peer], link.id == id, !link.stream.isClosed else {
             return send(.reset, on: id, to: peer)
         }
         do throws(DecodeError) {
-            for message in try link.stream?.receive(segment, at: context.clock.now) ?? [] {
+            for message in try link.stream.receive(segment) {
                 var reader = ByteReader(message)
                 let number = try reader.varint()
                 let result = node.execute(try Batch(from: &reader)) { [post] in
@@ -151,7 +124,7 @@ final class PeerLinks {
                 if let result { respond(result, to: number, on: id, of: peer) }
             }
         } catch {
-            link.stream = nil
+            link.stream.close()
             send(.reset, on: id, to: peer)
         }
     }
@@ -161,16 +134,15 @@ final class PeerLinks {
         var writer = ByteWriter(capacity: 64)
         writer.varint(number)
         result.write(to: &writer)
-        link.stream?.send(writer.slice)
-        hasOutput = true
+        link.stream.send(writer.slice)
     }
 
     private func receiveResults(_ segment: ReliableStream.Segment, on id: UInt64, from peer: NodeID)
     {
         guard let link = outbound[peer], link.id == id else { return }
-        link.isOpen = true
+        link.stream.isPaused = false
         do throws(DecodeError) {
-            for message in try link.stream.receive(segment, at: context.clock.now) {
+            for message in try link.stream.receive(segment) {
                 var reader = ByteReader(message)
                 let (number, result) = try (reader.varint(), BatchResult(from: &reader))
                 link.pending.removeValue(forKey: number)?(result)
@@ -182,10 +154,13 @@ final class PeerLinks {
 
     private func fail(_ peer: NodeID) {
         guard let link = outbound.removeValue(forKey: peer) else { return }
-        for completion in link.pending.values { completion(link.isOpen ? .unknown : .rejected) }
+        link.stream.close()
+        for (_, completion) in link.pending.sorted(by: { $0.key < $1.key }) {
+            completion(link.stream.isPaused ? .rejected : .unknown)
+        }
     }
 
     private func send(_ message: CacheNote.LinkMessage, on id: UInt64, to peer: NodeID) {
-        context.shard.send(CacheNote.link(id, message).encoded, to: peer)
+        context.peers.send(CacheNote.link(id, message), to: peer)
     }
 }

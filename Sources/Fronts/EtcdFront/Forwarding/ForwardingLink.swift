@@ -1,62 +1,41 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletGroups
 internal import MartletModel
 internal import MartletSessions
 
-/// Sends one shard's forwarding notes, and batches the output of its links.
-final class NoteSender {
+/// Sends one shard's forwarding notes.
+struct NoteSender {
     let context: ShardContext
-    private let flushList = FlushList<ForwardingLink>()
-    private var lastID: UInt64
+    let peers: PeerRPC
 
-    init(_ context: ShardContext) {
-        self.context = context
-        // The boot count keeps a note of an earlier process from matching a new ID or token.
-        lastID = context.shard.boots << 40
-    }
-
-    /// Returns a number that this shard has never returned, even before a restart.
-    func makeID() -> UInt64 {
-        lastID += 1
-        return lastID
-    }
+    func makeID() -> UInt64 { peers.pending.makeID() }
 
     func send(_ body: ForwardingNote.Body, id: UInt64, about group: GroupID, to node: NodeID) {
-        context.shard.send(ForwardingNote(group: group, id: id, body: body).encoded, to: node)
-        context.requestTurn()
+        peers.send(ForwardingNote(group: group, id: id, body: body), to: node)
     }
 
     /// Answers a note of `node`.
     func reply(_ body: ForwardingNote.Body, to note: ForwardingNote, of node: NodeID) {
         send(body, id: note.id, about: note.group, to: node)
     }
-
-    /// Has the link flushed after the next turn at the latest.
-    func scheduleFlush(_ link: ForwardingLink) {
-        guard !link.isFlushScheduled else { return }
-        flushList.schedule(link)
-        context.requestTurn()
-    }
-
-    func flush() { flushList.flushAll() }
 }
 
 /// One end of an established link, which carries the calls of one origin to one replica of a keyspace.
-final class ForwardingLink: FlushableSession {
+final class ForwardingLink {
     let peer: NodeID
     let group: GroupID
     let id: UInt64
     let token: UInt64
-    private(set) var isClosed = false
-    var isFlushScheduled = false
+    var isClosed: Bool { stream.isClosed }
 
     private let sender: NoteSender
-    private let wrap: (ReliableStream.Segment) -> ForwardingNote.Body
-    private var stream: ReliableStream
+    private let stream: PeerStream
 
     /// The node-wide budget that unacknowledged messages count against.
-    private let budget: SharedLimit
-    private var chargedBytes = 0
+    private let budget: SharedBudget
+    private let holder: BudgetHolder
+    let unread = UnreadBytes()
 
     /// `wrap` makes the note for a segment, which differs between the two ends.
     init(
@@ -64,7 +43,7 @@ final class ForwardingLink: FlushableSession {
         for note: ForwardingNote,
         token: UInt64,
         sender: NoteSender,
-        budget: SharedLimit,
+        budget: SharedBudget,
         wrap: @escaping (ReliableStream.Segment) -> ForwardingNote.Body
     ) {
         self.peer = peer
@@ -73,8 +52,13 @@ final class ForwardingLink: FlushableSession {
         self.token = token
         self.sender = sender
         self.budget = budget
-        self.wrap = wrap
-        stream = ReliableStream(at: sender.context.now)
+        holder = sender.context.holder(of: note.group)
+        stream = PeerStream(
+            to: peer,
+            over: sender.peers,
+            now: { sender.context.now },
+            wrap: { [group, id] in ForwardingNote(group: group, id: id, body: wrap($0)) }
+        )
     }
 
     /// The bytes that the peer has not acknowledged.
@@ -83,10 +67,10 @@ final class ForwardingLink: FlushableSession {
     /// Whether the link has stalled for too long; less is allowed if the peer is known to be away.
     var hasTimedOut: Bool {
         let context = sender.context
-        let since = stream.stalledSince
-        guard context.now >= since + 2 * ReliableStream.heartbeatNanoseconds else { return false }
-        return context.now >= since + context.settings.forwardingTimeoutNanoseconds
-            || context.shard.isDown(peer) || !context.isConnected(to: peer)
+        return stream.hasStalled(
+            for: context.settings.forwardingTimeoutNanoseconds,
+            isPeerAway: context.shard.isDown(peer) || !context.isConnected(to: peer)
+        )
     }
 
     /// Queues a message, unless the link is closed.
@@ -94,42 +78,33 @@ final class ForwardingLink: FlushableSession {
         guard !isClosed else { return }
         stream.send(message)
         settleBudget()
-        sender.scheduleFlush(self)
     }
 
     /// Has a segment sent even if there is nothing to say.
-    func sendHeartbeat() {
-        stream.requestHeartbeat()
-        sender.scheduleFlush(self)
-    }
+    func sendHeartbeat() { stream.sendHeartbeat() }
 
     /// Returns the messages that the segment completes; the link must be closed if it throws.
     func receive(_ segment: ReliableStream.Segment) throws(DecodeError) -> [ByteSlice] {
-        let messages = try stream.receive(segment, at: sender.context.now)
+        let messages = try stream.receive(segment)
         settleBudget()
-        sender.scheduleFlush(self)
+        sender.context.requestTurn()
         return messages
     }
 
     /// Transmits what is due; it must also be called at every tick.
-    func flush() {
-        guard !isClosed else { return }
-        for segment in stream.takeSegments(at: sender.context.now) {
-            sender.send(wrap(segment), id: id, about: group, to: peer)
-        }
-    }
+    func flush() { stream.flush() }
 
     /// Discards the buffered messages and sends `notice`; if that is lost, the peer times out.
     func close(sending notice: ForwardingNote.Body) {
         guard !isClosed else { return }
-        isClosed = true
-        stream = ReliableStream(at: sender.context.now)
+        stream.close()
         settleBudget()
         sender.send(notice, id: id, about: group, to: peer)
     }
 
     private func settleBudget() {
-        budget.adjust(by: stream.bufferedBytes - chargedBytes)
-        chargedBytes = stream.bufferedBytes
+        let change = stream.bufferedBytes - unread.count
+        budget.add(change, for: holder)
+        unread.add(change)
     }
 }

@@ -4,9 +4,11 @@ internal import MartletSessions
 
 /// A peer note between an origin, which has a keyspace's client, and a holder, which has a replica.
 ///
-/// The encoding is the `FrontNoteKind`, the group, the ID, one byte for the body's kind and then the
+/// The encoding is the `PeerMessageKind`, the group, the ID, one byte for the body's kind and then the
 /// body's fields. Numbers are varints, and byte strings have a varint length.
-struct ForwardingNote: Equatable, Sendable {
+struct ForwardingNote: PeerMessage, Equatable, Sendable {
+    static let kind = PeerMessageKind.keyspaceForwarding
+
     enum Body: Equatable, Sendable {
         /// The origin asks for a link.
         case connect
@@ -61,7 +63,7 @@ extension ForwardingNote {
     /// Decodes a note; the payload of a segment shares the note's storage.
     init(decoding bytes: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(bytes)
-        guard try reader.byte() == FrontNoteKind.keyspaceForwarding.rawValue else {
+        guard try reader.byte() == Self.kind.rawValue else {
             throw .malformed("not a forwarding note")
         }
         group = GroupID(try reader.varint())
@@ -85,7 +87,7 @@ extension ForwardingNote {
 
     var encoded: ByteSlice {
         var writer = ByteWriter(capacity: 64)
-        writer.byte(FrontNoteKind.keyspaceForwarding.rawValue)
+        writer.byte(Self.kind.rawValue)
         writer.varints(group.number, id)
         switch body {
         case .connect: writer.byte(Kind.connect.rawValue)

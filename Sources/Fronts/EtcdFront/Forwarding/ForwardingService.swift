@@ -24,15 +24,7 @@ final class ForwardingService {
         context = sender.context
         locator = KeyspaceLocator(context)
         inbound = InboundLinks(dispatcher, sender)
-    }
-
-    /// On the home shard, passes each forwarding note to the shard that owns its keyspace.
-    ///
-    /// A note that cannot be decoded comes from a later version; it is treated as lost.
-    func route(_ notes: [PeerNote]) {
-        for peerNote in notes where FrontNoteKind(of: peerNote.bytes) == .keyspaceForwarding {
-            guard let note = try? ForwardingNote(decoding: peerNote.bytes) else { continue }
-            let node = peerNote.node
+        sender.peers.handle(ForwardingNote.self) { [context] note, node in
             context.router.send(to: context.owner(of: note.group)) {
                 $0.forwarding.receive(note, from: node)
             }
@@ -44,7 +36,6 @@ final class ForwardingService {
 
     func tick() {
         inbound.tick()
-        inspector.tick()
         if seenMetadataVersion != context.shard.metadataVersion {
             seenMetadataVersion = context.shard.metadataVersion
             departing = locator.departingGroups
@@ -56,7 +47,7 @@ final class ForwardingService {
         endCalls(in: removed)
     }
 
-    func flush() { sender.flush() }
+    func flush() { sender.peers.flush() }
 
     private func receive(_ note: ForwardingNote, from node: NodeID) {
         // A proposal's timestamp must not be older than its request, or a lease would end early.
@@ -67,7 +58,7 @@ final class ForwardingService {
             dispatcher.forwarder.links.receive(note, from: node)
         case .query(let isLinearizable):
             inspector.answer(note, isLinearizable: isLinearizable, from: node)
-        case .report(let report): inspector.receive(report, for: note, from: node)
+        case .report: sender.peers.pending.deliver(note, from: node, to: note.id)
         }
     }
 

@@ -1,17 +1,16 @@
 internal import MartletGroups
 internal import MartletModel
+internal import MartletSessions
 
 /// Fetches a `KeyspaceReport` from the holders of a keyspace, and answers other nodes' queries.
 ///
 /// A query changes nothing, so it needs no link: it is repeated with each holder in turn until one has a
 /// leader or the time is up.
 final class KeyspaceInspector {
-    private final class Query {
-        let id: UInt64
+    private struct Query {
         let group: GroupID
         let isLinearizable: Bool
         let deadline: Instant
-        let completion: (KeyspaceReport?) -> Void
 
         /// The holders that were asked in this round, and when the next one is.
         var asked: [NodeID] = []
@@ -20,26 +19,11 @@ final class KeyspaceInspector {
         /// The holders that have reported a problem, and the last such report.
         var unhealthy: [NodeID] = []
         var fallback: KeyspaceReport?
-
-        init(
-            id: UInt64,
-            group: GroupID,
-            isLinearizable: Bool,
-            deadline: Instant,
-            completion: @escaping (KeyspaceReport?) -> Void
-        ) {
-            self.id = id
-            self.group = group
-            self.isLinearizable = isLinearizable
-            self.deadline = deadline
-            self.completion = completion
-        }
     }
 
     private let context: ShardContext
     private let sender: NoteSender
     private let locator: KeyspaceLocator
-    private var queries: [UInt64: Query] = [:]
 
     /// Other nodes' queries that wait for a linearizable read.
     private var reads = SlotTable<(note: ForwardingNote, origin: NodeID)>()
@@ -56,26 +40,30 @@ final class KeyspaceInspector {
         isLinearizable: Bool,
         completion: @escaping (KeyspaceReport?) -> Void
     ) {
-        guard queries.count < Limits.keyspaceQueriesMax else { return completion(nil) }
-        let query = Query(
-            id: sender.makeID(),
-            group: group,
-            isLinearizable: isLinearizable,
-            deadline: context.now + context.settings.leaderlessNanoseconds,
-            completion: completion
-        )
-        queries[query.id] = query
-        askNextHolder(query)
+        let deadline = context.now + context.settings.leaderlessNanoseconds
+        var query = Query(group: group, isLinearizable: isLinearizable, deadline: deadline)
+        let id = sender.peers.pending.begin(ForwardingNote.self, limit: Limits.keyspaceQueriesMax) {
+            [self] id, input in
+            let isPending =
+                if let input { receive(input.event, from: input.node, for: &query) } else {
+                    askNextHolder(&query, id: id)
+                }
+            if !isPending { completion(query.fallback) }
+            return isPending ? query.nextAttemptAt : nil
+        }
+        if id == nil { completion(nil) }
     }
 
-    func receive(_ report: KeyspaceReport?, for note: ForwardingNote, from node: NodeID) {
-        guard let query = queries[note.id], query.group == note.group else { return }
-        if let report {
+    /// Returns whether the query continues.
+    private func receive(_ note: ForwardingNote, from node: NodeID, for query: inout Query) -> Bool
+    {
+        guard query.group == note.group else { return true }
+        if case .report(let report?) = note.body {
             query.fallback = report
-            guard report.leader == nil || report.readFailure != nil else { return finish(query) }
+            guard report.leader == nil || report.readFailure != nil else { return false }
             if !query.unhealthy.contains(node) { query.unhealthy.append(node) }
         }
-        if query.asked.last == node { askNextHolder(query) }
+        return query.asked.last != node || askNextHolder(&query, id: note.id)
     }
 
     /// Answers another node's query.
@@ -102,13 +90,6 @@ final class KeyspaceInspector {
         report(to: read.note, of: read.origin, readFailure: failure)
     }
 
-    func tick() {
-        guard !queries.isEmpty else { return }
-        for id in queries.keys.sorted() {
-            if let query = queries[id], context.now >= query.nextAttemptAt { askNextHolder(query) }
-        }
-    }
-
     private func report(to note: ForwardingNote, of node: NodeID, readFailure: String?) {
         guard locator.hasUsableReplica(of: note.group) else {
             return sender.reply(.report(nil), to: note, of: node)
@@ -118,24 +99,21 @@ final class KeyspaceInspector {
         sender.reply(.report(report), to: note, of: node)
     }
 
-    private func askNextHolder(_ query: Query) {
+    /// Returns whether the query continues.
+    private func askNextHolder(_ query: inout Query, id: UInt64) -> Bool {
         let candidates = locator.holders(of: query.group).filter {
             !context.shard.isDown($0) && !query.unhealthy.contains($0)
         }
-        guard !candidates.isEmpty, context.now < query.deadline else { return finish(query) }
+        guard !candidates.isEmpty, context.now < query.deadline else { return false }
         guard let holder = candidates.first(where: { !query.asked.contains($0) }) else {
             // The holders of a new keyspace may not have opened it yet; the next tick starts over.
             (query.asked, query.nextAttemptAt) = ([], context.now)
-            return
+            return true
         }
         query.asked.append(holder)
         query.nextAttemptAt = context.now + context.settings.connectTimeoutNanoseconds / 2
         let body = ForwardingNote.Body.query(isLinearizable: query.isLinearizable)
-        sender.send(body, id: query.id, about: query.group, to: holder)
-    }
-
-    private func finish(_ query: Query) {
-        queries[query.id] = nil
-        query.completion(query.fallback)
+        sender.send(body, id: id, about: query.group, to: holder)
+        return true
     }
 }

@@ -1,9 +1,9 @@
 internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
+internal import MartletSessions
 
 /// Serves DescribeQuorum (KIP-595, KIP-836) on the home shard.
 ///
@@ -15,19 +15,7 @@ struct QuorumHandler: RequestHandler {
         guard let leader = shard.status(.control)?.leader, leader != node else {
             return respond(nil, to: request, call)
         }
-        coordinators.peerRequests.send(
-            to: leader,
-            encode: { QuorumMessage.request(id: $0).bytes },
-            completion: { respond($0, to: request, call) }
-        )
-    }
-
-    func receive(_ message: QuorumMessage, from peer: NodeID) {
-        switch message {
-        case .request(let id):
-            coordinators.peerRequests.post(QuorumMessage.response(id: id, quorum).bytes, to: peer)
-        case .response(let id, let view): coordinators.peerRequests.receive(view, to: id)
-        }
+        context.peers.call(QuorumQuery(), at: leader) { respond($0?.quorum, to: request, call) }
     }
 
     /// Replies with the leader's view, or with this node's if the leader is unreachable or too old to answer.
@@ -63,7 +51,7 @@ struct QuorumHandler: RequestHandler {
         reply(response, to: call)
     }
 
-    private var quorum: DescribeQuorumResponse.Partition {
+    var quorum: DescribeQuorumResponse.Partition {
         guard let status = shard.status(.control), let leader = status.leader,
             let members = shard.members(.control)
         else {

@@ -1,6 +1,5 @@
 internal import MartletBytes
 internal import MartletController
-internal import MartletCoordinatorService
 internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
@@ -10,18 +9,9 @@ internal import MartletStreams
 /// Keeps a settings change from ending a mirror or a restore; it runs on the home shard.
 ///
 /// A promotion finishes the import in every partition, and then removes `import.source` with an ordinary
-/// request. The state of the first partition therefore tells a promotion from any other change. Its leader
-/// is asked with a peer message:
-///
-///     kind: UInt8 · request ID: UInt64 · in a request, the group: UInt64; in a response, `Progress`: UInt8
+/// request. The state of the first partition therefore tells a promotion from any other change.
 struct ImportGuard: RequestHandler {
-    private enum Progress: UInt8 {
-        case unknown, notStarted, running, ended
-    }
-
-    // These kinds share their first byte with `QuorumMessage` and `TransactionMessage`.
-    private static let requestKind: UInt8 = 0x43
-    private static let responseKind: UInt8 = 0x44
+    typealias Progress = ImportQuery.Response
 
     /// The starts of the sources that mirrors and restores set before their first import command.
     private static let managedPrefixes = ["mirror:", "backup:"]
@@ -49,24 +39,6 @@ struct ImportGuard: RequestHandler {
                 results.set(error.map { .failure($0) } ?? change, at: slot)
             }
         }
-    }
-
-    /// Takes a request or a response; returns false if the bytes are another kind of peer message.
-    func receive(_ bytes: ByteSlice, from peer: NodeID) throws(DecodeError) -> Bool {
-        var reader = ByteReader(bytes)
-        let kind = try reader.byte()
-        guard kind == Self.requestKind || kind == Self.responseKind else { return false }
-        let id: UInt64 = try reader.integer()
-        if kind == Self.responseKind {
-            let progress = Progress(rawValue: try reader.byte()) ?? .unknown
-            coordinators.peerRequests.receive(progress, to: id)
-        } else {
-            inspect(GroupID(try reader.integer())) { progress in
-                let response = Self.message(Self.responseKind, id) { $0.byte(progress.rawValue) }
-                coordinators.peerRequests.post(response, to: peer)
-            }
-        }
-        return true
     }
 
     /// The first partition and the source of the topic, if the change removes or replaces that source.
@@ -104,17 +76,15 @@ struct ImportGuard: RequestHandler {
 
     private func askLeader(of group: GroupID, completion: @escaping (Progress) -> Void) {
         guard let leader = shard.leader(of: group)?.node else { return completion(.unknown) }
-        guard leader != node else { return inspect(group, completion: completion) }
         // An older leader cannot answer, and a failover must work during an upgrade.
-        if let level = shard.metadata?.level, level < .recovery { return completion(.ended) }
-        coordinators.peerRequests.send(
-            to: leader,
-            encode: { id in Self.message(Self.requestKind, id) { $0.integer(group.number) } },
-            completion: { (progress: Progress?) in completion(progress ?? .unknown) }
-        )
+        if leader != node, let level = shard.metadata?.level, level < .recovery {
+            return completion(.ended)
+        }
+        context.peers.call(ImportQuery(group), at: leader) { completion($0 ?? .unknown) }
     }
 
-    private func inspect(_ group: GroupID, completion: @escaping (Progress) -> Void) {
+    func inspect(_ query: ImportQuery, completion: @escaping (Progress) -> Void) {
+        let group = query.group
         context.router.call(
             shard.owner(of: group),
             { front, completion in completion(Self.progress(of: group, on: front.context.shard)) },
@@ -131,17 +101,5 @@ struct ImportGuard: RequestHandler {
         case .active: return .running
         case .finished: return .ended
         }
-    }
-
-    private static func message(
-        _ kind: UInt8,
-        _ id: UInt64,
-        _ body: (inout ByteWriter) -> Void
-    ) -> ByteSlice {
-        var writer = ByteWriter()
-        writer.byte(kind)
-        writer.integer(id)
-        body(&writer)
-        return writer.slice
     }
 }

@@ -67,21 +67,6 @@ struct SharePeers: RequestHandler {
         }
     }
 
-    /// Takes a request or a response from another node.
-    func receive(_ note: PeerNote) {
-        switch try? ShareMessage(decoding: note.bytes) {
-        case .request(let id, let group, let requests):
-            serve(requests, of: group) {
-                coordinators.peerRequests.post(
-                    ShareMessage.response(id: id, $0).bytes,
-                    to: note.node
-                )
-            }
-        case .response(let id, let results): coordinators.peerRequests.receive(results, to: id)
-        case nil: context.counters.badRequests &+= 1
-        }
-    }
-
     private func send(
         _ requests: [SharePeerRequest],
         of group: ByteSlice,
@@ -91,18 +76,12 @@ struct SharePeers: RequestHandler {
         guard context.supportsShareGroups else {
             return completion(requests.map { _ in SharePeerResult(.unsupportedVersion) })
         }
-        guard leader != node else { return serve(requests, of: group, completion: completion) }
-        coordinators.peerRequests.send(
-            to: leader,
-            encode: { ShareMessage.request(id: $0, group: group, requests).bytes },
-            isValid: { (results: [SharePeerResult]) in results.count == requests.count },
-            completion: {
-                completion($0 ?? requests.map { _ in SharePeerResult(.requestTimedOut) })
-            }
-        )
+        context.peers.call(SharePeerBatch(requests, of: group), at: leader) {
+            completion($0 ?? requests.map { _ in SharePeerResult(.requestTimedOut) })
+        }
     }
 
-    private func serve(
+    func serve(
         _ requests: [SharePeerRequest],
         of group: ByteSlice,
         completion: @escaping ([SharePeerResult]) -> Void

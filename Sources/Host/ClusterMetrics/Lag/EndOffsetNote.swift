@@ -1,7 +1,7 @@
 public import MartletBytes
 public import MartletGroups
 public import MartletModel
-internal import MartletSessions
+public import MartletSessions
 internal import MartletStreams
 
 /// A peer note with which a scrape learns the end offsets of partitions that other nodes lead.
@@ -10,7 +10,9 @@ internal import MartletStreams
 ///     answer:  0xec · 2 · scrape · examined · (group · offset)…
 ///
 /// All numbers are varints.
-public enum EndOffsetNote: Sendable, Equatable {
+public enum EndOffsetNote: PeerMessage, Sendable, Equatable {
+    public static let kind = PeerMessageKind.endOffsets
+
     public struct Entry: Sendable, Equatable {
         var group: GroupID
         var offset: Int64
@@ -39,7 +41,7 @@ public enum EndOffsetNote: Sendable, Equatable {
 
     public init(decoding bytes: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(bytes)
-        guard try reader.byte() == FrontNoteKind.endOffsets.rawValue,
+        guard try reader.byte() == Self.kind.rawValue,
             let kind = Kind(rawValue: try reader.byte())
         else { throw .malformed("unknown end offset note") }
         let scrape = try reader.varint()
@@ -65,9 +67,9 @@ public enum EndOffsetNote: Sendable, Equatable {
         guard reader.isAtEnd else { throw .malformed("too many partitions in an end offset note") }
     }
 
-    public var bytes: ByteSlice {
+    public var encoded: ByteSlice {
         var writer = ByteWriter()
-        writer.byte(FrontNoteKind.endOffsets.rawValue)
+        writer.byte(Self.kind.rawValue)
         switch self {
         case .request(let scrape, let groups):
             writer.byte(Kind.request.rawValue)

@@ -15,7 +15,7 @@ public struct EndOffsetRequests: Sendable {
             for start in stride(from: 0, to: groups.count, by: Limits.endOffsetsPerNoteMax)
             where count < Limits.endOffsetsPerScrapeMax {
                 let part = Array(groups[start...].prefix(Limits.endOffsetsPerNoteMax))
-                notes.append((node, EndOffsetNote.request(scrape: scrape, part).bytes))
+                notes.append((node, EndOffsetNote.request(scrape: scrape, part).encoded))
                 count += part.count
             }
         }

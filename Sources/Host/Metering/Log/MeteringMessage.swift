@@ -21,7 +21,9 @@ struct Submission: Sendable, Equatable {
 /// A peer note between a node that has records and the leader of their log.
 ///
 ///     0xe8 · kind: UInt8 · log: UInt8 · boot: varint · number: varint · length-prefixed records
-enum MeteringMessage: Sendable, Equatable {
+enum MeteringMessage: PeerMessage, Sendable, Equatable {
+    static let kind = PeerMessageKind.metering
+
     case submit(SystemLog, Submission)
 
     /// The submission is committed.
@@ -32,14 +34,14 @@ enum MeteringMessage: Sendable, Equatable {
         case acknowledge = 2
     }
 
-    var bytes: ByteSlice {
+    var encoded: ByteSlice {
         let (kind, log, id, records): (Kind, SystemLog, SubmissionID, [ByteSlice]) =
             switch self {
             case .submit(let log, let submission): (.submit, log, submission.id, submission.records)
             case .acknowledge(let log, let id): (.acknowledge, log, id, [])
             }
         var writer = ByteWriter()
-        writer.byte(FrontNoteKind.metering.rawValue)
+        writer.byte(Self.kind.rawValue)
         writer.byte(kind.rawValue)
         writer.byte(log.rawValue)
         writer.varint(id.boot)
@@ -50,7 +52,7 @@ enum MeteringMessage: Sendable, Equatable {
 
     init(decoding bytes: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(bytes)
-        guard try reader.byte() == FrontNoteKind.metering.rawValue,
+        guard try reader.byte() == Self.kind.rawValue,
             let kind = Kind(rawValue: try reader.byte()),
             let log = SystemLog(rawValue: try reader.byte())
         else { throw .malformed("unknown metering message") }

@@ -27,20 +27,22 @@ final class MetricsScraper {
 
     private let shard: Shard
     private let node: NodeRuntime
+    private let peers: PeerRPC
     private let workers: any Workers
     private var state = State.idle
     private var waiting: [Request] = []
     private var serving: [Request] = []
-    private var scrapeCount: UInt64 = 0
     private var poll = EndOffsetPoll()
 
     /// The worker that renders has it meanwhile.
     private var history = ScrapeHistory()
 
-    init(_ shard: Shard, of node: NodeRuntime, workers: any Workers) {
+    init(_ shard: Shard, of node: NodeRuntime, peers: PeerRPC, workers: any Workers) {
         self.shard = shard
         self.node = node
+        self.peers = peers
         self.workers = workers
+        peers.handle(EndOffsetNote.self, receive)
     }
 
     func add(_ request: Request) {
@@ -53,25 +55,20 @@ final class MetricsScraper {
         renderIfReady()
     }
 
-    /// Takes the notes of a turn; one of another version is ignored, and its sender does without an answer.
-    func receive(_ notes: [PeerNote]) {
-        for note in notes where FrontNoteKind(of: note.bytes) == .endOffsets {
-            switch try? EndOffsetNote(decoding: note.bytes) {
-            case .request(let scrape, let groups): answer(scrape, groups, to: note.node)
-            case .answer(let scrape, let examined, let entries):
-                poll.receive(entries, examined: examined, scrape: scrape)
-                renderIfReady()
-            case nil: continue
-            }
+    private func receive(_ note: EndOffsetNote, from peer: NodeID) {
+        switch note {
+        case .request(let scrape, let groups): answer(scrape, groups, to: peer)
+        case .answer(let scrape, let examined, let entries):
+            poll.receive(entries, examined: examined, scrape: scrape)
+            renderIfReady()
         }
     }
 
     private func startIfIdle() {
         guard case .idle = state, !waiting.isEmpty else { return }
         (state, serving, waiting) = (.working, waiting, [])
-        scrapeCount += 1
         let (number, settings, mailbox) = (
-            scrapeCount, node.settings.metrics, node.mailbox(of: .home)
+            peers.pending.makeID(), node.settings.metrics, node.mailbox(of: .home)
         )
         SampleCollector.collect(from: node, includingMetrics: true) { sample in
             let scrape = Scrape(sample, settings: settings)
@@ -81,7 +78,7 @@ final class MetricsScraper {
     }
 
     private func send(_ requests: EndOffsetRequests, for scrape: Scrape) {
-        for (peer, bytes) in requests.notes { shard.send(bytes, to: peer) }
+        for (peer, bytes) in requests.notes { peers.send(note: bytes, to: peer) }
         poll.begin(requests)
         state = .awaitingOffsets(scrape)
         renderIfReady()
@@ -113,7 +110,7 @@ final class MetricsScraper {
             mailbox.post(
                 .task {
                     let answer = EndOffsetNote(answering: scrape, for: part, on: $0.shard)
-                    $0.shard.send(answer.bytes, to: peer)
+                    $0.peers.send(answer, to: peer)
                 }
             )
         }

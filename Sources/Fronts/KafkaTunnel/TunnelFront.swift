@@ -1,8 +1,8 @@
 internal import MartletBytes
-internal import MartletEnvironment
 public import MartletGroups
 public import MartletKafkaFront
 public import MartletModel
+public import MartletNodeClient
 public import MartletSessions
 
 /// Carries the Kafka connections of in-process clients to other nodes, over the peer connections.
@@ -14,25 +14,20 @@ public final class TunnelFront: ProtocolFront {
     /// The tunnels in both directions; it is well above what the admin API's own limit allows one node.
     private static let tunnelsMax = 4_096
 
-    /// How long a tunnel may stall, if the peer is known to be away and otherwise.
-    private static let absentNanoseconds = 2 * ReliableStream.heartbeatNanoseconds
+    /// How long a tunnel may stall, unless the peer is known to be away.
     private static let stalledNanoseconds: UInt64 = 10_000_000_000
 
     private struct Key: Hashable {
         let peer: NodeID
         let id: UInt64
         let isOrigin: Bool
-    }
 
-    private final class Tunnel {
-        let end: any TunnelEnd
-        var stream: ReliableStream
-
-        init(_ end: any TunnelEnd, at now: Instant) {
-            self.end = end
-            stream = ReliableStream(at: now)
+        func note(_ segment: ReliableStream.Segment?) -> TunnelNote {
+            TunnelNote(isFromOrigin: isOrigin, id: id, segment: segment)
         }
     }
+
+    private typealias Tunnel = (end: any TunnelEnd, stream: PeerStream)
 
     /// The front that serves incoming tunnels; they are rejected until it is set.
     public weak var kafka: KafkaFront?
@@ -40,49 +35,50 @@ public final class TunnelFront: ProtocolFront {
     private let context: FrontContext
     private let router: Router<TunnelFront>
     private var tunnels: [Key: Tunnel] = [:]
-    private var lastID: UInt64
     private var isPumpScheduled = false
 
     public init(_ context: FrontContext) {
         self.context = context
         router = Router(context.routes)
-        // The boot count keeps a note for an earlier process from matching a new tunnel.
-        lastID = context.shard.boots << 40
         router.attach(self)
+        context.peers.handle(TunnelNote.self) { [post = router.poster] note, peer in
+            // The Kafka front expects input between deliveries, as from a socket.
+            post { $0.receive(note, from: peer) }
+        }
     }
 
     /// The Kafka front counts the sessions.
     public var connectionCount: Int { 0 }
 
     public func advance(to now: Instant) {
-        for (key, tunnel) in tunnels {
-            let limit = isAway(key.peer) ? Self.absentNanoseconds : Self.stalledNanoseconds
-            if now >= tunnel.stream.stalledSince + limit { close(key) }
+        for (key, tunnel) in tunnels
+        where tunnel.stream.hasStalled(for: Self.stalledNanoseconds, isPeerAway: isAway(key.peer)) {
+            close(key)
         }
         pump()
     }
 
-    public func deliver(_ effects: ShardEffects) {
-        for note in effects.notes where FrontNoteKind(of: note.bytes) == .tunnel {
-            guard let decoded = try? TunnelNote(decoding: note.bytes) else { continue }
-            let peer = note.node
-            // The Kafka front expects input between deliveries, as from a socket.
-            router.poster { $0.receive(decoded, from: peer) }
-        }
-    }
+    public func deliver(_ effects: ShardEffects) {}
 
     public func flush() {}
 
     public func beginShutdown() {}
 
-    /// Returns a session that relays its bytes to `node`, or nil if that is unreachable.
-    func open(to node: NodeID, _ header: TunnelHeader) -> (any ProtocolSession)? {
+    /// Returns a Kafka session at `node`, which may be this one, or nil if that is unreachable.
+    public func session(
+        at node: NodeID,
+        for caller: InternalCaller,
+        listener: KafkaListener
+    ) -> (any ProtocolSession)? {
+        if node == context.shard.node {
+            return kafka.map { caller.kafkaSession(on: $0, listener: listener) }
+        }
         guard context.host.isConnected(to: node), tunnels.count < Self.tunnelsMax else {
             return nil
         }
-        lastID += 1
+        let header = TunnelHeader(caller: caller, listener: listener)
         let origin = TunnelOrigin(header) { [weak self] in self?.schedulePump() }
-        tunnels[Key(peer: node, id: lastID, isOrigin: true)] = Tunnel(origin, at: context.clock.now)
+        add(origin, as: Key(peer: node, id: context.peers.pending.makeID(), isOrigin: true))
         return origin
     }
 
@@ -95,7 +91,7 @@ public final class TunnelFront: ProtocolFront {
         guard let segment = note.segment else { return remove(key) }
         guard let tunnel = tunnels[key] ?? accept(key, segment) else { return close(key) }
         do throws(DecodeError) {
-            for message in try tunnel.stream.receive(segment, at: context.clock.now) {
+            for message in try tunnel.stream.receive(segment) {
                 try tunnel.end.deliver(message)
             }
             schedulePump()
@@ -109,7 +105,7 @@ public final class TunnelFront: ProtocolFront {
         guard !key.isOrigin, segment.acknowledged == 0, tunnels.count < Self.tunnelsMax, let kafka
         else { return nil }
         let target = TunnelTarget(kafka) { [weak self] in self?.schedulePump() }
-        tunnels[key] = Tunnel(target, at: context.clock.now)
+        add(target, as: key)
         return tunnels[key]
     }
 
@@ -132,21 +128,23 @@ public final class TunnelFront: ProtocolFront {
                 close(key)
                 continue
             }
-            for segment in tunnel.stream.takeSegments(at: context.clock.now) { send(segment, key) }
+            tunnel.stream.flush()
         }
     }
 
     /// If the note is lost, the peer's next segment is rejected or it times out.
     private func close(_ key: Key) {
-        send(nil, key)
+        context.peers.send(key.note(nil), to: key.peer)
         remove(key)
     }
 
-    private func remove(_ key: Key) { tunnels.removeValue(forKey: key)?.end.close() }
+    private func add(_ end: any TunnelEnd, as key: Key) {
+        tunnels[key] = (end, PeerStream(to: key.peer, over: context.peers) { key.note($0) })
+    }
 
-    private func send(_ segment: ReliableStream.Segment?, _ key: Key) {
-        let note = TunnelNote(isFromOrigin: key.isOrigin, id: key.id, segment: segment)
-        context.shard.send(note.encoded, to: key.peer)
-        context.host.requestTurn()
+    private func remove(_ key: Key) {
+        guard let tunnel = tunnels.removeValue(forKey: key) else { return }
+        tunnel.stream.close()
+        tunnel.end.close()
     }
 }

@@ -2,12 +2,15 @@ internal import MartletBytes
 internal import MartletController
 internal import MartletKafkaFront
 internal import MartletModel
+internal import MartletNodeClient
 internal import MartletSessions
 
 /// A peer note of a tunnel.
 ///
 ///     0xea, direction, tunnel ID, and a segment unless the note closes the tunnel
-struct TunnelNote: Equatable, Sendable {
+struct TunnelNote: PeerMessage, Equatable, Sendable {
+    static let kind = PeerMessageKind.tunnel
+
     /// Whether the sender opened the tunnel, whose ID is unique only among that node's.
     var isFromOrigin: Bool
     var id: UInt64
@@ -17,7 +20,7 @@ struct TunnelNote: Equatable, Sendable {
 
     var encoded: ByteSlice {
         var writer = ByteWriter()
-        writer.byte(FrontNoteKind.tunnel.rawValue)
+        writer.byte(Self.kind.rawValue)
         writer.byte(isFromOrigin ? 1 : 0)
         writer.varint(id)
         segment?.write(to: &writer)
@@ -29,7 +32,7 @@ extension TunnelNote {
     init(decoding bytes: ByteSlice) throws(DecodeError) {
         var reader = ByteReader(bytes)
         let (kind, direction) = try (reader.byte(), reader.byte())
-        guard kind == FrontNoteKind.tunnel.rawValue, direction <= 1 else {
+        guard kind == Self.kind.rawValue, direction <= 1 else {
             throw .malformed("unknown tunnel note")
         }
         self.init(isFromOrigin: direction == 1, id: try reader.varint())
@@ -59,6 +62,8 @@ struct TunnelHeader: Equatable {
         for text in [caller.identity.user ?? "", caller.host, listener.name] {
             writer.lengthPrefixed(ByteSlice(text))
         }
+        // Earlier versions ignore what follows the listener.
+        caller.identity.proof?.write(to: &writer)
         return writer.slice
     }
 }
@@ -76,11 +81,13 @@ extension TunnelHeader {
         var identity = Identity(tenant: tenant, user: user.isEmpty ? nil : user)
         identity.isDelegate = flags & Self.isDelegate != 0
         identity.isBackup = flags & Self.isBackup != 0
-        caller = InternalCaller(identity: identity, host: try reader.lengthPrefixed().text)
+        let host = try reader.lengthPrefixed().text
         listener = KafkaListener(
             name: try reader.lengthPrefixed().text,
             isEncrypted: true,
             requiresPassword: flags & Self.requiresPassword != 0
         )
+        if !reader.isAtEnd { identity.proof = try LoginProof(from: &reader) }
+        caller = InternalCaller(identity: identity, host: host)
     }
 }

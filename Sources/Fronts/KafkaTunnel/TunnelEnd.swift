@@ -1,6 +1,8 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletKafkaFront
 internal import MartletModel
+internal import MartletNodeClient
 internal import MartletSessions
 
 /// What a tunnel is connected to on one of its two nodes.
@@ -89,4 +91,13 @@ final class TunnelTarget: TunnelEnd {
     }
 
     func close() { channel?.disconnect() }
+}
+
+extension InternalCaller {
+    func kafkaSession(on front: KafkaFront, listener: KafkaListener) -> KafkaSession {
+        let session = KafkaSession(front, listener: listener)
+        session.isInternal = true
+        if !identity.isAnonymous { session.authenticate(as: identity) }
+        return session
+    }
 }

@@ -1,0 +1,36 @@
+import MartletBytes
+import MartletKafkaWire
+import MartletModel
+import MartletSessions
+
+@testable import MartletKafkaFront
+
+/// The peer methods with the standard encoding.
+extension FuzzTarget {
+    static let peerMethodTargets: [FuzzTarget] = [
+        FuzzTarget("peer-methods", bytesPerByte: 128, samples: peerMethodSamples) { input, run in
+            roundTrip(PeerCall<ImportQuery>.self, input, run)
+            _ = run.decoding { try? PeerCall<QuorumQuery>(decoding: input) }
+            _ = run.decoding { try? PeerCall<ConnectionQuery>(decoding: input) }
+        }
+    ]
+
+    static func roundTrip<Message: PeerMessage & Equatable>(
+        _ type: Message.Type,
+        _ input: ByteSlice,
+        _ run: FuzzRun
+    ) {
+        guard let note = run.decoding({ try? Message(decoding: input) }) else { return }
+        run.expect((try? Message(decoding: note.encoded)) == note, "\(note) came back changed")
+    }
+
+    private static func peerMethodSamples() -> [ByteSlice] {
+        let imports: [PeerCall<ImportQuery>] = [
+            .request(id: 7, ImportQuery(GroupID(9))), .response(id: 7, .running),
+        ]
+        let quorums: [PeerCall<QuorumQuery>] = [
+            .request(id: 7, QuorumQuery()), .response(id: 7, .init(quorum: .init())),
+        ]
+        return imports.map(\.encoded) + quorums.map(\.encoded)
+    }
+}
