@@ -30,7 +30,6 @@ extension Endpoint {
     ) async throws(ConnectionFailure) -> (channel: any Channel, session: NIOLoopBound<Session>) {
         let isCancellable = !Task.isCancelled
         let hostname = hostname
-        let socket = try await transport?.connect(to: self)
         let channel: any Channel
         let handlers: (session: NIOLoopBound<Session>, handshake: NIOLoopBound<HandshakeHandler>)
         do {
@@ -38,30 +37,31 @@ extension Endpoint {
             // up on the channel that connected.
             let made = NIOLoopBoundBox<[ObjectIdentifier: (Session, HandshakeHandler)]?>
                 .makeEmptyBox(eventLoop: loop)
-            let bootstrap = ClientBootstrap(group: loop)
+            let initialize: @Sendable (any Channel) throws -> Void = { channel in
+                if transport == nil { try Keepalive.enable(on: channel) }
+                let pipeline = channel.pipeline.syncOperations
+                if let tls {
+                    try pipeline.addHandler(
+                        NIOSSLClientHandler(context: tls, serverHostname: hostname)
+                    )
+                }
+                let first = HandshakeHandler(timeout: .seconds(timeoutSeconds), handshake)
+                let session = makeSession()
+                try pipeline.addHandlers(first, session)
+                var all = made.value ?? [:]
+                all[ObjectIdentifier(channel)] = (session, first)
+                made.value = all
+            }
+            let connecting =
+                transport?.connect(to: self, on: loop, initializer: initialize)
+                ?? ClientBootstrap(group: loop)
                 .resolver(HostLookup(host: host, port: port, on: loop))
                 .connectTimeout(.seconds(timeoutSeconds))
                 .channelOption(.tcpOption(.tcp_nodelay), value: 1)
                 .channelInitializer { channel in
-                    channel.eventLoop.makeCompletedFuture {
-                        if socket == nil { try Keepalive.enable(on: channel) }
-                        let pipeline = channel.pipeline.syncOperations
-                        if let tls {
-                            try pipeline.addHandler(
-                                NIOSSLClientHandler(context: tls, serverHostname: hostname)
-                            )
-                        }
-                        let first = HandshakeHandler(timeout: .seconds(timeoutSeconds), handshake)
-                        let session = makeSession()
-                        try pipeline.addHandlers(first, session)
-                        var all = made.value ?? [:]
-                        all[ObjectIdentifier(channel)] = (session, first)
-                        made.value = all
-                    }
+                    channel.eventLoop.makeCompletedFuture { try initialize(channel) }
                 }
-            let connecting =
-                socket.map { bootstrap.withConnectedSocket($0) }
-                ?? bootstrap.connect(host: host, port: port)
+                .connect(host: host, port: port)
             let connected = try await Self.channel(connecting, isCancellable: isCancellable)
             channel = connected
             handlers = try await loop.submit {

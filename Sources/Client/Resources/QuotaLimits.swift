@@ -1,4 +1,3 @@
-public import MartletClientCore
 internal import MartletController
 public import MartletKeyspaceModel
 
@@ -32,21 +31,5 @@ extension QuotaLimits {
 extension TenantSummary {
     public var quotasByUser: [String: QuotaLimits] {
         Dictionary(userQuotas.map { ($0.user, QuotaLimits($0.limits)) }) { first, _ in first }
-    }
-}
-
-extension EtcdClient {
-    /// Sets the given quotas of a tenant or of one of its users, and removes those that are nil.
-    public func update(
-        quotas: [String: UInt64?],
-        tenant: String,
-        user: String?
-    ) async throws(ClientError) -> TenantSummary {
-        try await setQuotas(
-            quotas.compactMapValues(\.self).limits,
-            removing: quotas.filter { $0.value == nil }.keys.sorted(),
-            tenant: tenant,
-            user: user
-        )
     }
 }

@@ -6,8 +6,8 @@ public import MartletSchemaRegistry
 
 /// The admin API under `/api/v1`, as `openapi.yaml` describes it.
 ///
-/// It only authenticates. Each route then calls the etcd and Kafka fronts as that caller, and those
-/// authorize, limit and audit the calls.
+/// It only authenticates. Each route then uses a `NodeClient` as that caller, whose operations and
+/// calls are authorized, limited and audited beneath it.
 public struct AdminService: HTTPService {
     public struct Options: Sendable {
         let nodeName: String

@@ -1,7 +1,6 @@
 internal import MartletClientCore
 internal import MartletController
 internal import MartletCoordinatorService
-internal import MartletKafkaFront
 internal import MartletKafkaWire
 internal import MartletKeyspaceModel
 internal import MartletModel
@@ -42,11 +41,8 @@ struct ClusterAccess: Sendable {
     }
 
     /// The metadata with every change that was acknowledged before the call.
-    func metadata(for tenant: TenantID = .default) async throws -> MetadataImage {
-        // Listing users is a linearizable read of the control group.
-        _ = try await retrying { try await withEtcd(in: tenant) { try await $0.users() } }
-        guard let image = await node.metadata() else { throw CancellationError() }
-        return image
+    func metadata() async throws -> MetadataImage {
+        try await retrying { try await node.currentMetadata() }
     }
 
     /// Pauses automatic deletion in one topic, given by its stored name, or in the whole cluster.
@@ -65,9 +61,9 @@ struct ClusterAccess: Sendable {
         typealias Answer = (leader: NodeID, stamp: CommitStamp)
         // Unlike a continuation, a stream also ends on cancellation, when the shard may have stopped.
         let (answers, continuation) = AsyncStream.makeStream(of: (GroupID, Answer?).self)
-        runtime.execute(on: .home, with: KafkaFront.self) { front in
+        runtime.execute(on: .home) { home in
             for id in coordinators {
-                front.commitBarrier.perform(step, token: token, at: id) {
+                CommitBarrier(home.shard, home.peers).perform(step, token: token, at: id) {
                     continuation.yield((id, $0))
                 }
             }

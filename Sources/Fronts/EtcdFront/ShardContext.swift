@@ -16,11 +16,14 @@ enum WaiterClient {
     static let probes: UInt32 = 2
     static let inspections: UInt32 = 3
     static let metadata: UInt32 = 4
+    static let operations: UInt32 = 9
 }
 
 /// What the parts of one shard's front share: the shard, time, counters and the other shards.
 final class ShardContext {
+    let environment: FrontContext
     let shard: Shard
+    let operations = WaiterTable(client: WaiterClient.operations)
     let settings: EtcdFrontSettings
     let budgets: EtcdBudgets
     let random: any RandomSource
@@ -64,6 +67,7 @@ final class ShardContext {
     private var metadataWaiters: [(version: UInt64, resume: () -> Void)] = []
 
     init(_ context: FrontContext, settings: EtcdFrontSettings, budgets: EtcdBudgets) {
+        environment = context
         shard = context.shard
         self.settings = settings
         self.budgets = budgets

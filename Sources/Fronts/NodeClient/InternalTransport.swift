@@ -1,24 +1,19 @@
 internal import MartletClientCore
 internal import MartletController
-internal import MartletEtcdFront
 internal import MartletGroups
-internal import MartletKafkaFront
 internal import MartletModel
 internal import MartletNodeRuntime
 internal import MartletSessions
-internal import MartletSessionsNIO
-internal import MartletSockets
 internal import NIOCore
-internal import NIOPosix
 internal import Synchronization
 
-/// Connects one client to sessions on the home shard, through socket pairs.
+/// Connects one client to sessions on the home shard, in memory.
 ///
 /// The session is a front's own, or for another broker the near end of a tunnel.
 final class InternalTransport: ClientTransport {
     enum Service {
         case etcd
-        case kafka(KafkaListener)
+        case kafka
     }
 
     /// This node; the port of any other endpoint is a broker ID.
@@ -28,8 +23,8 @@ final class InternalTransport: ClientTransport {
     private let node: LocalNode
     private let caller: InternalCaller
 
-    /// The sessions' ends of the socket pairs; nil once the transport is closed.
-    private let channels = Mutex<[any Channel]?>([])
+    /// Nil once the transport is closed.
+    private let channels = Mutex<[InMemoryChannel]?>([])
 
     init(to service: Service, of node: LocalNode, for caller: InternalCaller) {
         self.service = service
@@ -39,25 +34,29 @@ final class InternalTransport: ClientTransport {
 
     func endpoint(ofBroker id: Int32) -> Endpoint { Endpoint(host: "broker", port: Int(id)) }
 
-    func connect(to endpoint: Endpoint) async throws(ConnectionFailure) -> CInt {
-        guard let (clientEnd, sessionEnd) = try? SocketPair.open() else {
-            throw ConnectionFailure(endpoint, .network("too many open files"))
+    func connect(
+        to endpoint: Endpoint,
+        on loop: any EventLoop,
+        initializer: @escaping @Sendable (any Channel) throws -> Void
+    ) -> EventLoopFuture<any Channel> {
+        let channel = InMemoryChannel(on: loop, shardLoop: node.loop)
+        let isOpen = channels.withLock { open in
+            open?.removeAll { $0.isClosed }
+            return open?.append(channel) != nil
         }
-        do {
-            let channel = try await ClientBootstrap(group: node.loop).channelInitializer {
-                channel in
-                channel.eventLoop.makeCompletedFuture { try self.serve(channel, as: endpoint) }
-            }.withConnectedSocket(sessionEnd).get()
-            guard channels.withLock({ $0?.append(channel) }) != nil else {
-                channel.close(promise: nil)
-                throw ConnectionFailure.Reason.closed
+        let served: EventLoopFuture<Void> =
+            isOpen
+            ? node.loop.submit { [self] in
+                channel.serve(try session(for: endpoint), to: caller.peer)
             }
-            return clientEnd
-        } catch {
-            SocketPair.close(clientEnd)
-            let reason = error as? ConnectionFailure.Reason
-            throw ConnectionFailure(endpoint, reason ?? .network("too many connections"))
+            : loop.makeFailedFuture(ConnectionFailure.Reason.closed)
+        let connected = served.hop(to: loop).flatMapThrowing { _ -> any Channel in
+            try initializer(channel)
+            try channel.activate()
+            return channel
         }
+        connected.whenFailure { _ in channel.close(promise: nil) }
+        return connected
     }
 
     /// Closes all connections, and rejects later ones.
@@ -65,31 +64,17 @@ final class InternalTransport: ClientTransport {
         for channel in channels.withLock({ $0.take() }) ?? [] { channel.close(promise: nil) }
     }
 
-    private func serve(_ channel: any Channel, as endpoint: Endpoint) throws {
-        // Both ends of the pair are descriptors of this process.
-        for _ in 0..<2 { try node.admit(channel) }
-        let handler = SessionHandler(try session(for: endpoint), peer: caller.peer)
-        try channel.pipeline.syncOperations.addHandler(handler)
-        // A front that is shutting down has closed the channel, which NIO must then not register.
-        _ = try channel.syncOptions?.getOption(.autoRead)
-    }
-
     private func session(for endpoint: Endpoint) throws -> any ProtocolSession {
         let home = node.home()
-        guard case .kafka(let listener) = service else {
-            return EtcdSession(home.front(EtcdFront.self), authenticatedAs: caller.identity)
-        }
+        guard service == .kafka else { return node.fronts.etcdSession(for: caller, on: home) }
         let target =
             endpoint == Self.local
             ? home.shard.node
             : home.shard.metadata?.nodes.first { Int($0.broker.number) == endpoint.port }?.id
-        if target == home.shard.node {
-            return caller.kafkaSession(on: home.front(KafkaFront.self), listener: listener)
-        }
-        let header = TunnelHeader(caller: caller, listener: listener)
-        guard let target, let tunnel = home.front(TunnelFront.self).open(to: target, header) else {
+        guard let target, let session = node.fronts.kafkaSession(at: target, for: caller, on: home)
+        else {
             throw ConnectionFailure.Reason.network("the node is unreachable")
         }
-        return tunnel
+        return session
     }
 }

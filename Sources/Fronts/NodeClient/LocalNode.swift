@@ -1,6 +1,8 @@
+internal import MartletAdministration
+internal import MartletClientCore
 public import MartletController
 internal import MartletGroups
-public import MartletKafkaFront
+internal import MartletModel
 public import MartletNodeRuntime
 public import MartletSessions
 public import NIOCore
@@ -13,22 +15,40 @@ public struct LocalNode: Sendable {
     /// Returns the home shard; it may be called only on `loop`.
     let home: @Sendable () -> ShardRuntime
 
-    /// The listener whose brokers and authentication mode Kafka clients get; nil if the node has none.
-    let kafka: KafkaListener?
-
-    /// Counts one descriptor for as long as the channel is open, or throws if none is left.
-    let admit: @Sendable (any Channel) throws -> Void
+    let fronts: any LocalFronts
 
     public init(
         loop: any EventLoop,
-        kafka: KafkaListener?,
-        home: @escaping @Sendable () -> ShardRuntime,
-        admit: @escaping @Sendable (any Channel) throws -> Void
+        fronts: any LocalFronts,
+        home: @escaping @Sendable () -> ShardRuntime
     ) {
         self.loop = loop
-        self.kafka = kafka
+        self.fronts = fronts
         self.home = home
-        self.admit = admit
+    }
+
+    /// The metadata with every change that was acknowledged before the call.
+    public func currentMetadata() async throws -> MetadataImage {
+        try await onHomeShard { home, reply in
+            home.front(AdministrationFront.self).read([.control]) { [unowned home] error in
+                if let error { return reply(.failure(ClientError(error))) }
+                reply(.success(home.shard.metadata ?? MetadataImage()))
+            }
+        }
+    }
+
+    /// Waits for `body` to reply; unlike a continuation, it also ends on cancellation.
+    func onHomeShard<Value: Sendable>(
+        _ body:
+            @escaping @Sendable (
+                ShardRuntime, _ reply: @escaping (Result<Value, any Error>) -> Void
+            ) -> Void
+    ) async throws -> Value {
+        try Task.checkCancellation()
+        let (results, continuation) = AsyncStream.makeStream(of: Result<Value, any Error>.self)
+        loop.execute { body(home()) { continuation.yield($0) } }
+        for await result in results { return try result.get() }
+        throw CancellationError()
     }
 
     /// The cluster's metadata as this node has applied it; nil until it has any.

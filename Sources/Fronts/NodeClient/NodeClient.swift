@@ -1,11 +1,16 @@
+public import MartletAdministration
 public import MartletClientCore
 public import MartletController
+internal import MartletGroups
 internal import MartletKafkaWire
+internal import MartletNodeRuntime
+internal import MartletSessions
 
-/// Calls the cluster's etcd and Kafka front ends from inside a node, on behalf of one caller.
+/// Uses the cluster from inside a node, on behalf of one caller.
 ///
-/// The front ends authorize, limit and audit the calls as they do for a network client with that identity
-/// and address. Cancelling the task closes the connections, which ends the calls in progress.
+/// Administration is a typed operation. Keys and records go through a protocol client that is connected
+/// to the fronts in memory; cancelling the task closes its connections. Both are authorized, limited and
+/// audited as for a network client with that identity and address.
 public struct NodeClient: Sendable {
     private static let timeoutSeconds: Int64 = 10
 
@@ -17,6 +22,32 @@ public struct NodeClient: Sendable {
         var client = self
         client.caller.identity = caller.identity.delegate(in: tenant)
         return client
+    }
+
+    /// Runs an operation, and fails with the error that a protocol client would get for it.
+    @discardableResult
+    public func perform<Operation: AdminOperation>(
+        _ operation: Operation
+    ) async throws -> Operation.Output {
+        let isOfTopics = operation is any TopicOperation
+        return try await node.onHomeShard { home, reply in
+            let topics = isOfTopics ? node.fronts.topicHost(for: caller, on: home) : nil
+            if isOfTopics, topics == nil { return reply(.failure(KafkaClientError.loginRequired)) }
+            home.front(AdministrationFront.self).perform(
+                operation,
+                as: caller.identity,
+                from: caller.host,
+                topics: topics
+            ) { result in
+                reply(
+                    result.mapError { error -> any Error in
+                        if let rejection = error.rejection { return rejection }
+                        guard isOfTopics else { return ClientError(error) }
+                        return KafkaClientError.refused(error.kafka.code, error.kafka.message)
+                    }
+                )
+            }
+        }
     }
 
     /// Runs `body` with a connection to this node's etcd front; nil selects the caller's default keyspace.
@@ -50,11 +81,7 @@ public struct NodeClient: Sendable {
         timeoutSeconds: Int64? = nil,
         _ body: (KafkaClient) async throws -> Value
     ) async throws -> Value {
-        guard let listener = node.kafka else {
-            throw KafkaClientError.refused(.listenerNotFound, "this node has no Kafka listener")
-        }
-        return try await withTransport(to: .kafka(listener), timeoutSeconds: timeoutSeconds) {
-            access in
+        try await withTransport(to: .kafka, timeoutSeconds: timeoutSeconds) { access in
             try await KafkaClient.withConnection(to: [InternalTransport.local], access, body)
         }
     }
@@ -64,6 +91,11 @@ public struct NodeClient: Sendable {
         timeoutSeconds: Int64?,
         _ body: (ClientAccess) async throws -> Value
     ) async throws -> Value {
+        if caller.identity.proof != nil,
+            let rejection = await node.metadata()?.rejection(of: caller.identity)
+        {
+            throw rejection
+        }
         let transport = InternalTransport(to: service, of: node, for: caller)
         var access = ClientAccess(timeoutSeconds: timeoutSeconds ?? Self.timeoutSeconds)
         access.transport = transport
@@ -73,5 +105,16 @@ public struct NodeClient: Sendable {
         } onCancel: {
             transport.close()
         }
+    }
+}
+
+extension ClientError {
+    init(_ error: OperationError) {
+        let isThrottled =
+            error.refusal == .tooManyRequests || error.kafka.code == .throttlingQuotaExceeded
+        self = .refused(
+            code: error.kind.rawValue,
+            isThrottled ? "etcdserver: too many requests" : "martlet: \(error.message)"
+        )
     }
 }

@@ -1,7 +1,7 @@
 public import MartletAPIKit
+internal import MartletAdministration
 public import MartletClientCore
 public import MartletController
-internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
 public import MartletNodeClient
@@ -38,9 +38,7 @@ public struct SystemKeyspace: Sendable {
         let client = client(identity, host)
         if await group(of: identity.tenant) == nil {
             // Another node may have just created it; this call waits for all completed changes.
-            let _: MemberListResponse = try await client.withEtcd {
-                try await $0.call(.memberList, MemberListRequest(linearizable: true))
-            }
+            _ = try await node.currentMetadata()
             guard await group(of: identity.tenant) != nil else { return nil }
         }
         return try await client.withEtcd(keyspace: name.rawValue, body)
@@ -92,9 +90,9 @@ public struct SystemKeyspace: Sendable {
             )
         }
         do {
-            _ = try await client(.maintenance(in: .default), "").withEtcd {
-                try await $0.createKeyspace(record.qualify(name.rawValue))
-            }
+            try await client(.maintenance(in: .default), "").perform(
+                CreateKeyspace(record.qualify(name.rawValue))
+            )
         } catch {
             // Another request may have created it first.
             guard await group(of: tenant) != nil else { throw error }

@@ -26,6 +26,9 @@ public final class ControlPlane {
         output: output
     )
 
+    /// What each tenant's pending proposals from this node, over all protocols, add to the metadata.
+    public var pendingGrowth: [TenantID: [MetadataResource: Int]] = [:]
+
     private let engine: ReplicationEngine
     private let output: any ControlPlaneOutput
     private let features: FeatureGate

@@ -49,7 +49,11 @@ public struct HostLookup: Resolver, Sendable {
 
     private static func resolve(_ host: String, port: Int) throws(Failure) -> [SocketAddress] {
         var hints = addrinfo()
-        hints.ai_socktype = streamSocketType
+        #if canImport(Glibc)
+        hints.ai_socktype = CInt(SOCK_STREAM.rawValue)
+        #else
+        hints.ai_socktype = SOCK_STREAM
+        #endif
         var list: UnsafeMutablePointer<addrinfo>?
         let code = getaddrinfo(host, String(port), &hints, &list)
         guard code == 0, let list else {

@@ -18,12 +18,7 @@ struct ConnectionGates: Sendable {
 
     /// The gate that the next connection of a service counts against.
     func gate(for service: ListenerConfiguration.Service) -> ConnectionGate {
-        service == .http && !monitoring.isFull ? monitoring : clients
-    }
-
-    /// The admin API's own connections leave the reserve to health checks for as long as they can.
-    func admitInternal(_ channel: any Channel) throws {
-        try (clients.isFull ? monitoring : clients).admit(channel, on: "admin API")
+        service == .http && clients.isFull ? monitoring : clients
     }
 
     private static func gate(_ log: Log, limit: @escaping @Sendable () -> Int) -> ConnectionGate {

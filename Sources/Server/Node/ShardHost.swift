@@ -7,6 +7,7 @@ internal import MartletFeatureFlags
 internal import MartletGroups
 internal import MartletHTTPFront
 internal import MartletKafkaFront
+internal import MartletKafkaTunnel
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletNodeRuntime
@@ -95,7 +96,7 @@ final class ShardHost: Sendable {
         ) { shards[$0.number].wake() }
         let home = shards[ShardID.home.number]
         gates = ConnectionGates(shardCount: shards.count, log: log)
-        let node = configuration.localNode(home: home, gates: gates)
+        let node = configuration.localNode(home: home)
         backups = BackupJobs(node, runtime, backupOptions, metrics: backupMetrics, log: log)
         services = NodeServices(configuration, node: node, runtime: runtime, cache: cache, log: log)
         serviceMetrics.add(services.flags.writeMetrics)
@@ -105,6 +106,7 @@ final class ShardHost: Sendable {
         http = HTTPFront(
             probes: HomeShardProbes(runtime: runtime),
             services: configuration.httpServices(services, backups: backups),
+            limits: configuration.httpLimits,
             logger: log.logger
         )
         // Every received frame goes to the home shard, so a connection on another loop costs wake-ups.

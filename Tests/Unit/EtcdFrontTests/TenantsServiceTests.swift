@@ -81,14 +81,15 @@ import Testing
         let secured = try SecuredNode()
         let (admin, deputy) = (try secured.client("admin"), try secured.client("deputy"))
         let update = UpdateTenantRequest(name: "default", admins: ["other"], setAdmins: true)
-        #expect(try admin.call(.updateTenant, update).ending == ErrorMapping.lockout)
+        #expect(try admin.call(.updateTenant, update).ending == ErrorMapping.status(of: .lockout))
         var acl = TenantACL(resourceType: "cluster", user: "deputy", host: "*", operation: "alter")
         #expect(try admin.call(.addACLs, AddACLsRequest(acls: [acl])).status == .ok)
         let removal = try deputy.call(.removeACLs, RemoveACLsRequest(acls: [acl]))
-        #expect(removal.ending == ErrorMapping.lockout)
+        #expect(removal.ending == ErrorMapping.status(of: .lockout))
         acl.isDeny = true
         #expect(
-            try deputy.call(.addACLs, AddACLsRequest(acls: [acl])).ending == ErrorMapping.lockout
+            try deputy.call(.addACLs, AddACLsRequest(acls: [acl])).ending
+                == ErrorMapping.status(of: .lockout)
         )
         #expect(try deputy.call(.updateTenant, update).status == .ok)
     }

@@ -27,9 +27,8 @@ import Testing
     @Test func theRoutesAndTheirParametersAreThoseOfTheDocument() throws {
         let node = LocalNode(
             loop: MultiThreadedEventLoopGroup.singleton.next(),
-            kafka: nil,
-            home: { preconditionFailure() },
-            admit: { _ in }
+            fronts: HomeFronts(kafka: nil),
+            home: { preconditionFailure() }
         )
         let configuration = try Settings(flags: ["--dev"]).nodeConfiguration()
         let runtime = NodeRuntime(configuration.runtimeSettings, shardCount: 1, fronts: []) { _ in }

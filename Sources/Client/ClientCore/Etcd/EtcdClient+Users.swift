@@ -18,6 +18,28 @@ extension EtcdClient {
         iterations: Int = SCRAMCredential.iterationsByDefault,
         isNew: Bool
     ) async throws(ClientError) {
+        let request = SetUserRequest(
+            name: name,
+            password: password,
+            iterations: iterations,
+            isNew: isNew
+        )
+        let _: SetUserResponse = try await call(.setUser, request)
+    }
+
+    public func deleteUser(_ name: String) async throws(ClientError) {
+        let _: DeleteUserResponse = try await call(.deleteUser, DeleteUserRequest(name: name))
+    }
+}
+
+extension SetUserRequest {
+    /// Derives a credential for each mechanism, which takes some milliseconds.
+    public init(
+        name: String,
+        password: ByteSlice,
+        iterations: Int = SCRAMCredential.iterationsByDefault,
+        isNew: Bool
+    ) {
         let credentials = SCRAMMechanism.allCases.map { mechanism in
             let salt = (0..<SCRAMCredential.saltBytes).map { _ in UInt8.random(in: 0...255) }
             let credential = SCRAMCredential(
@@ -34,11 +56,6 @@ extension EtcdClient {
                 serverKey: credential.serverKey
             )
         }
-        let request = SetUserRequest(name: name, credentials: credentials, isNew: isNew)
-        let _: SetUserResponse = try await call(.setUser, request)
-    }
-
-    public func deleteUser(_ name: String) async throws(ClientError) {
-        let _: DeleteUserResponse = try await call(.deleteUser, DeleteUserRequest(name: name))
+        self.init(name: name, credentials: credentials, isNew: isNew)
     }
 }

@@ -24,7 +24,7 @@ extension MetadataImage {
             return error(among: tenancy.defaultTenant.admins + admins)
         case .tenantCreated(_, let admins, _, _): return error(among: admins)
         case .tenantUpdated(_, let admins, _): return error(among: admins ?? [])
-        case .tenantSuspended, .tenantDeleted: return nil
+        case .rangesUnsupported, .tenantSuspended, .tenantDeleted, .accessChanged: return nil
         case .quotasSet(let id, let user, _, _):
             guard let user, let tenant = tenancy[id] else { return nil }
             return TenancyError(lookalikeOf: user, among: tenant.userQuotas.map(\.user))
@@ -40,7 +40,9 @@ extension MetadataImage {
                 guard let name = filter.principal, ExactName(name).mayHaveLookalikes else {
                     continue
                 }
-                let deleted = (tenancy[id]?.acls ?? []).filter(filter.matchesSlot).map(\.principal)
+                let deleted = (tenancy[id]?.candidates(for: filter) ?? []).filter(
+                    filter.matchesSlot
+                ).map(\.principal)
                 if let error = TenancyError(lookalikeOf: name, among: deleted) { return error }
             }
             return nil

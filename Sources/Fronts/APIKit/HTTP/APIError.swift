@@ -2,6 +2,7 @@ public import HTTPTypes
 internal import MartletClientCore
 internal import MartletKafkaWire
 internal import MartletResources
+internal import MartletSessions
 
 /// A failed request, as the response's body describes it.
 public struct APIError: Error, Sendable, Encodable, Equatable {
@@ -52,6 +53,8 @@ extension APIError {
     public init(_ error: any Error) {
         switch error {
         case let error as APIError: self = error
+        case let error as LoginError:
+            self.init(error == .suspended ? .forbidden : .unauthenticated, error.description)
         case let error as ClientError: self.init(etcd: error)
         case let error as KafkaClientError: self.init(kafka: error)
         case let error as ManifestError:

@@ -1,4 +1,5 @@
 internal import MartletAPIKit
+internal import MartletAdministration
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
@@ -26,24 +27,23 @@ struct ManagedTenant {
     /// Reads only what `desired` manages, so a caller needs no rights to the rest; nil if there is no such tenant.
     func state(managedBy desired: TenantResource) async throws -> TenantState? {
         var state = TenantState()
-        let exists = try await caller.client.withEtcd { client in
-            if !prefix.isEmpty || desired.admins != nil || desired.regions != nil
-                || desired.quotas != nil
-                || desired.userQuotas != nil || desired.users != nil
-            {
-                guard let tenant = try await describe(client) else { return false }
-                (state.resources.admins, state.resources.regions) = (tenant.admins, tenant.regions)
-                state.resources.quotas = QuotaLimits(tenant.quotas)
-                state.resources.userQuotas = tenant.quotasByUser
-            }
-            if desired.keyspaces != nil { state.resources.keyspaces = try await keyspaces(client) }
-            if let users = desired.users { try await readUsers(users, into: &state, client) }
-            if desired.acls != nil {
-                state.resources.acls = try await client.acls(tenant: name).acls.map(ACLRule.init)
-            }
-            return true
+        let client = caller.client
+        if !prefix.isEmpty || desired.admins != nil || desired.regions != nil
+            || desired.quotas != nil
+            || desired.userQuotas != nil || desired.users != nil
+        {
+            guard let tenant = try await describe(client) else { return nil }
+            (state.resources.admins, state.resources.regions) = (tenant.admins, tenant.regions)
+            state.resources.quotas = QuotaLimits(tenant.quotas)
+            state.resources.userQuotas = tenant.quotasByUser
         }
-        guard exists else { return nil }
+        if desired.keyspaces != nil { state.resources.keyspaces = try await keyspaces(client) }
+        if let users = desired.users { try await readUsers(users, into: &state, client) }
+        if desired.acls != nil {
+            state.resources.acls = try await client.perform(ListACLsRequest(tenant: name)).acls.map(
+                ACLRule.init
+            )
+        }
         state.regions = await caller.node.metadata()?.tenancy[name: name]?.regions ?? []
         if let topics = desired.topics {
             state.resources.topics = try await withKafka {
@@ -53,7 +53,7 @@ struct ManagedTenant {
         return state
     }
 
-    /// Checks new ACLs and the caller's admin role, and has the Kafka front validate the changes of topics.
+    /// Checks new ACLs and the caller's admin role, and validates the changes of topics.
     func check(_ changes: [PlannedChange]) async throws {
         var role = AdminRoleCheck(for: caller, in: await caller.node.metadata() ?? caller.metadata)
         for planned in changes {
@@ -69,22 +69,21 @@ struct ManagedTenant {
         guard !topics.isEmpty else { return }
         // A tenant that does not exist yet has its topics checked in the caller's.
         let isNew = changes.contains { $0.change.kind == .tenant && $0.change.action == .create }
-        try await caller.client(forTopicsOf: isNew ? nil : name).withKafka { client in
-            for planned in topics {
-                do {
-                    if case .createTopic(var topic) = planned.operation {
-                        if isNew { topic.name = "dry-run-\(UInt64.random(in: 0...UInt64.max).hex)" }
-                        try await client.create(topic, isDryRun: true)
-                    } else if case .updateTopic(let update) = planned.operation {
-                        try await client.update(update, isDryRun: true)
-                    }
-                } catch {
-                    var failure = APIError(error, in: planned.change)
-                    if case KafkaClientError.refused(.topicAlreadyExists, _) = error {
-                        failure.message += ", but the ACLs do not let this caller describe it"
-                    }
-                    throw failure
+        let client = try await caller.client(forTopicsOf: isNew ? nil : name)
+        for planned in topics {
+            do {
+                if case .createTopic(var topic) = planned.operation {
+                    if isNew { topic.name = "dry-run-\(UInt64.random(in: 0...UInt64.max).hex)" }
+                    try await client.create(topic, isDryRun: true)
+                } else if case .updateTopic(let update) = planned.operation {
+                    try await client.update(update, isDryRun: true)
                 }
+            } catch {
+                var failure = APIError(error, in: planned.change)
+                if case KafkaClientError.refused(.topicAlreadyExists, _) = error {
+                    failure.message += ", but the ACLs do not let this caller describe it"
+                }
+                throw failure
             }
         }
     }
@@ -101,45 +100,38 @@ struct ManagedTenant {
     }
 
     func apply(_ planned: PlannedChange) async throws {
+        let (client, stored) = (caller.client, prefix + planned.change.name)
         switch planned.operation {
-        case .createTopic(let topic): try await withKafka { try await $0.create(topic) }
-        case .updateTopic(let update): try await withKafka { try await $0.update(update) }
-        case .deleteTopic: try await withKafka { try await $0.deleteTopic(planned.change.name) }
-        default: try await caller.client.withEtcd { try await apply(planned, $0) }
-        }
-    }
-
-    private func apply(_ planned: PlannedChange, _ client: EtcdClient) async throws {
-        let stored = prefix + planned.change.name
-        switch planned.operation {
+        case .createTopic(let topic): try await caller.client(forTopicsOf: name).create(topic)
+        case .updateTopic(let update): try await caller.client(forTopicsOf: name).update(update)
+        case .deleteTopic:
+            try await caller.client(forTopicsOf: name).perform(
+                DeleteTopic(ByteSlice(planned.change.name))
+            )
         case .createTenant(let admins, let regions, let quotas):
-            _ = try await client.createTenant(
-                name,
-                admins: admins,
-                regions: regions,
-                quotas: quotas.limits
+            try await client.perform(
+                CreateTenantRequest(
+                    name: name,
+                    admins: admins,
+                    regions: regions,
+                    quotas: quotas.limits
+                )
             )
         case .updateTenant(let admins, let regions):
-            _ = try await client.updateTenant(name, admins: admins, regions: regions)
+            try await client.updateTenant(name, admins: admins, regions: regions)
         case .setQuotas(let quotas, let user):
             _ = try await client.update(quotas: quotas, tenant: name, user: user)
         case .createKeyspace(let keyspace):
-            _ = try await client.createKeyspace(stored, policy: keyspace.policy)
-        case .updateKeyspace(let keyspace):
-            _ = try await client.setKeyspacePolicy(
-                stored,
-                replicas: keyspace.replicas,
-                regions: keyspace.regions,
-                leaderRegion: keyspace.leaderRegion
-            )
-        case .dropKeyspace: try await client.dropKeyspace(stored)
+            try await client.perform(CreateKeyspace(stored, policy: keyspace.policy))
+        case .updateKeyspace(let keyspace): try await client.update(keyspace, named: stored)
+        case .dropKeyspace: try await client.perform(DropKeyspaceRequest(name: stored))
         case .setPassword(let user, let isNew):
-            try await client.setUser(stored, password: ByteSlice(user.password ?? ""), isNew: isNew)
-        case .deleteUser: try await client.deleteUser(stored)
-        case .addACL(let acl): _ = try await client.addACLs([acl.message], tenant: name)
-        case .removeACL(let acl): _ = try await client.removeACLs([acl.message], tenant: name)
-        case .createTopic, .updateTopic, .deleteTopic:
-            preconditionFailure("topics are changed on the Kafka front")
+            try await caller.setUser(stored, password: user.password ?? "", isNew: isNew)
+        case .deleteUser: try await client.perform(DeleteUserRequest(name: stored))
+        case .addACL(let acl):
+            try await client.perform(AddACLsRequest(tenant: name, acls: [acl.message]))
+        case .removeACL(let acl):
+            try await client.perform(RemoveACLsRequest(tenant: name, acls: [acl.message]))
         }
     }
 
@@ -148,9 +140,9 @@ struct ManagedTenant {
         try await caller.client(forTopicsOf: name).withKafka(body)
     }
 
-    private func describe(_ client: EtcdClient) async throws -> TenantSummary? {
+    private func describe(_ client: NodeClient) async throws -> TenantSummary? {
         do {
-            return try await client.describeTenant(name)
+            return try await client.perform(DescribeTenantRequest(name: name))
         } catch {
             guard APIError(error).code == .notFound else { throw error }
             return nil
@@ -163,16 +155,17 @@ struct ManagedTenant {
         return local.utf8.contains(UInt8(ascii: "/")) ? nil : local
     }
 
-    private func keyspaces(_ client: EtcdClient) async throws -> [KeyspaceResource] {
-        try await client.keyspaces().compactMap { keyspace in
-            localName(keyspace.name).flatMap { name in
+    private func keyspaces(_ client: NodeClient) async throws -> [KeyspaceResource] {
+        try await client.perform(ListKeyspacesRequest()).compactMap { keyspace in
+            let policy = keyspace.record.policy == PlacementPolicy() ? nil : keyspace.record.policy
+            return localName(keyspace.name).flatMap { name in
                 KeyspaceName.isSystem(name)
                     ? nil
                     : KeyspaceResource(
                         name: name,
-                        replicas: keyspace.policy.flatMap { $0.replicas == 0 ? nil : $0.replicas },
-                        regions: keyspace.policy?.regions,
-                        leaderRegion: keyspace.policy?.leaderRegion
+                        replicas: policy?.replicas.map { Int64($0) },
+                        regions: policy?.regions,
+                        leaderRegion: policy?.leaderRegion
                     )
             }
         }
@@ -182,9 +175,11 @@ struct ManagedTenant {
     private func readUsers(
         _ desired: [UserResource],
         into state: inout TenantState,
-        _ client: EtcdClient
+        _ client: NodeClient
     ) async throws {
-        let names = Set(try await client.users().compactMap { localName($0.name) })
+        let names = Set(
+            try await client.perform(ListUsersRequest()).compactMap { localName($0.name) }
+        )
         state.resources.users = names.map { UserResource(name: $0) }
         state.caller = prefix.isEmpty ? caller.identity.user : nil
         let image = await caller.node.metadata()
@@ -192,10 +187,11 @@ struct ManagedTenant {
             guard let password = user.password,
                 let stored = image?.tenancy[name: name]?.qualify(user.name)
             else { continue }
-            if image?.users.credential(of: stored).accepts(password: ByteSlice(password)) != true {
+            let credential = image?.users.credential(of: stored)
+            if try await caller.hash({ credential?.accepts(password: ByteSlice(password)) != true })
+            {
                 state.changedPasswords.insert(user.name)
             }
-            await Task.yield()
         }
     }
 

@@ -1,6 +1,7 @@
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
+internal import MartletAdministration
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletCredentials
@@ -38,7 +39,7 @@ enum AccessRoutes {
         addUsers(to: &table)
         table.add(.get, "acls", query: PageRequest.parameters + ["tenant"]) { request, caller in
             let (paging, tenant) = try (PageRequest(request), request.tenant)
-            let all = try await caller.client.withEtcd { try await $0.acls(tenant: tenant).acls }
+            let all = try await caller.client.perform(ListACLsRequest(tenant: tenant)).acls
             let (acls, page) = paging.select(all.map(ACLRule.init), by: \.description)
             return try .json(page.with(acls))
         }
@@ -47,20 +48,16 @@ enum AccessRoutes {
             let (added, removed) = (update.add ?? [], update.remove ?? [])
             // The cluster validates new ACLs, and a stored one can be removed whatever its user is.
             for acl in added + removed { try acl.validateResource() }
-            return try await caller.client.withEtcd { client in
-                var counts = ["added": 0, "removed": 0]
-                if !added.isEmpty {
-                    counts["added"] = try await client.addACLs(added.map(\.message), tenant: tenant)
-                        .acls.count
-                }
-                if !removed.isEmpty {
-                    counts["removed"] = try await client.removeACLs(
-                        removed.map(\.message),
-                        tenant: tenant
-                    ).acls.count
-                }
-                return try .json(counts)
+            var counts = ["added": 0, "removed": 0]
+            if !added.isEmpty {
+                let operation = AddACLsRequest(tenant: tenant, acls: added.map(\.message))
+                counts["added"] = try await caller.client.perform(operation).acls.count
             }
+            if !removed.isEmpty {
+                let operation = RemoveACLsRequest(tenant: tenant, acls: removed.map(\.message))
+                counts["removed"] = try await caller.client.perform(operation).acls.count
+            }
+            return try .json(counts)
         }
     }
 
@@ -68,7 +65,7 @@ enum AccessRoutes {
         table.add(.get, "users", query: PageRequest.parameters) { request, caller in
             let paging = try PageRequest(request)
             let (users, page) = paging.select(
-                try await caller.client.withEtcd { try await $0.users() },
+                try await caller.client.perform(ListUsersRequest()),
                 by: \.name
             )
             return try .json(page.with(users.map(UserRow.init)))
@@ -88,7 +85,7 @@ enum AccessRoutes {
             return .done
         }
         table.add(.delete, "users/{name}") { request, caller in
-            try await caller.client.withEtcd { try await $0.deleteUser(request.path()) }
+            try await caller.client.perform(DeleteUserRequest(name: request.path()))
             return .done
         }
     }
@@ -100,20 +97,18 @@ enum AccessRoutes {
         _ caller: Caller
     ) async throws {
         try UserResource.validate(password: password)
-        try await caller.client.withEtcd {
-            try await $0.setUser(name, password: ByteSlice(password), isNew: isNew)
-        }
+        try await caller.setUser(name, password: password, isNew: isNew)
     }
 }
 
 extension APIRequest {
     /// The tenant that the query names; an unset shell variable must not select the caller's own.
-    fileprivate var tenant: String? {
+    fileprivate var tenant: String {
         get throws(APIError) {
             guard self["tenant"] != "" else {
                 throw APIError(.invalidRequest, "tenant must not be empty")
             }
-            return self["tenant"]
+            return self["tenant"] ?? ""
         }
     }
 }

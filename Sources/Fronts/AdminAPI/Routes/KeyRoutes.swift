@@ -1,10 +1,10 @@
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
+internal import MartletAdministration
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
-internal import MartletEtcdFront
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletNodeClient

@@ -1,6 +1,7 @@
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
+internal import MartletAdministration
 internal import MartletClientCore
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
@@ -38,13 +39,11 @@ enum KeyspaceRoutes {
         table.add(.post, "keyspaces") { request, caller in
             let keyspace = try await request.body(KeyspaceResource.self)
             try keyspace.validatePolicy()
-            _ = try await caller.client.withEtcd {
-                try await $0.createKeyspace(keyspace.name, policy: keyspace.policy)
-            }
+            try await caller.client.perform(CreateKeyspace(keyspace.name, policy: keyspace.policy))
             return try .created(keyspace.name)
         }
         table.add(.delete, "keyspaces/{name}") { request, caller in
-            try await caller.client.withEtcd { try await $0.dropKeyspace(request.path()) }
+            try await caller.client.perform(DropKeyspaceRequest(name: request.path()))
             return .done
         }
     }

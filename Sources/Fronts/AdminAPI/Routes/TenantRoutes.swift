@@ -1,6 +1,7 @@
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
+internal import MartletAdministration
 internal import MartletClientCore
 internal import MartletKeyspaceModel
 internal import MartletNodeClient
@@ -19,38 +20,38 @@ enum TenantRoutes {
         table.add(.get, "tenants", query: PageRequest.parameters) { request, caller in
             let paging = try PageRequest(request)
             let (tenants, page) = paging.select(
-                try await caller.client.withEtcd { try await $0.tenants() },
+                try await caller.client.perform(ListTenantsRequest()),
                 by: \.name
             )
             return try .json(page.with(tenants.map(TenantDetails.init)))
         }
         table.add(.post, "tenants") { request, caller in
             let tenant = try await request.body(NewTenant.self)
-            _ = try await caller.client.withEtcd {
-                try await $0.createTenant(
-                    tenant.name,
+            try await caller.client.perform(
+                CreateTenantRequest(
+                    name: tenant.name,
                     admins: tenant.admins ?? [],
                     regions: tenant.regions ?? [],
                     quotas: tenant.quotas?.limits ?? []
                 )
-            }
+            )
             return try .created(tenant.name)
         }
         table.add(.get, "tenants/{name}") { request, caller in
             try .json(
                 TenantDetails(
-                    await caller.client.withEtcd { try await $0.describeTenant(request.path()) }
+                    await caller.client.perform(DescribeTenantRequest(name: request.path()))
                 )
             )
         }
         table.add(.patch, "tenants/{name}") { request, caller in
             let (name, body) = try await (request.path(), request.body(TenantUpdate.self))
             return try .json(
-                TenantDetails(await caller.client.withEtcd { try await update(name, body, $0) })
+                TenantDetails(await update(name, body, caller.client))
             )
         }
         table.add(.delete, "tenants/{name}") { request, caller in
-            _ = try await caller.client.withEtcd { try await $0.deleteTenant(request.path()) }
+            try await caller.client.perform(DeleteTenantRequest(name: request.path()))
             return .done
         }
         table.add(.patch, "tenants/{name}/quotas", query: ["user"]) { request, caller in
@@ -59,9 +60,11 @@ enum TenantRoutes {
             guard request["user"] != "" else {
                 throw APIError(.invalidRequest, "user must not be empty")
             }
-            let tenant = try await caller.client.withEtcd {
-                try await $0.update(quotas: changes, tenant: request.path(), user: request["user"])
-            }
+            let tenant = try await caller.client.update(
+                quotas: changes,
+                tenant: request.path(),
+                user: request["user"]
+            )
             return try .json(TenantDetails(tenant))
         }
     }
@@ -69,14 +72,14 @@ enum TenantRoutes {
     private static func update(
         _ name: String,
         _ update: TenantUpdate,
-        _ client: EtcdClient
+        _ client: NodeClient
     ) async throws -> TenantSummary {
         if update.admins != nil || update.regions != nil {
-            _ = try await client.updateTenant(name, admins: update.admins, regions: update.regions)
+            try await client.updateTenant(name, admins: update.admins, regions: update.regions)
         }
         guard let isSuspended = update.suspended else {
-            return try await client.describeTenant(name)
+            return try await client.perform(DescribeTenantRequest(name: name))
         }
-        return try await client.setSuspended(isSuspended, tenant: name)
+        return try await client.perform(SuspendTenantRequest(name: name, isSuspended: isSuspended))
     }
 }

@@ -1,8 +1,10 @@
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
+internal import MartletAdministration
 internal import MartletBytes
 internal import MartletClientCore
+internal import MartletController
 internal import MartletKafkaWire
 internal import MartletNodeClient
 internal import MartletResources
@@ -23,7 +25,7 @@ enum TopicRoutes {
         table.add(.post, "topics", query: ["tenant"]) { request, caller in
             let topic = try await request.body(TopicResource.self)
             try topic.validate()
-            try await withKafka(request, caller) { try await $0.create(topic) }
+            try await caller.client(forTopicsOf: request["tenant"]).create(topic)
             return try .created(topic.name)
         }
         table.add(.get, "topics/{name}", query: ["tenant"]) { request, caller in
@@ -31,24 +33,27 @@ enum TopicRoutes {
         }
         table.add(.patch, "topics/{name}", query: ["tenant"]) { request, caller in
             let (name, update) = try await (request.topic, request.body(Update.self))
-            return try await withKafka(request, caller) { client in
-                // Both changes are checked first, so that an invalid one leaves the topic as it was.
-                let count = try await client.topic(name).partitions.count
-                let change = TopicUpdate(
-                    name: name,
-                    partitions: update.partitions.flatMap { $0 == count ? nil : $0 },
-                    settings: update.settings ?? [:]
-                )
-                try await client.update(change, isDryRun: true)
-                if update.dryRun == true {
-                    return try .json(["losses": await client.losses(of: change)])
-                }
-                try await client.update(change)
-                return .done
+            let client = try await caller.client(forTopicsOf: request["tenant"])
+            // Both changes are checked first, so that an invalid one leaves the topic as it was.
+            let count = try await client.perform(DescribeTopic(ByteSlice(name))).partitions.count
+            let change = TopicUpdate(
+                name: name,
+                partitions: update.partitions.flatMap { $0 == count ? nil : $0 },
+                settings: update.settings ?? [:]
+            )
+            try await client.update(change, isDryRun: true)
+            if update.dryRun == true {
+                return try .json([
+                    "losses": await client.withKafka { try await $0.losses(of: change) }
+                ])
             }
+            try await client.update(change)
+            return .done
         }
         table.add(.delete, "topics/{name}", query: ["tenant"]) { request, caller in
-            try await withKafka(request, caller) { try await $0.deleteTopic(request.topic) }
+            try await caller.client(forTopicsOf: request["tenant"]).perform(
+                DeleteTopic(ByteSlice(request.topic))
+            )
             return .done
         }
     }

@@ -96,7 +96,7 @@ struct TenantCut: Sendable {
 
         /// Group offsets come first, so that those committed outside transactions are within the ends too.
         private func read(at leaders: Set<NodeID>) async throws -> TenantCut {
-            let image = try await cluster.metadata(for: tenant.id)
+            let image = try await cluster.metadata()
             _ = try await kafka.metadata(of: [])
             let brokers: [Int32] = leaders.map { image.node($0)?.broker.number ?? -1 }
             let found = try await brokers.concurrentMap(limit: Self.parallelGroups) { broker in

@@ -104,11 +104,11 @@ struct TopicsCopier {
         _ kafka: KafkaClient,
         pauseSeconds: UInt8
     ) async throws -> Contents {
-        var image = try await cluster.metadata(for: tenant.id)
+        var image = try await cluster.metadata()
         for _ in 0..<Self.roundsMax {
             let began = ContinuousClock.now
             try await catchUp(kafka, image)
-            image = try await cluster.metadata(for: tenant.id)
+            image = try await cluster.metadata()
             if began.duration(to: .now) < Self.shortRound { break }
         }
         let coordinators = image.coordinators.map(\.group)

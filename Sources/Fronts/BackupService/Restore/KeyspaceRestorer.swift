@@ -1,3 +1,4 @@
+internal import MartletAdministration
 internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
@@ -86,14 +87,15 @@ struct KeyspaceRestorer: Sendable {
         }
         // The import places only a keyspace that it creates.
         if isPlaced, exists, !isReplacement {
-            try await cluster.withEtcd {
-                _ = try await $0.setKeyspacePolicy(
-                    name,
-                    replicas: policy.replicas,
-                    regions: policy.regions,
-                    leaderRegion: policy.leaderRegion
+            _ = try await cluster.client().perform(
+                SetKeyspacePolicyRequest(
+                    name: name,
+                    policy: policy,
+                    setReplicas: true,
+                    setRegions: true,
+                    setLeaderRegion: true
                 )
-            }
+            )
         }
         try await client.withEtcdConnector(timeoutSeconds: ClusterAccess.timeoutSeconds) {
             connect in

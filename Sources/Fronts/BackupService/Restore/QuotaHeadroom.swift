@@ -1,8 +1,10 @@
+internal import MartletAdministration
 internal import MartletBackup
 internal import MartletClientCore
 internal import MartletController
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletNodeClient
 
 /// Raises an existing tenant's quotas of partitions and keyspaces while its resources are created.
 ///
@@ -77,6 +79,8 @@ extension JobStore.QuotaRaise {
             new[kind.name].map { QuotaLimit(name: kind.name, value: $0) }
         }
         guard !limits.isEmpty else { return }
-        _ = try await cluster.withEtcd { try await $0.setQuotas(limits, tenant: record.name) }
+        _ = try await cluster.client().perform(
+            SetQuotasRequest(tenant: record.name, limits: limits)
+        )
     }
 }

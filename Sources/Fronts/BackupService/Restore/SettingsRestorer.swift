@@ -1,3 +1,4 @@
+internal import MartletAdministration
 internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
@@ -5,6 +6,7 @@ internal import MartletController
 internal import MartletKafkaWire
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletNodeClient
 
 /// Adds a backup's cluster settings, group settings and quotas; what the cluster has set already stays.
 struct SettingsRestorer {
@@ -58,9 +60,9 @@ struct SettingsRestorer {
                 let limits = part.map {
                     QuotaLimit(name: $0.key, value: min($0.value, UInt64(Int64.max)))
                 }
-                _ = try await cluster.withEtcd {
-                    try await $0.setQuotas(limits, tenant: tenant.name, user: name)
-                }
+                _ = try await cluster.client().perform(
+                    SetQuotasRequest(tenant: tenant.name, user: name, limits: limits)
+                )
             }
             restorer.report.changeAccess(added.map { "\(subject) \($0.key)=\($0.value)" }.sorted())
         }

@@ -14,25 +14,8 @@ extension ErrorMapping {
         "martlet: diagnostic reports are about the whole cluster; omit the keyspace"
     )
 
-    static func status(of problem: PlacementProblem) -> GRPCStatus {
-        let hasFix =
-            switch problem {
-            case .notEnabled, .tooFewNodes, .leaderRegionEmpty, .defaultKeyspace,
-                .lastUndrainedNode,
-                .removalBreaksPin:
-                true
-            default: false
-            }
-        let text = problem.description.replacing(": ", with: "; ", maxReplacements: hasFix ? 1 : 0)
-        return GRPCStatus(.failedPrecondition, "martlet: \(text)")
-    }
-
     static func needs(_ needed: FeatureLevel, level: FeatureLevel) -> GRPCStatus {
-        GRPCStatus(
-            .failedPrecondition,
-            "martlet: the cluster's feature level is \(level), and this needs level "
-                + "\(needed); upgrade all nodes, and check martlet cluster upgrade status"
-        )
+        status(of: OperationError.needs(needed, level: level))
     }
 
     static func upgradeBlocked(down: [String], older: [String]) -> GRPCStatus {

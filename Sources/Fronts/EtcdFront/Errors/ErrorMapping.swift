@@ -112,66 +112,31 @@ enum ErrorMapping {
         case .lastVoter: notEnoughStarted
         case .removalLosesData(let groups): removalLoses(groups)
         case .notFounded: unhealthy
-        case .placement(let problem): status(of: problem)
         case .tooManyNodes(let limit):
             GRPCStatus(.resourceExhausted, "etcdserver: more than \(limit) members")
-        case .nameTaken(let keyspace):
-            GRPCStatus(
-                .alreadyExists,
-                "martlet: keyspace \(keyspace.name) exists; see martlet keyspace list"
-            )
-        case .nameMalformed(let name): malformed(name)
-        case .keyspaceNotFound(let name): unknown(keyspace: name)
-        case .defaultKeyspaceStays:
-            GRPCStatus(.failedPrecondition, "martlet: the default keyspace cannot be dropped")
-        case .replicaLimitExceeded(let excess): GRPCStatus(.resourceExhausted, "martlet: \(excess)")
-        case .tooManyKeyspaces(let limit):
-            GRPCStatus(.resourceExhausted, "etcdserver: more than \(limit) keyspaces")
-        case .userExists(let name):
-            GRPCStatus(
-                .alreadyExists,
-                "martlet: user \(name) exists; to change the password: martlet user password \(name)"
-            )
-        case .userNotFound(let name), .credentialNotFound(let name):
-            GRPCStatus(.notFound, "martlet: no user \(name); see martlet user list")
-        case .userNameMalformed(let name):
-            GRPCStatus(
-                .invalidArgument,
-                "martlet: invalid user name \"\(name)\": use 1 to 255 bytes without control characters"
-            )
-        case .credentialMalformed:
-            GRPCStatus(
-                .invalidArgument,
-                "martlet: invalid SCRAM credential"
-            )
-        case .tenancy(let error): status(of: error)
-        case .tooManyUsers(let limit):
-            GRPCStatus(.resourceExhausted, "martlet: the limit of \(limit) users is reached")
-        case .topicNameMalformed, .topicExists, .topicNotFound, .tooManyTopics,
-            .tooManyTopicSettings, .tooManyGroupConfigs, .partitionCountOutOfRange,
-            .tooManyPartitions,
-            .partitionsNotMore, .tooFewMembers, .partitionNotFound, .placementUnsound, .notMoving:
-            // No call of etcd's is about topics.
-            GRPCStatus(.failedPrecondition, "martlet: \(refusal)")
+        default: status(of: OperationError(refusal))
+        }
+    }
+
+    static func status(of error: OperationError) -> GRPCStatus {
+        if let refusal = error.refusal { return status(of: refusal) }
+        let message = "martlet: \(error.message)"
+        switch error.kind {
+        case .denied: return permissionDenied
+        case .unauthenticated: return invalidToken
+        case .invalid: return GRPCStatus(.invalidArgument, message)
+        case .notFound: return GRPCStatus(.notFound, message)
+        case .alreadyExists: return GRPCStatus(.alreadyExists, message)
+        case .exhausted: return GRPCStatus(.resourceExhausted, message)
+        case .failedPrecondition: return GRPCStatus(.failedPrecondition, message)
+        case .unavailable: return GRPCStatus(.unavailable, message)
         }
     }
 
     /// A name that addresses nothing; to serve it from another keyspace would mix tenants up.
-    static func unknown(keyspace name: String) -> GRPCStatus {
-        GRPCStatus(
-            .notFound,
-            "martlet: no keyspace \(name); create it (martlet keyspace create \(name)), or see "
-                + "the existing ones (martlet keyspace list)"
-        )
-    }
+    static func unknown(keyspace name: String) -> GRPCStatus { status(of: .keyspaceNotFound(name)) }
 
-    static func malformed(_ name: String) -> GRPCStatus {
-        GRPCStatus(
-            .invalidArgument,
-            "martlet: invalid keyspace name \"\(name)\": use 1 to 63 characters from a-z, 0-9 "
-                + "and -, with no - at the start or end"
-        )
-    }
+    static func malformed(_ name: String) -> GRPCStatus { status(of: .nameMalformed(name)) }
 
     static let keyspaceGone = GRPCStatus(
         .notFound,

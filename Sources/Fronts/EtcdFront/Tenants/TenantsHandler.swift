@@ -17,7 +17,6 @@ final class TenantsHandler: CallHandler {
     private let calls: ActiveCalls
     private let context: ShardContext
     private let responses: ResponseWriter
-    private var proposals = SlotMap<TenancyProposal>()
     private var certificateNames = SlotMap<String>()
 
     init(_ calls: ActiveCalls, _ responses: ResponseWriter) {
@@ -31,84 +30,54 @@ final class TenantsHandler: CallHandler {
         if let name { certificateNames.insert(name, for: call.id) }
     }
 
-    func receive(_ call: Call, _ message: ByteSlice) { plan(call, message, verifiedUser: nil) }
-
-    func complete(_ call: Call, _ result: CompletionResult) {
-        guard let proposal = proposals.remove(call.id) else { return }
-        switch result {
-        case .refused(.olderNodes): calls.fail(call, ErrorMapping.needsTenancy)
-        case .metadataChanged(.refused): calls.fail(call, ifFailed: result)
-        case .metadataChanged(let delta):
-            auditClippedDetails(of: proposal, call)
-            reply(call, proposal.response(context.shard.metadata ?? MetadataImage(), delta))
-        default: calls.fail(call, ifFailed: result)
+    func receive(_ call: Call, _ message: ByteSlice) {
+        func serve<Request: AdminOperation & WireMessage, Response: WireMessage>(
+            _ type: Request.Type,
+            _ respond: @escaping (Request.Output) -> Response
+        ) {
+            guard let request: Request = calls.decode(call, message) else { return }
+            calls.perform(request, call) { [unowned self] in reply(call, respond($0)) }
         }
-    }
-
-    func release(_ call: Call) {
-        proposals.remove(call.id)
-        certificateNames.remove(call.id)
-    }
-
-    private func plan(_ call: Call, _ request: ByteSlice, verifiedUser: String?) {
-        if call.method == .suspendTenant,
-            (try? SuspendTenantRequest(decoding: request))?.isSuspended == false
-        {
-            calls.audit(call, as: "ResumeTenant")
-        }
-        guard let image = context.shard.metadata else {
-            return calls.fail(call, ErrorMapping.noLeader)
-        }
-        let proven =
-            call.caller.isClusterIdentity
-            ? call.caller.identity : certificateNames[call.id].flatMap(image.identity(ofLogin:))
-        let caller = TenantsCaller(
-            authority: calls.authority(of: call),
-            clusterIdentity: verifiedUser.map { Identity(user: $0) } ?? proven ?? .anonymous,
-            isRootRoleEnabled: context.shard.keyspace(.defaultKeyspace)?.isGuarded == true
-        )
-        let step: TenantsPlanner.Step
-        do throws(GRPCStatus) {
-            let planner = TenantsPlanner(
-                image: image,
-                caller: caller,
-                acceptsTokens: context.tokens != nil
+        let tenant = { (summary: TenantSummary) in TenantResponse(tenant: summary) }
+        switch call.method {
+        case .describeSecurity: serve(DescribeSecurityRequest.self) { $0 }
+        case .createTenant: serve(CreateTenantRequest.self, tenant)
+        case .listTenants: serve(ListTenantsRequest.self) { ListTenantsResponse(tenants: $0) }
+        case .describeTenant: serve(DescribeTenantRequest.self, tenant)
+        case .updateTenant: serve(UpdateTenantRequest.self, tenant)
+        case .suspendTenant: serve(SuspendTenantRequest.self, tenant)
+        case .deleteTenant: serve(DeleteTenantRequest.self, tenant)
+        case .setQuotas: serve(SetQuotasRequest.self, tenant)
+        case .addACLs: serve(AddACLsRequest.self) { $0 }
+        case .listACLs: serve(ListACLsRequest.self) { $0 }
+        case .removeACLs: serve(RemoveACLsRequest.self) { $0 }
+        case .setSecurity:
+            guard let request: SetSecurityRequest = calls.decode(call, message) else { return }
+            let certified = certificateNames[call.id].flatMap {
+                context.shard.metadata?.identity(ofLogin: $0)
+            }
+            setSecurity(
+                request,
+                call,
+                as: call.caller.isClusterIdentity ? call.caller.identity : certified ?? .anonymous
             )
-            step = try planner.plan(call.method, request)
-        } catch {
-            return calls.fail(call, error)
+        default: preconditionFailure("\(call.method) is not a Tenants method")
         }
-        switch step {
-        case .reply(let response): reply(call, response)
-        case .propose(let proposal):
-            calls.audit(call, changing: proposal.description)
-            proposals.insert(proposal, for: call.id)
-            context.shard.propose(.tenancyChanged(proposal.change), for: call.waiter)
-            calls.tracer.didPropose(call, to: .control)
-            context.requestTurn()
-        case .verify(let user, let password):
-            let credential = image.users.credential(of: user)
-            calls.offload(call) {
-                .success(credential.accepts(password: password))
-            } then: { [unowned self] (isAccepted: Bool) in
-                guard isAccepted else { return calls.fail(call, ErrorMapping.authenticationFailed) }
-                if calls.authorize(call) { plan(call, request, verifiedUser: user) }
+    }
+
+    func release(_ call: Call) { certificateNames.remove(call.id) }
+
+    private func setSecurity(_ request: SetSecurityRequest, _ call: Call, as proven: Identity) {
+        calls.perform(SetSecurity(request, proven: proven), call) { [unowned self] response in
+            if let response { return reply(call, response) }
+            calls.checkPassword(call, of: request.user, ByteSlice(request.password)) {
+                [unowned self] identity in
+                if calls.authorize(call) { setSecurity(request, call, as: identity) }
             }
         }
     }
 
     private func reply(_ call: Call, _ response: some WireMessage) {
         KeyspaceSurvey.run([], context) { [responses] _ in responses.reply(call, response) }
-    }
-
-    /// Gives each detail its own event if the call's event cannot hold them all, so that none is hidden.
-    private func auditClippedDetails(of proposal: TenancyProposal, _ call: Call) {
-        guard proposal.description.count > Limits.auditResourceCharactersMax else { return }
-        var caller = call.caller
-        caller.identity = call.request.identity
-        for detail in proposal.details {
-            let resource = "\(proposal.subject): \(detail)"
-            context.audit(call.method, by: caller, resource: resource, .succeeded)
-        }
     }
 }

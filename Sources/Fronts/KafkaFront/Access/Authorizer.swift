@@ -50,8 +50,7 @@ struct Authorizer {
 
     /// Whether the operation is allowed, for filtering a list; nothing is recorded.
     func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
-        if scope.tenant.isDefault, operation.changesSystemTopic(resource) { return false }
-        return scope.permissions.allows(operation, resource)
+        scope.permissions.permits(operation, resource)
     }
 
     /// Whether the operation is allowed; a denial is recorded.
@@ -66,12 +65,6 @@ struct Authorizer {
         guard !scope.tenant.isDefault else { return authorize(operation, .cluster) }
         record(.denied, "\(operation) on the cluster's nodes")
         return false
-    }
-
-    /// Create on the cluster stands for Create on every topic.
-    func authorizeCreation(ofTopic name: ByteSlice) -> Bool {
-        !SystemTopic.isReserved(bytes: name) && allows(.create, .cluster)
-            || authorize(.create, .topic(name))
     }
 
     func record(_ outcome: AuditEvent.Outcome, _ resource: String) {
@@ -130,42 +123,8 @@ extension RequestHandler {
 
 extension KafkaAPI {
     /// The API's name with a capital, as Kafka writes it.
-    fileprivate var auditName: String {
+    var auditName: String {
         let name = "\(self)"
         return name.prefix(1).uppercased() + name.dropFirst()
-    }
-}
-
-extension ACLOperation {
-    /// Only the cluster may do this, whatever the ACLs say.
-    fileprivate func changesSystemTopic(_ resource: ACLResource) -> Bool {
-        resource.type == .topic && SystemTopic.isReserved(bytes: resource.name)
-            && (self == .write || self == .create || self == .delete || self == .alter)
-    }
-}
-
-extension ACLResourceType {
-    /// Kafka's error for a denied access to this type of resource.
-    var denial: KafkaErrorCode {
-        switch self {
-        case .topic: .topicAuthorizationFailed
-        case .group: .groupAuthorizationFailed
-        case .transactionalID: .transactionalIDAuthorizationFailed
-        case .cluster, .delegationToken, .user, .keyspace, .subject, .flagSet, .service, .cacheKey:
-            .clusterAuthorizationFailed
-        }
-    }
-}
-
-extension AdminError {
-    static func denied(_ operation: ACLOperation, _ resource: ACLResource) -> AdminError {
-        let subject =
-            resource.type == .cluster ? "the cluster" : "\(resource.type) '\(resource.name)'"
-        return AdminError(
-            resource.type.denial,
-            operation.changesSystemTopic(resource)
-                ? "only the cluster can \(operation) the system \(subject)"
-                : "not authorized to \(operation) \(subject): ask an administrator for an ACL"
-        )
     }
 }

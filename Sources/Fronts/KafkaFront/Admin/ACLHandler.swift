@@ -33,21 +33,14 @@ struct ACLHandler: RequestHandler {
 
     /// The valid ACLs of a request are added together, or not at all.
     func createACLs(_ request: CreateACLsRequest, _ call: Call) {
-        let image = shard.metadata ?? MetadataImage()
-        let (tenant, acceptsTokens) = (call.scope.tenant, context.environment.tokens != nil)
         let parsed = request.creations.map { creation in
-            Result { () throws(AdminError) -> ACLBinding in
-                let acl = try ACLBinding(creation)
-                if let problem = acl.problem(in: tenant, of: image, acceptsTokens: acceptsTokens) {
-                    throw AdminError(.tenancy(.invalidACL(problem)))
-                }
-                return acl
-            }
+            Result { () throws(AdminError) in try ACLBinding(creation) }
         }
         let acls = parsed.compactMap { try? $0.get() }
-        propose(.aclsCreated(call.scope.tenant.id, acls), itemCount: acls.count, call) { outcome in
+        MetadataProposer(context: context, call: call).perform(CreateACLs(acls)) { outcome in
+            var errors = ((try? outcome.get()) ?? [])[...]
             let results = parsed.map { acl in
-                let error = acl.error ?? outcome.error
+                let error = acl.error ?? outcome.error ?? errors.popFirst()??.kafka
                 return CreateACLsResponse.Outcome(
                     errorCode: error?.code ?? .none,
                     errorMessage: error?.message
@@ -62,10 +55,8 @@ struct ACLHandler: RequestHandler {
             Result { () throws(AdminError) in try ACLFilter(filter) }
         }
         let filters = parsed.compactMap { try? $0.get() }
-        propose(.aclsDeleted(call.scope.tenant.id, filters), itemCount: filters.count, call) {
-            outcome in
-            var deleted: ArraySlice<[ACLBinding]> = []
-            if case .success(.aclsDeleted(let matches)) = outcome { deleted = matches[...] }
+        MetadataProposer(context: context, call: call).perform(DeleteACLs(filters)) { outcome in
+            var deleted = ((try? outcome.get()) ?? [])[...]
             let results = parsed.map { filter in
                 if let error = filter.error ?? outcome.error {
                     return DeleteACLsResponse.Outcome(
@@ -77,26 +68,6 @@ struct ACLHandler: RequestHandler {
                 return DeleteACLsResponse.Outcome(errorMessage: nil, matches: matches)
             }
             reply(DeleteACLsResponse(results: results), to: call)
-        }
-    }
-
-    private func propose(
-        _ change: TenancyChange,
-        itemCount: Int,
-        _ call: Call,
-        completion: @escaping (MetadataProposer.Outcome) -> Void
-    ) {
-        let limit = ControllerLimits.aclsPerChangeMax
-        guard itemCount <= limit else {
-            let error = AdminError(
-                .policyViolation,
-                "a request can name at most \(limit) ACLs or filters"
-            )
-            return completion(.failure(error))
-        }
-        let record = itemCount == 0 ? nil : ClusterRecord.tenancyChanged(change)
-        MetadataProposer(context: context, call: call).apply([.success(record)]) {
-            completion($0[0])
         }
     }
 }

@@ -43,27 +43,25 @@ struct ClientQuotaHandler: RequestHandler {
 
     func alterQuotas(_ request: AlterClientQuotasRequest, _ call: Call) {
         let names = request.entries.compactMap { $0.entity.first?.entityName }
-        let changes = request.entries.map { entry in
-            MetadataProposer.Change { () throws(AdminError) in
-                guard request.entries.count <= Limits.usersAlteredAtOnceMax else {
-                    throw AdminError(
-                        .policyViolation,
-                        "a request can change at most \(Limits.usersAlteredAtOnceMax) users"
-                    )
-                }
-                let record = try Self.record(for: entry, in: call.scope.tenant.id)
-                if let name = entry.entity.first?.entityName,
-                    let error = TenancyError(lookalikeOf: name, among: names)
-                {
-                    throw AdminError(.tenancy(error))
-                }
-                guard request.validateOnly else { return record }
-                if let error = shard.metadata?.preview(record).adminError { throw error }
-                return nil
+        let spellings = Dictionary(grouping: names.prefix(Limits.usersAlteredAtOnceMax), by: \.self)
+        MetadataProposer(context: context, call: call).perform(each: request.entries) {
+            entry,
+            state -> Plan<Void> in
+            guard request.entries.count <= Limits.usersAlteredAtOnceMax else {
+                throw AdminError(
+                    .policyViolation,
+                    "a request can change at most \(Limits.usersAlteredAtOnceMax) users"
+                )
             }
-        }
-        MetadataProposer(context: context, call: call).propose(changes) {
-            reply(request.response($0), to: call)
+            let change = try Self.change(for: entry, isDryRun: request.validateOnly)
+            if let name = entry.entity.first?.entityName,
+                let error = TenancyError(lookalikeOf: name, among: spellings[name] ?? [])
+            {
+                throw AdminError(.tenancy(error))
+            }
+            return try change.plan(in: state)
+        } completion: {
+            reply(request.response($0.map(\.error)), to: call)
         }
     }
 
@@ -96,10 +94,10 @@ struct ClientQuotaHandler: RequestHandler {
         )
     }
 
-    private static func record(
+    private static func change(
         for entry: AlterClientQuotasRequest.Entry,
-        in tenant: TenantID
-    ) throws(AdminError) -> ClusterRecord {
+        isDryRun: Bool
+    ) throws(AdminError) -> QuotaChange {
         guard entry.entity.count == 1, let entity = entry.entity.first,
             entity.entityType == userEntity,
             entity.entityName.map(UserRecord.isSound) ?? true
@@ -134,7 +132,7 @@ struct ClientQuotaHandler: RequestHandler {
             quotas[kind] = min(value, UInt64(Int64.max))
         }
         let user = entity.entityName ?? UserQuotas.everyUser
-        return .tenancyChanged(.quotasSet(tenant, user: user, quotas, removed: removed))
+        return QuotaChange(user: user, quotas, removed: removed, isDryRun: isDryRun)
     }
 }
 

@@ -74,11 +74,12 @@ struct UserHandler: RequestHandler {
         guard named.count <= Limits.usersAlteredAtOnceMax else {
             return reply(AlterUserSCRAMCredentialsResponse(users: names.map(tooMany)), to: call)
         }
-        MetadataProposer(context: context, call: call).propose(
-            names.map { change(of: $0, in: request, call) }
-        ) {
-            errors in
-            let users = zip(names, errors).map { name, error in
+        let deletions = Dictionary(grouping: request.deletions, by: \.name)
+        let upsertions = Dictionary(grouping: request.upsertions, by: \.name)
+        MetadataProposer(context: context, call: call).perform(each: names) { name, state in
+            try change(of: name, deletions[name] ?? [], upsertions[name] ?? []).plan(in: state)
+        } completion: { results in
+            let users = zip(names, results.map(\.error)).map { name, error in
                 AlterUserSCRAMCredentialsResponse.User(
                     name: name,
                     errorCode: error?.code ?? .none,
@@ -99,38 +100,27 @@ struct UserHandler: RequestHandler {
 
     private func change(
         of name: String,
-        in request: AlterUserSCRAMCredentialsRequest,
-        _ call: Call
-    ) -> MetadataProposer.Change {
-        let deletions = request.deletions.filter { $0.name == name }
-        let upsertions = request.upsertions.filter { $0.name == name }
+        _ deletions: [AlterUserSCRAMCredentialsRequest.Deletion],
+        _ upsertions: [AlterUserSCRAMCredentialsRequest.Upsertion]
+    ) throws -> ChangeCredentials {
         let spellings = deletions.map(\.name) + upsertions.map(\.name)
         if let error = TenancyError(lookalikeOf: name, among: spellings) {
-            return .failure(AdminError(.tenancy(error)))
+            throw AdminError(.tenancy(error))
         }
         let numbers = deletions.map(\.mechanism) + upsertions.map(\.mechanism)
         guard numbers.allSatisfy({ SCRAMMechanism($0) != nil }) else {
-            return .failure(
-                AdminError(
-                    .unsupportedSASLMechanism,
-                    "unsupported mechanism: expected SCRAM-SHA-256 (1) or SCRAM-SHA-512 (2)"
-                )
+            throw AdminError(
+                .unsupportedSASLMechanism,
+                "unsupported mechanism: expected SCRAM-SHA-256 (1) or SCRAM-SHA-512 (2)"
             )
         }
         guard Set(numbers).count == numbers.count else {
-            return .failure(
-                AdminError(.duplicateResource, "a mechanism of '\(name)' is named more than once")
-            )
+            throw AdminError(.duplicateResource, "a mechanism of '\(name)' is named more than once")
         }
-        return .success(
-            .userChanged(
-                UserChange(
-                    name: call.scope.tenant.qualify(name),
-                    credentials: upsertions.compactMap(credential),
-                    removed: deletions.compactMap { SCRAMMechanism($0.mechanism) },
-                    seed: random.bytes(32)
-                )
-            )
+        return ChangeCredentials(
+            of: name,
+            upsertions.compactMap(credential),
+            removed: deletions.compactMap { SCRAMMechanism($0.mechanism) }
         )
     }
 

@@ -10,41 +10,6 @@ struct ConfigAlteration {
         var name: String { id.text }
     }
 
-    enum Operation {
-        case set(String)
-        case delete
-        case append(String)
-        case subtract(String)
-
-        /// The new value of a setting whose effective value is `current`, or nil to restore its default.
-        func result(
-            for name: String,
-            _ kind: TopicSettingDefinition.Kind,
-            current: String
-        ) throws(AdminError) -> String? {
-            let present = current.split(separator: ",")
-            switch self {
-            case .append(let value) where kind == .list:
-                let given = kind.canonical(value).split(separator: ",")
-                return (present + given).once.joined(separator: ",")
-            case .subtract(let value) where kind == .list:
-                let given = Set(kind.canonical(value).split(separator: ","))
-                return present.filter { !given.contains($0) }.joined(separator: ",")
-            default: return try scalarValue(of: name)
-            }
-        }
-
-        /// The new value of a setting that is not a list, or nil to restore its default.
-        func scalarValue(of name: String) throws(AdminError) -> String? {
-            switch self {
-            case .set(let value): return value
-            case .delete: return nil
-            case .append, .subtract:
-                throw AdminError(.invalidConfig, "'\(name)' is not a list: set it or delete it")
-            }
-        }
-    }
-
     let resource: Resource
 
     /// Whether settings that are not named return to their defaults, as with AlterConfigs.
@@ -70,16 +35,16 @@ struct ConfigAlteration {
     }
 
     /// The requested operations; throws INVALID_REQUEST for a duplicate name or a missing value.
-    func operations() throws(AdminError) -> [(name: String, operation: Operation)] {
+    func operations() throws(AdminError) -> [(name: String, operation: SettingEdit)] {
         if let name = configs.map(\.name).repeated.min() { throw AdminError.duplicate(name) }
-        var operations: [(name: String, operation: Operation)] = []
+        var operations: [(name: String, operation: SettingEdit)] = []
         for config in configs { operations.append((config.name, try Self.operation(config))) }
         return operations
     }
 
     private static func operation(
         _ config: IncrementalAlterConfigsRequest.Config
-    ) throws(AdminError) -> Operation {
+    ) throws(AdminError) -> SettingEdit {
         switch (config.configOperation, config.value) {
         case (0, let value?): return .set(value)
         case (1, _): return .delete
@@ -93,15 +58,5 @@ struct ConfigAlteration {
                 "invalid operation \(config.configOperation): expected SET (0), DELETE (1), APPEND (2) or SUBTRACT (3)"
             )
         }
-    }
-}
-
-extension AdminError {
-    static func invalid(_ name: String, _ value: String, _ reason: String) -> AdminError {
-        AdminError(.invalidConfig, "invalid value '\(value)' for \(name): \(reason)")
-    }
-
-    static func duplicate(_ name: String) -> AdminError {
-        AdminError(.invalidRequest, "'\(name)' is named more than once")
     }
 }

@@ -28,15 +28,6 @@ extension DescribeConfigsRequest.Resource {
     }
 }
 
-extension [TopicSetting] {
-    /// The settings that AlterConfigs resets; the others hold state, such as an import or a deletion pause.
-    var replaceableNames: [String] {
-        map(\.name).filter {
-            $0 != TopicSettingDefinition.importSource.name && !InternalSetting.names.contains($0)
-        }
-    }
-}
-
 /// Serves the APIs that describe, alter and list the settings of topics, groups and brokers.
 ///
 /// It runs on the home shard.
@@ -201,114 +192,44 @@ struct ConfigHandler: RequestHandler {
         _ call: Call,
         completion: @escaping ([AdminError?]) -> Void
     ) {
-        ImportGuard(context: context).screen(records(for: alterations, call)) { changes in
-            guard !isDryRun else { return completion(changes.map(\.error)) }
-            MetadataProposer(context: context, call: call).propose(changes, completion: completion)
-        }
-    }
-
-    private func records(
-        for alterations: [ConfigAlteration],
-        _ call: Call
-    ) -> [MetadataProposer.Change] {
         let repeated = alterations.map(\.resource).repeated
-        return alterations.map { alteration -> MetadataProposer.Change in
-            guard !repeated.contains(alteration.resource) else {
-                return .failure(.duplicate(alteration.resource.name))
+        MetadataProposer(context: context, call: call).perform(each: alterations) {
+            alteration,
+            state -> Plan<Void> in
+            if repeated.contains(alteration.resource) {
+                throw AdminError.duplicate(alteration.resource.name)
             }
-            do throws(AdminError) {
-                return .success(try record(for: alteration, call))
-            } catch {
-                return .failure(error)
-            }
+            return try plan(alteration, in: state, context.reauthorized(call)).dryRun(isDryRun)
+        } completion: {
+            completion($0.map(\.error))
         }
     }
 
-    private func record(
-        for alteration: ConfigAlteration,
+    private func plan(
+        _ alteration: ConfigAlteration,
+        in state: OperationContext,
         _ call: Call
-    ) throws(AdminError) -> ClusterRecord? {
-        let type = ConfigResource(rawValue: alteration.resource.type)
-        if let resource = type?.aclResource(named: alteration.resource.name) {
-            let authorizer = authorizer(call)
-            let isAllowed =
-                resource == .cluster
-                ? authorizer.authorizeOnNodes(.alterConfigs)
-                : authorizer.authorize(.alterConfigs, resource)
-            guard isAllowed else { throw .denied(.alterConfigs, resource) }
-        }
-        switch type {
-        case .topic: return try topicRecord(for: alteration, call)
-        case .broker: return try BrokerConfigs(context: context).record(for: alteration)
-        case .group: return try GroupSetting.record(for: alteration, by: authorizer(call))
-        case .brokerLogger, .clientMetrics, nil: throw Self.unsupportedResource
-        }
-    }
-
-    private func topicRecord(
-        for alteration: ConfigAlteration,
-        _ call: Call
-    ) throws(AdminError) -> ClusterRecord {
-        let operations = try alteration.operations()
-        guard let topic = authorizer(call).topic(named: ByteSlice(alteration.resource.name))?.topic
-        else {
-            throw AdminError(.topicNotFound(alteration.resource.name))
-        }
-        let validator = TopicSettingValidator(context: context)
-        var settings: [TopicSetting] = []
-        var removed = alteration.replacesAll ? topic.settings.replaceableNames : []
-        for (name, operation) in operations {
-            let newValue = try value(of: name, in: topic, after: operation)
-            let setting = try validator.validate(name, newValue).get()
-            if newValue == nil { removed.append(name) } else { settings.append(setting) }
-        }
-        // Compaction would delete the system topics' records, which have no keys.
-        if SystemTopic.isReserved(topic.name),
-            settings.contains(where: { $0.name == "cleanup.policy" && $0.value != "delete" })
-                || removed.contains("cleanup.policy")
-                    && !settings.contains(where: { $0.name == "cleanup.policy" })
-        {
-            throw AdminError(.invalidConfig, "a system topic must keep cleanup.policy=delete")
-        }
-        if SystemTopic.isReserved(topic.name),
-            settings.contains(where: { $0.name == TopicSettingDefinition.importSource.name })
-        {
-            throw AdminError(.invalidConfig, "a system topic cannot be imported")
-        }
-        let replicas = topic.partitions.map(\.replicas.count).min() ?? 1
-        let kept = topic.settings.filter { !removed.contains($0.name) }
-        if let error = validator.conflict(in: settings, replicas: replicas, keeping: kept) {
-            throw error
-        }
-        let result = kept.filter { old in !settings.contains { $0.name == old.name } } + settings
-        if let error = validator.remoteStorageConflict(in: result, of: topic.name, was: topic) {
-            throw error
-        }
-        let record = ClusterRecord.topicConfigured(
-            topic: topic.name,
-            settings: settings,
-            removed: removed
-        )
-        if (settings.map(\.name) + removed).contains(where: TopicSettingDefinition.isOfPlacement) {
-            // The preview also makes a dry run report a constraint that cannot be met.
-            guard let image = shard.metadata, image.isPlacementEnabled else {
-                throw AdminError(.placement(.notEnabled))
+    ) throws -> Plan<Void> {
+        let (authorizer, name) = (authorizer(call), ByteSlice(alteration.resource.name))
+        switch ConfigResource(rawValue: alteration.resource.type) {
+        case .topic:
+            return try ConfigureTopic(
+                name,
+                alteration.operations(),
+                replacesAll: alteration.replacesAll
+            ).plan(in: state)
+        case .group:
+            guard authorizer.authorize(.alterConfigs, .group(name)) else {
+                throw AdminError.denied(.alterConfigs, .group(name))
             }
-            if let error = image.preview(record).adminError { throw error }
+            return Plan(committing: try GroupSetting.record(for: alteration, by: authorizer))
+        case let type?:
+            guard authorizer.authorizeOnNodes(.alterConfigs) else {
+                throw AdminError.denied(.alterConfigs, .cluster)
+            }
+            guard type == .broker else { throw Self.unsupportedResource }
+            return Plan(committing: try BrokerConfigs(context: context).record(for: alteration))
+        case nil: throw Self.unsupportedResource
         }
-        return record
-    }
-
-    /// The new value of a topic setting, or nil to restore its default.
-    private func value(
-        of name: String,
-        in topic: TopicRecord,
-        after operation: ConfigAlteration.Operation
-    ) throws(AdminError) -> String? {
-        guard let definition = TopicSettingDefinition.named(name) else {
-            return try operation.scalarValue(of: name)
-        }
-        let current = clusterSettings.describe(definition, override: topic.setting(name)).value
-        return try operation.result(for: name, definition.kind, current: current ?? "")
     }
 }

@@ -4,20 +4,6 @@ internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletStreams
 
-extension TopicSettingDefinition {
-    /// The setting that makes a topic read-only for producers; it needs `FeatureLevel.dataMovement`.
-    static let importSource = TopicSettingDefinition(
-        name: "import.source",
-        kind: .string,
-        initial: "",
-        documentation:
-            "The source from which a mirror or a restore fills the topic. While it is set, producers "
-            + "are rejected; 'martlet mirror promote' removes it.",
-        objection: { _ in nil },
-        apply: { $1.importSource = $0.isEmpty ? nil : $0 }
-    )
-}
-
 extension ProduceError {
     static let readOnly = ProduceError.explained(
         .policyViolation,

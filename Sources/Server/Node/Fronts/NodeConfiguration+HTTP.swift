@@ -7,20 +7,16 @@ internal import MartletNodeSettings
 
 extension NodeConfiguration {
     /// The node as its in-process clients see it.
-    func localNode(home: ShardLoop, gates: ConnectionGates) -> LocalNode {
+    func localNode(home: ShardLoop) -> LocalNode {
         let kafka = listeners(of: .kafka)
-        return LocalNode(
-            loop: home.loop,
-            kafka: kafka.first.map {
-                KafkaListener(
-                    name: $0.name,
-                    isEncrypted: true,
-                    requiresPassword: kafka.allSatisfy(\.requiresPassword)
-                )
-            },
-            home: { home.runtime },
-            admit: gates.admitInternal
-        )
+        let listener = kafka.first.map {
+            KafkaListener(
+                name: $0.name,
+                isEncrypted: true,
+                requiresPassword: kafka.allSatisfy(\.requiresPassword)
+            )
+        }
+        return LocalNode(loop: home.loop, fronts: HomeFronts(kafka: listener)) { home.runtime }
     }
 
     /// What the HTTP ports serve besides health checks and metrics.

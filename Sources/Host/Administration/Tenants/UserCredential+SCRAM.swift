@@ -1,11 +1,11 @@
-internal import MartletCredentials
-internal import MartletKeyspaceModel
+public import MartletCredentials
+public import MartletKeyspaceModel
 
 // What is kept of a password, as messages have it.
 
 extension SCRAMCredential {
     /// Nil if the mechanism is none.
-    init?(_ credential: UserCredential) {
+    public init?(_ credential: UserCredential) {
         guard let number = UInt8(exactly: credential.mechanism),
             let mechanism = SCRAMMechanism(rawValue: number)
         else { return nil }
@@ -20,7 +20,7 @@ extension SCRAMCredential {
 }
 
 extension UserCredential {
-    init(_ credential: SCRAMCredential) {
+    public init(_ credential: SCRAMCredential) {
         self.init(
             mechanism: UInt32(credential.mechanism.rawValue),
             iterations: UInt32(credential.iterations),

@@ -1,5 +1,5 @@
 public import MartletBytes
-internal import MartletEtcdWire
+public import MartletEtcdWire
 internal import MartletJSON
 internal import MartletKeyspaceModel
 
@@ -10,7 +10,7 @@ public enum SystemValueCheck {
     public static let problem = "the value has too many combining marks in a row"
 
     /// The bytes outside ASCII that a value's strings with long combining runs may have in total.
-    static let allowance = 2 << 10
+    public static let allowance = 2 << 10
 
     /// A value is one JSON text, or a line of JSON that another text follows.
     public static func rejects(_ value: ByteSlice) -> Bool {
@@ -22,7 +22,7 @@ public enum SystemValueCheck {
     }
 
     /// The values that a request may store; none if it is malformed, which its handler reports.
-    static func values(
+    public static func values(
         in message: ByteSlice,
         of method: EtcdMethod,
         operationsMax: Int

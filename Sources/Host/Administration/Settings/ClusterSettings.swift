@@ -1,18 +1,18 @@
-internal import MartletController
+public import MartletController
 internal import MartletKafkaWire
 
 /// The cluster settings in effect: the stored values on top of the built-in defaults.
-struct ClusterSettings {
+public struct ClusterSettings {
     /// The values that were set, sorted by name.
-    let stored: [TopicSetting]
+    public let stored: [TopicSetting]
 
     /// The topic settings whose default was changed, with topic names and units.
     private let topicOverrides: [TopicSetting]
 
     /// The settings of a topic that overrides nothing.
-    let topicDefaults: TopicSettings
+    public let topicDefaults: TopicSettings
 
-    init(_ stored: [TopicSetting] = []) {
+    public init(_ stored: [TopicSetting] = []) {
         var overrides: [TopicSetting] = []
         for setting in ClusterSetting.all {
             guard let name = setting.topicSetting, !overrides.contains(where: { $0.name == name }),
@@ -25,24 +25,24 @@ struct ClusterSettings {
         topicDefaults = TopicSettings(overrides, defaults: TopicSettings())
     }
 
-    var partitionCount: Int {
-        storedValue(of: .partitionCount).flatMap { Int($0) } ?? Limits.partitionsByDefault
+    public var partitionCount: Int {
+        storedValue(of: .partitionCount).flatMap { Int($0) } ?? AdminLimits.partitionsByDefault
     }
 
-    var createsTopicsAutomatically: Bool { storedValue(of: .autoCreation) != "false" }
+    public var createsTopicsAutomatically: Bool { storedValue(of: .autoCreation) != "false" }
 
     /// Only the built-in default adapts to a small cluster; a stored factor is never lowered.
-    func replicationFactor(voters: Int) -> Int {
+    public func replicationFactor(voters: Int) -> Int {
         storedValue(of: .replicationFactor).flatMap { Int($0) }
-            ?? min(Limits.replicasByDefault, voters)
+            ?? min(AdminLimits.replicasByDefault, voters)
     }
 
-    func storedValue(of setting: ClusterSetting) -> String? {
+    public func storedValue(of setting: ClusterSetting) -> String? {
         stored.first { $0.name == setting.name }?.value
     }
 
     /// Describes a topic setting, given the topic's own value if it has one.
-    func describe(_ definition: TopicSettingDefinition, override: String?) -> ConfigEntry {
+    public func describe(_ definition: TopicSettingDefinition, override: String?) -> ConfigEntry {
         let settings = ClusterSetting.defaults(of: definition.name)
         var synonyms = storedSynonyms(settings)
         if let override {
@@ -64,12 +64,12 @@ struct ClusterSettings {
     ///
     /// A duration in milliseconds shows the effective value, even if that was set in another unit. One in
     /// minutes or hours has no value if only another unit was set.
-    func describe(_ setting: ClusterSetting, voters: Int) -> ConfigEntry {
+    public func describe(_ setting: ClusterSetting, voters: Int) -> ConfigEntry {
         var defaultValue = setting.defaultValue
         var value = storedValue(of: setting)
         var synonyms = storedSynonyms([setting])
         if setting.name == ClusterSetting.replicationFactor.name {
-            defaultValue = "\(min(Limits.replicasByDefault, voters))"
+            defaultValue = "\(min(AdminLimits.replicasByDefault, voters))"
         } else if let name = setting.topicSetting, let effective = topicOverride(name) {
             if setting.millisecondsPerUnit == nil {
                 value = effective
@@ -92,8 +92,8 @@ struct ClusterSettings {
     }
 
     /// Adds one operation of an alteration to `change`; throws INVALID_CONFIG for an invalid result.
-    func add(
-        _ operation: ConfigAlteration.Operation,
+    public func add(
+        _ operation: SettingEdit,
         on setting: ClusterSetting,
         to change: inout ClusterConfigChange
     ) throws(AdminError) {
@@ -106,7 +106,7 @@ struct ClusterSettings {
     }
 
     /// Checks the rules that depend on the cluster or on several settings.
-    func validate(_ change: ClusterConfigChange, voters: Int) throws(AdminError) {
+    public func validate(_ change: ClusterConfigChange, voters: Int) throws(AdminError) {
         let result = ClusterSettings(change.applied(to: stored))
         let name = ClusterSetting.replicationFactor.name
         let factor = result.replicationFactor(voters: voters)

@@ -2,7 +2,7 @@
 
 extension Sequence {
     /// The first element with each key, in order.
-    func once<Key: Hashable>(_ key: (Element) -> Key) -> [Element] {
+    public func once<Key: Hashable>(_ key: (Element) -> Key) -> [Element] {
         var seen: Set<Key> = []
         return filter { seen.insert(key($0)).inserted }
     }
@@ -10,10 +10,10 @@ extension Sequence {
 
 extension Sequence where Element: Hashable {
     /// The elements without duplicates, in order.
-    var once: [Element] { once { $0 } }
+    public var once: [Element] { once { $0 } }
 
     /// The elements that occur more than once.
-    var repeated: Set<Element> {
+    public var repeated: Set<Element> {
         var seen: Set<Element> = []
         return Set(filter { !seen.insert($0).inserted })
     }

@@ -1,16 +1,15 @@
 internal import MartletController
-internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletStreams
-internal import MartletTiering
+public import MartletTiering
 
 /// A topic's settings for tiered storage (KIP-405, KIP-950).
-struct RemoteStorageSettings: Equatable {
+public struct RemoteStorageSettings: Sendable, Equatable {
     /// The value of a local limit that stands for the topic's total limit.
     static let inherited: Int64 = -2
 
-    var isEnabled = false
+    public var isEnabled = false
     var isCopyDisabled = false
     var deletesOnDisable = false
 
@@ -20,7 +19,7 @@ struct RemoteStorageSettings: Equatable {
 }
 
 extension TopicSettings {
-    var tieringPolicy: TieringPolicy {
+    public var tieringPolicy: TieringPolicy {
         func limit(_ local: Int64, _ total: Int64?) -> Int64? {
             local == RemoteStorageSettings.inherited ? total : local < 0 ? nil : local
         }
@@ -122,7 +121,7 @@ extension ClusterSetting {
 
 extension ClusterSettings {
     /// Whether records that are pinned to `regions` may be uploaded; empty allows every region.
-    func isStore(within regions: [String]) -> Bool {
+    public func isStore(within regions: [String]) -> Bool {
         regions.isEmpty || regions.contains(storedValue(of: .remoteRegion) ?? "")
     }
 }
@@ -155,10 +154,10 @@ extension TopicSettingValidator {
 
     /// Why tiering cannot be turned on for a topic.
     private func obstacle(to name: String, with settings: [TopicSetting]) -> String? {
-        guard let store = context.shared.tiering else {
+        guard let store = context.topics?.tiering else {
             return "tiered storage is not available: this node has no object store"
         }
-        guard let image = shard.metadata, let level = image.level, level >= .dataMovement else {
+        guard let level = image.level, level >= .dataMovement else {
             return "tiered storage is not supported by every node: upgrade all nodes first"
         }
         guard store.isStoreShared || image.members.count == 1 else {

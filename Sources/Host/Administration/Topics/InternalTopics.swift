@@ -1,12 +1,12 @@
-internal import MartletBytes
+public import MartletBytes
 internal import MartletKafkaWire
 
 /// The names of Kafka's internal topics, which cannot be created.
 ///
 /// Their contents live in the coordinators and the control group. An ordinary topic with one of these names
 /// would look to a lag monitor like a cluster in which no consumer commits.
-enum InternalTopics {
-    static let metadata: ByteSlice = "__cluster_metadata"
+public enum InternalTopics {
+    public static let metadata: ByteSlice = "__cluster_metadata"
 
     private static let names: [ByteSlice] = [
         "__consumer_offsets", "__transaction_state", "__share_group_state", metadata,

@@ -1,4 +1,4 @@
-internal import MartletController
+public import MartletController
 
 extension TopicSettingDefinition {
     /// The settings that the controller reads as a `PlacementPolicy`; they need `FeatureLevel.balancing`.
@@ -83,7 +83,8 @@ extension ClusterSettings {
     /// Describes a setting of a topic.
     ///
     /// The replication factor appears as a default, so that MirrorMaker does not copy it to other clusters.
-    func describe(_ definition: TopicSettingDefinition, of topic: TopicRecord) -> ConfigEntry {
+    public func describe(_ definition: TopicSettingDefinition, of topic: TopicRecord) -> ConfigEntry
+    {
         var entry = describe(definition, override: topic.setting(definition.name))
         if definition.name == PlacementPolicy.replicasSetting, let factor = topic.replicationFactor
         {

@@ -1,8 +1,8 @@
-internal import MartletController
-internal import MartletKeyspaceModel
+public import MartletController
+public import MartletKeyspaceModel
 
 extension KeyspacePolicy {
-    init(_ policy: PlacementPolicy) {
+    public init(_ policy: PlacementPolicy) {
         self.init(
             replicas: Int64(policy.replicas ?? 0),
             regions: policy.regions,
@@ -11,14 +11,14 @@ extension KeyspacePolicy {
     }
 
     /// Validates the fields that the control log could not hold; the controller checks the rest.
-    func validated() throws(GRPCStatus) -> PlacementPolicy {
+    func validated() throws -> PlacementPolicy {
         guard [0, 3, 5].contains(replicas) else {
-            throw ErrorMapping.status(of: .placement(.invalidKeyspaceReplicas(Int(replicas))))
+            throw OperationError(.placement(.invalidKeyspaceReplicas(Int(replicas))))
         }
         let leader = leaderRegion.isEmpty ? [] : [leaderRegion]
         guard regions.count <= PlacementPolicy.regionsMax,
             (regions + leader).allSatisfy(RegionName.isValid)
-        else { throw ErrorMapping.status(of: .placement(.invalidRegions)) }
+        else { throw OperationError(.placement(.invalidRegions)) }
         var seen: Set<String> = []
         return PlacementPolicy(
             replicas: replicas == 0 ? nil : Int(replicas),

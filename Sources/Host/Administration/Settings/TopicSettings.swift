@@ -1,75 +1,75 @@
-internal import MartletController
-internal import MartletGroups
-internal import MartletStreams
+public import MartletController
+public import MartletGroups
+public import MartletStreams
 
 /// What a topic's settings mean, Kafka's defaults where nothing was said.
 ///
 /// Source: Kafka's "Topic Configs". Settings that would promise what is not kept are not taken.
-struct TopicSettings: Equatable {
+public struct TopicSettings: Sendable, Equatable {
     /// Of one batch as its producer sent it, compressed or not.
-    var batchBytesMax = 1_048_588
+    public var batchBytesMax = 1_048_588
 
     /// Whether records get the time at which they came, in place of their producer's.
-    var stampsAppendTime = false
+    public var stampsAppendTime = false
 
     /// How far a record's time may be behind now, and before it, in milliseconds.
-    var timestampBeforeMax = Int64.max
-    var timestampAfterMax: Int64 = 3_600_000
+    public var timestampBeforeMax = Int64.max
+    public var timestampAfterMax: Int64 = 3_600_000
 
     /// Whether only the last record of each key is to stay.
-    var isCompacted = false
-    var compaction = CompactionRules()
+    public var isCompacted = false
+    public var compaction = CompactionRules()
 
     /// Whether old records go by time and size.
-    var isTrimmed = true
+    public var isTrimmed = true
 
     /// Records older than this go, in milliseconds; nil: none does.
-    var retentionMilliseconds: Int64? = 604_800_000
+    public var retentionMilliseconds: Int64? = 604_800_000
 
     /// What a partition holds beyond this goes, the oldest first; nil: nothing does.
-    var retentionBytes: Int64?
+    public var retentionBytes: Int64?
 
     /// `import.source`; while it is set, only importers may write.
-    var importSource: String?
+    public var importSource: String?
 
     /// The settings of tiered storage.
-    var remote = RemoteStorageSettings()
+    public var remote = RemoteStorageSettings()
 
     /// The settings of schema ID validation.
-    var schemas = SchemaValidationSettings()
+    public var schemas = SchemaValidationSettings()
 
     /// When producers are answered.
-    var durability = Durability.synced
+    public var durability = Durability.synced
 
     /// `min.insync.replicas`, at least 1.
     ///
     /// It may exceed the replication factor, as in Kafka.
-    var minInSyncReplicas = 1
+    public var minInSyncReplicas = 1
 
     /// The codec in which batches are stored; nil keeps the producer's.
-    var codec: CompressionCodec?
+    public var codec: CompressionCodec?
 
     /// The levels that were set explicitly, on Kafka's scales.
-    var compressionLevels: [CompressionCodec: Int32] = [:]
+    public var compressionLevels: [CompressionCodec: Int32] = [:]
 
     /// `segment.bytes` and `segment.ms`.
-    var segment = RollPolicy()
+    public var segment = RollPolicy()
 
     /// The effective segment limits: `max.compaction.lag.ms` also rolls a compacted topic (KIP-354).
-    var rollPolicy: RollPolicy {
+    public var rollPolicy: RollPolicy {
         let lag = isCompacted ? compaction.lagMillisecondsMax : .max
         return RollPolicy(bytes: segment.bytes, milliseconds: min(segment.milliseconds, lag))
     }
 
     /// False for a compact-only topic, where DeleteRecords would drop the current values of keys.
-    var allowsDeleteRecords: Bool { isTrimmed || !isCompacted }
+    public var allowsDeleteRecords: Bool { isTrimmed || !isCompacted }
 
     /// The Kafka 3.x setting that `message.timestamp.{before,after}.max.ms` replaced (KIP-937).
     static let timestampDifference = "message.timestamp.difference.max.ms"
 
-    init() {}
+    public init() {}
 
-    init(_ settings: [TopicSetting], defaults: TopicSettings) {
+    public init(_ settings: [TopicSetting], defaults: TopicSettings) {
         self = defaults
         // Applied first, so that the two newer settings override it.
         let difference = settings.last { $0.name == Self.timestampDifference }
@@ -85,9 +85,9 @@ struct TopicSettings: Equatable {
 }
 
 /// One setting that topics have.
-struct TopicSettingDefinition: Sendable {
+public struct TopicSettingDefinition: Sendable {
     /// Kafka's numbers for kinds of values in DescribeConfigs.
-    enum Kind: Int8, Sendable {
+    public enum Kind: Int8, Sendable {
         case boolean = 1
         case string = 2
         case int = 3
@@ -96,7 +96,7 @@ struct TopicSettingDefinition: Sendable {
         case list = 7
 
         /// The form in which a value is stored: Kafka ignores whitespace around values and list items.
-        func canonical(_ value: String) -> String {
+        public func canonical(_ value: String) -> String {
             switch self {
             case .boolean: value.withoutOuterBlanks.lowercased()
             case .list:
@@ -107,7 +107,7 @@ struct TopicSettingDefinition: Sendable {
         }
     }
 
-    let name: String
+    public let name: String
     let kind: Kind
     let initial: String
     let documentation: String
@@ -121,7 +121,7 @@ struct TopicSettingDefinition: Sendable {
     static func named(_ name: String) -> TopicSettingDefinition? { all.first { $0.name == name } }
 
     /// Sorted by name.
-    static let all =
+    public static let all =
         (effective + [importSource] + ofCompression + ofPlacement + ofRemoteStorage + withoutEffect
         + ofSchemaValidation)
         .sorted { $0.name < $1.name }
@@ -322,7 +322,7 @@ struct TopicSettingDefinition: Sendable {
         { values.contains($0) ? nil : "expected one of \(values.joined(separator: ", "))" }
     }
 
-    static func number(_ range: ClosedRange<Int64>) -> @Sendable (String) -> String? {
+    public static func number(_ range: ClosedRange<Int64>) -> @Sendable (String) -> String? {
         { text in
             guard let number = Int64(text), range.contains(number) else {
                 return "expected a number from \(range.lowerBound) to \(range.upperBound)"
@@ -338,5 +338,28 @@ extension StringProtocol {
             let last = lastIndex(where: { !$0.isWhitespace })
         else { return "" }
         return String(self[first...last])
+    }
+}
+
+extension TopicSettingDefinition {
+    /// The setting that makes a topic read-only for producers; it needs `FeatureLevel.dataMovement`.
+    public static let importSource = TopicSettingDefinition(
+        name: "import.source",
+        kind: .string,
+        initial: "",
+        documentation:
+            "The source from which a mirror or a restore fills the topic. While it is set, producers "
+            + "are rejected; 'martlet mirror promote' removes it.",
+        objection: { _ in nil },
+        apply: { $1.importSource = $0.isEmpty ? nil : $0 }
+    )
+}
+
+extension [TopicSetting] {
+    /// The settings that AlterConfigs resets; the others hold state, such as an import or a deletion pause.
+    public var replaceableNames: [String] {
+        map(\.name).filter {
+            $0 != TopicSettingDefinition.importSource.name && !InternalSetting.names.contains($0)
+        }
     }
 }

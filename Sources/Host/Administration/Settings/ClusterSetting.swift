@@ -3,8 +3,8 @@ internal import MartletKafkaWire
 internal import MartletTiering
 
 /// The definition of a cluster setting: one of Kafka's broker settings, stored by the control group.
-struct ClusterSetting: Sendable {
-    let name: String
+public struct ClusterSetting: Sendable {
+    public let name: String
     let kind: TopicSettingDefinition.Kind
 
     /// The built-in default; nil if there is none, or if it depends on the cluster.
@@ -23,7 +23,7 @@ struct ClusterSetting: Sendable {
     static let partitionCount = ClusterSetting(
         name: "num.partitions",
         kind: .int,
-        defaultValue: "\(Limits.partitionsByDefault)",
+        defaultValue: "\(AdminLimits.partitionsByDefault)",
         documentation: "The partition count of a topic that is created without one.",
         objection: TopicSettingDefinition.number(1...Int64(Controller.partitionsOfTopicMax))
     )
@@ -56,7 +56,7 @@ struct ClusterSetting: Sendable {
     )
 
     /// All settings; those for the same topic setting are in order of precedence.
-    static let all: [ClusterSetting] =
+    public static let all: [ClusterSetting] =
         [partitionCount, replicationFactor, autoCreation, remoteRegion, remoteDeletionDelay]
         + ofBalancer
         + TopicSettingDefinition.all.compactMap(ClusterSetting.init(defaultOf:)) + durations
@@ -73,10 +73,10 @@ struct ClusterSetting: Sendable {
         ),
     ]
 
-    static func named(_ name: String) -> ClusterSetting? { all.first { $0.name == name } }
+    public static func named(_ name: String) -> ClusterSetting? { all.first { $0.name == name } }
 
     /// The settings that set a topic setting's default, highest precedence first.
-    static func defaults(of topicSetting: String) -> [ClusterSetting] {
+    public static func defaults(of topicSetting: String) -> [ClusterSetting] {
         byTopicSetting[topicSetting] ?? []
     }
 
@@ -85,8 +85,8 @@ struct ClusterSetting: Sendable {
     /// Returns the setting to store, or throws INVALID_CONFIG.
     func validated(_ text: String) throws(AdminError) -> TopicSetting {
         let value = kind.canonical(text)
-        guard value.utf8.count <= Limits.clusterSettingBytesMax else {
-            let limit = Limits.clusterSettingBytesMax
+        guard value.utf8.count <= AdminLimits.clusterSettingBytesMax else {
+            let limit = AdminLimits.clusterSettingBytesMax
             throw AdminError(.invalidConfig, "the value of \(name) is longer than \(limit) bytes")
         }
         if let reason = objection(value) { throw AdminError.invalid(name, value, reason) }
@@ -158,9 +158,4 @@ extension ClusterSetting {
             objection: topic.name == "retention.ms" ? Self.retention : topic.objection
         )
     }
-}
-
-extension Limits {
-    /// Bytes in the value of a cluster setting; every control snapshot contains all values.
-    static let clusterSettingBytesMax = 256
 }

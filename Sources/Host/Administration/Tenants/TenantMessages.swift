@@ -67,9 +67,9 @@ extension QuotaLimit {
 }
 
 extension QuotaKind {
-    init(named name: String) throws(GRPCStatus) {
+    init(named name: String) throws {
         guard let kind = Self.allCases.first(where: { $0.name == name }) else {
-            throw ErrorMapping.unknown("quota", name, among: Self.allCases.map(\.name))
+            throw OperationError.unknown("quota", name, among: Self.allCases.map(\.name))
         }
         self = kind
     }
@@ -77,12 +77,15 @@ extension QuotaKind {
 
 extension Quotas {
     /// Zero is rejected: a client could mean "nothing" by it, but the controller would store "unlimited".
-    init(validating limits: [QuotaLimit]) throws(GRPCStatus) {
+    init(validating limits: [QuotaLimit]) throws {
         self.init()
         for limit in limits {
             let kind = try QuotaKind(named: limit.name)
             guard (1...UInt64(Int64.max)).contains(limit.value) else {
-                throw ErrorMapping.invalid(quota: kind)
+                throw OperationError(
+                    .invalid,
+                    "the \(kind.name) quota must be from 1 to \(Int64.max); remove it for no limit"
+                )
             }
             self[kind] = limit.value
         }
@@ -111,7 +114,8 @@ extension TenantACL {
     var key: [ExactName] {
         let isCluster = resourceType == ACLResourceType.cluster.name
         return [
-            resourceType, isCluster ? "" : resourceName, "\(isPrefix)", userName, host, operation,
+            resourceType, isCluster ? "" : resourceName, "\(isPrefix)",
+            ACLPrincipal.principal(named: user), host, operation,
             "\(isDeny)",
         ].map(ExactName.init)
     }
@@ -124,19 +128,23 @@ extension TenantACL {
 }
 
 extension ACLBinding {
-    init(parsing acl: TenantACL) throws(GRPCStatus) {
+    init(parsing acl: TenantACL) throws {
         let (types, operations) = (ACLResourceType.allCases, ACLOperation.allCases)
         guard let type = types.first(where: { $0.name == acl.resourceType }) else {
-            throw ErrorMapping.unknown("resource type", acl.resourceType, among: types.map(\.name))
+            throw OperationError.unknown(
+                "resource type",
+                acl.resourceType,
+                among: types.map(\.name)
+            )
         }
         guard let operation = operations.first(where: { $0.name == acl.operation }) else {
-            throw ErrorMapping.unknown("operation", acl.operation, among: operations.map(\.name))
+            throw OperationError.unknown("operation", acl.operation, among: operations.map(\.name))
         }
         self.init(
             type,
             type == .cluster ? ACLResource.cluster.name : ByteSlice(acl.resourceName),
             pattern: acl.isPrefix ? .prefixed : .literal,
-            principal: Self.principal(of: acl.user),
+            principal: ACLPrincipal.principal(named: acl.user),
             host: acl.host,
             operation: operation,
             isAllowed: !acl.isDeny

@@ -1,18 +1,23 @@
 internal import MartletController
-internal import MartletGroups
 internal import MartletKafkaWire
 internal import MartletModel
 internal import MartletStreams
 
 /// Checks the topic settings in a request.
-struct TopicSettingValidator: RequestHandler {
-    unowned let context: HandlerContext
+struct TopicSettingValidator {
+    let context: OperationContext
 
     /// Whether the settings come from a backup, whose cluster's defaults may have come to conflict with them.
     var isRestore = false
 
+    var image: MetadataImage { context.image }
+    var clusterSettings: ClusterSettings { context.clusterSettings }
+
     /// Returns a setting in its stored form, or the reason why it is invalid.
     func validate(_ name: String, _ value: String?) -> Result<TopicSetting, AdminError> {
+        if name == RetentionHandover.setting {
+            return RetentionHandover.validate(value ?? "", at: image.level)
+        }
         guard let definition = TopicSettingDefinition.named(name) else {
             return .failure(
                 AdminError(
@@ -23,8 +28,8 @@ struct TopicSettingValidator: RequestHandler {
             )
         }
         let value = definition.kind.canonical(value ?? definition.initial)
-        guard value.utf8.count <= Limits.settingBytesMax else {
-            let limit = Limits.settingBytesMax
+        guard value.utf8.count <= AdminLimits.settingBytesMax else {
+            let limit = AdminLimits.settingBytesMax
             return .failure(
                 AdminError(.invalidConfig, "the value of \(name) is longer than \(limit) bytes")
             )
@@ -42,10 +47,10 @@ struct TopicSettingValidator: RequestHandler {
         keeping kept: [TopicSetting] = []
     ) -> AdminError? {
         let result = TopicSettings(kept + settings, defaults: clusterSettings.topicDefaults)
-        if result.importSource != nil, let level = shard.metadata?.level, level < .dataMovement {
+        if result.importSource != nil, let level = image.level, level < .dataMovement {
             return .olderNodes
         }
-        if result.schemas.isEnabled, let level = shard.metadata?.level, level < .services {
+        if result.schemas.isEnabled, let level = image.level, level < .services {
             return .olderNodes
         }
         // A conflict that is already stored must not block unrelated changes.
@@ -54,7 +59,7 @@ struct TopicSettingValidator: RequestHandler {
         {
             return conflict
         }
-        guard let level = shard.metadata?.level, level < .lifecycle,
+        guard let level = image.level, level < .lifecycle,
             let setting = settings.first(where: { $0.isIgnoredByOlderNodes(replicas: replicas) })
         else { return nil }
         return AdminError(

@@ -1,27 +1,55 @@
-internal import MartletController
+public import MartletController
 
 /// What the caller of a management call may administer.
-struct CallAuthority {
+public struct CallAuthority: Sendable {
     /// The cluster identity, or a user of the default keyspace; anonymous in a cluster that is open.
-    let identity: Identity
+    public let identity: Identity
 
     /// The client's IP address.
-    let host: String
+    public let host: String
 
     /// Whether the caller may manage nodes and all tenants.
-    let isClusterAdmin: Bool
+    public let isClusterAdmin: Bool
 
     /// Whether the caller may manage its own tenant's users and ACLs; true for a cluster admin.
-    let isTenantAdmin: Bool
+    public let isTenantAdmin: Bool
 
     /// Whether the caller has the role root in the default keyspace, and that has authentication enabled.
-    let hasRootRole: Bool
+    public let hasRootRole: Bool
 
     /// The caller's ACLs; nil if it is not a cluster identity.
-    let permissions: Permissions?
+    public let permissions: Permissions?
+
+    public init(
+        identity: Identity,
+        host: String,
+        isClusterAdmin: Bool,
+        isTenantAdmin: Bool,
+        hasRootRole: Bool,
+        permissions: Permissions?
+    ) {
+        self.identity = identity
+        self.host = host
+        self.isClusterAdmin = isClusterAdmin
+        self.isTenantAdmin = isTenantAdmin
+        self.hasRootRole = hasRootRole
+        self.permissions = permissions
+    }
+
+    /// The authority of a caller to which only the ACLs apply.
+    public init(_ permissions: Permissions, host: String) {
+        self.init(
+            identity: permissions.identity,
+            host: host,
+            isClusterAdmin: permissions.isClusterAdmin,
+            isTenantAdmin: permissions.isTenantAdmin,
+            hasRootRole: false,
+            permissions: permissions
+        )
+    }
 
     /// Whether the caller may do this in its own tenant; a cluster admin may do everything.
-    func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
+    public func allows(_ operation: ACLOperation, _ resource: ACLResource) -> Bool {
         isClusterAdmin || permissions?.allows(operation, resource) == true
     }
 
@@ -29,7 +57,7 @@ struct CallAuthority {
     ///
     /// A cluster admin's names are taken as they are. For others, the result is nil if the name has any
     /// other prefix, whether or not such a tenant exists.
-    func storedName(of name: String, in tenancy: Tenancy) -> String? {
+    public func storedName(of name: String, in tenancy: Tenancy) -> String? {
         guard !isClusterAdmin else { return name }
         guard let tenant = tenancy[identity.tenant] else { return nil }
         return tenant.localName(of: name).map(tenant.qualify)
@@ -37,7 +65,7 @@ struct CallAuthority {
     }
 
     /// The name by which the caller knows a stored user or keyspace; nil if it is another tenant's.
-    func visibleName(of stored: String, in tenancy: Tenancy) -> String? {
+    public func visibleName(of stored: String, in tenancy: Tenancy) -> String? {
         isClusterAdmin ? stored : tenancy[identity.tenant]?.localName(of: stored)
     }
 }

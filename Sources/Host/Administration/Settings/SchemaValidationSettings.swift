@@ -1,24 +1,24 @@
-internal import MartletSessions
-internal import MartletStreams
+public import MartletSessions
+public import MartletStreams
 
 /// A topic's settings for schema ID validation, under the names that Confluent Server gives them.
-struct SchemaValidationSettings: Equatable {
-    struct Part: Equatable {
-        var isValidated = false
+public struct SchemaValidationSettings: Sendable, Equatable {
+    public struct Part: Sendable, Equatable {
+        public var isValidated = false
         var strategy = SubjectNameStrategy.topicName
     }
 
-    var key = Part()
-    var value = Part()
+    public var key = Part()
+    public var value = Part()
 
-    var isEnabled: Bool { key.isValidated || value.isValidated }
+    public var isEnabled: Bool { key.isValidated || value.isValidated }
 
-    subscript(part: RecordPart) -> Part {
+    public subscript(part: RecordPart) -> Part {
         get { part == .key ? key : value }
         set { if part == .key { key = newValue } else { value = newValue } }
     }
 
-    func query(for use: SchemaIDUse) -> SchemaIDQuery {
+    public func query(for use: SchemaIDUse) -> SchemaIDQuery {
         SchemaIDQuery(id: use.id, isKey: use.part == .key, strategy: self[use.part].strategy)
     }
 }

@@ -1,0 +1,10 @@
+/// A part of the cluster's metadata that all tenants share; the raw values are for error messages.
+public enum MetadataResource: String, Sendable, CaseIterable {
+    case users, topics, partitions, replicas, keyspaces
+    case acls = "ACLs"
+    case aclBytes = "bytes of ACLs"
+    case settingBytes = "bytes of topic settings"
+    case groupConfigs = "groups with settings"
+    case userQuotas = "users with quotas"
+    case changes = "changes in progress"
+}

@@ -1,0 +1,19 @@
+public import MartletAdministration
+public import MartletModel
+public import MartletNodeRuntime
+public import MartletSessions
+
+/// What in-process clients need from the fronts above them; the methods run on the home shard.
+public protocol LocalFronts: Sendable {
+    func etcdSession(for caller: InternalCaller, on home: ShardRuntime) -> any ProtocolSession
+
+    /// A session of this node's Kafka front, or a tunnel to another's; nil if that is unreachable.
+    func kafkaSession(
+        at node: NodeID,
+        for caller: InternalCaller,
+        on home: ShardRuntime
+    ) -> (any ProtocolSession)?
+
+    /// Nil if the caller is anonymous and topics need a login.
+    func topicHost(for caller: InternalCaller, on home: ShardRuntime) -> (any TopicHost)?
+}

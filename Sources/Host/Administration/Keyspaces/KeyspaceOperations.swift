@@ -1,0 +1,104 @@
+public import MartletController
+internal import MartletGroups
+public import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
+
+/// Creates an empty keyspace, which may be a system keyspace.
+public struct CreateKeyspace: AdminOperation {
+    private let name: String
+    private let policy: KeyspacePolicy?
+
+    /// A nil policy leaves the placement to the cluster.
+    public init(_ name: String, policy: KeyspacePolicy? = nil) {
+        self.name = name
+        self.policy = policy
+    }
+
+    public var action: String { policy == nil ? "CreateKeyspace" : "CreatePlacedKeyspace" }
+
+    public func plan(in context: OperationContext) throws -> Plan<KeyspaceRecord> {
+        let stored = try context.storedName(ofKeyspace: name, for: .create)
+        let placed = try policy.map {
+            ClusterRecord.placedKeyspaceCreated(stored, try context.validate($0))
+        }
+        return Plan(placed ?? .keyspaceCreated(stored), "keyspace \(name)") { _, delta in
+            if case .keyspace(let keyspace) = delta { return keyspace }
+            // Only creating the default keyspace changes nothing.
+            throw OperationError(
+                .nameTaken(KeyspaceRecord(name: KeyspaceName.ofDefault, group: .defaultKeyspace))
+            )
+        }
+    }
+}
+
+extension DropKeyspaceRequest: AdminOperation {
+    public var action: String { "DropKeyspace" }
+
+    public func plan(in context: OperationContext) throws -> Plan<Void> {
+        let stored = try context.storedName(ofKeyspace: name, for: .delete)
+        return Plan(.keyspaceDropped(stored), "keyspace \(name)") { _, _ in }
+    }
+}
+
+extension SetKeyspacePolicyRequest: AdminOperation {
+    public var action: String { "SetKeyspacePolicy" }
+
+    public func plan(in context: OperationContext) throws -> Plan<KeyspacePolicy> {
+        let stored = try context.storedName(ofKeyspace: name, for: .alter)
+        let given = policy ?? KeyspacePolicy()
+        var amended = KeyspacePolicy(
+            context.image.keyspace(named: stored)?.policy ?? PlacementPolicy()
+        )
+        if setReplicas { amended.replicas = given.replicas }
+        if setRegions { amended.regions = given.regions }
+        if setLeaderRegion { amended.leaderRegion = given.leaderRegion }
+        let valid = try context.validate(amended)
+        return Plan(.keyspacePolicySet(stored, valid), "keyspace \(name)") { _, _ in
+            KeyspacePolicy(valid)
+        }
+    }
+}
+
+extension ListKeyspacesRequest: AdminOperation {
+    public var action: String { "ListKeyspaces" }
+    public var toleratesStaleMetadata: Bool { true }
+
+    public func plan(
+        in context: OperationContext
+    ) throws -> Plan<[(record: KeyspaceRecord, name: String)]> {
+        let (authority, image) = (context.authority, context.image)
+        let visible = image.keyspaces.compactMap {
+            record -> (record: KeyspaceRecord, name: String)? in
+            guard let name = authority.visibleName(of: record.name, in: image.tenancy),
+                authority.allows(.describe, .keyspace(name))
+            else { return nil }
+            return (record, name)
+        }
+        return Plan(visible)
+    }
+}
+
+extension OperationContext {
+    fileprivate func storedName(
+        ofKeyspace name: String,
+        for operation: ACLOperation
+    ) throws -> String {
+        let local = image.tenancy.hasHadTenants ? TenantName.localName(of: name) : name
+        guard KeyspaceName.isUsable(local) else { throw OperationError(.nameMalformed(name)) }
+        // As for topics, the right to create in the cluster covers every name.
+        let isAllowed =
+            authority.allows(operation, .keyspace(local))
+            || operation == .create && authority.allows(.create, .cluster)
+        guard isAllowed, let stored = authority.storedName(of: name, in: image.tenancy) else {
+            throw OperationError.denied("keyspace \(name)")
+        }
+        return stored
+    }
+
+    fileprivate func validate(_ policy: KeyspacePolicy) throws -> PlacementPolicy {
+        let level = node.shard.controlPlane.cluster.commonLevel
+        guard level >= .balancing else { throw OperationError.needs(.balancing, level: level) }
+        return try policy.validated()
+    }
+}

@@ -1,0 +1,125 @@
+internal import MartletBytes
+internal import MartletController
+public import MartletCredentials
+internal import MartletEnvironment
+public import MartletKeyspaceModel
+internal import MartletModel
+internal import MartletSessions
+
+extension ListUsersRequest: AdminOperation {
+    public var action: String { "ListUsers" }
+    public var toleratesStaleMetadata: Bool { true }
+
+    public func plan(in context: OperationContext) throws -> Plan<[UserSummary]> {
+        let (authority, image) = (context.authority, context.image)
+        guard authority.allows(.describe, .cluster) else { throw OperationError.permissionDenied }
+        let users = image.users.users.compactMap { user in
+            authority.visibleName(of: user.name, in: image.tenancy).map {
+                UserSummary(user, named: $0)
+            }
+        }
+        return Plan(users)
+    }
+}
+
+extension SetUserRequest: AdminOperation {
+    public var action: String { "SetUser" }
+
+    public func plan(in context: OperationContext) throws -> Plan<Void> {
+        let stored = try context.storedName(ofUser: name)
+        let parsed = credentials.compactMap { SCRAMCredential($0) }
+        guard !parsed.isEmpty, parsed.count == credentials.count else {
+            throw OperationError(.credentialMalformed(name))
+        }
+        let present = context.image.users[stored]?.credentials.map(\.mechanism) ?? []
+        // The old password must not stay valid under another mechanism.
+        let change = ChangeCredentials(
+            of: name,
+            parsed,
+            removed: present.filter { !parsed.map(\.mechanism).contains($0) }
+        )
+        return try change.plan(
+            for: stored,
+            if: isNew ? .userIsNew : .userExists,
+            shownAs: name,
+            in: context
+        )
+    }
+}
+
+extension DeleteUserRequest: AdminOperation {
+    public var action: String { "DeleteUser" }
+
+    public func plan(in context: OperationContext) throws -> Plan<Void> {
+        Plan(.userDropped(try context.storedName(ofUser: name)), "user \(name)") { _, _ in }
+    }
+}
+
+/// Sets and removes single credentials of a user of the caller's tenant; a user without any is deleted.
+public struct ChangeCredentials: AdminOperation {
+    private let name: String
+    private let credentials: [SCRAMCredential]
+    private let removed: [SCRAMMechanism]
+
+    public init(of name: String, _ credentials: [SCRAMCredential], removed: [SCRAMMechanism]) {
+        self.name = name
+        self.credentials = credentials
+        self.removed = removed
+    }
+
+    public var action: String { "SetUser" }
+
+    public func plan(in context: OperationContext) throws -> Plan<Void> {
+        let stored = try context.tenant("").qualify(name)
+        return try plan(for: stored, if: .none, shownAs: stored, in: context)
+    }
+
+    fileprivate func plan(
+        for stored: String,
+        if condition: UserChange.Condition,
+        shownAs shown: String,
+        in context: OperationContext
+    ) throws -> Plan<Void> {
+        // The controller checks these too, but only after they have been replicated, whatever their size.
+        guard UserRecord.isSound(stored) else {
+            throw OperationError(.userNameMalformed(stored.clipped))
+        }
+        guard credentials.count <= SCRAMMechanism.allCases.count, credentials.allSatisfy(\.isSound)
+        else {
+            throw OperationError(.credentialMalformed(stored))
+        }
+        let change = UserChange(
+            name: stored,
+            credentials: credentials,
+            removed: removed,
+            condition: condition,
+            seed: context.node.random.bytes(32)
+        )
+        return Plan(.userChanged(change), "user \(shown)") { _, _ in }
+    }
+}
+
+extension OperationContext {
+    fileprivate func storedName(ofUser name: String) throws -> String {
+        guard authority.isTenantAdmin,
+            let stored = authority.storedName(of: name, in: image.tenancy)
+        else {
+            throw OperationError.denied("user \(name)")
+        }
+        return stored
+    }
+}
+
+extension UserSummary {
+    fileprivate init(_ user: UserRecord, named name: String) {
+        self.init(
+            name: name,
+            credentials: user.credentials.map {
+                UserCredential(
+                    mechanism: UInt32($0.mechanism.rawValue),
+                    iterations: UInt32($0.iterations)
+                )
+            }
+        )
+    }
+}

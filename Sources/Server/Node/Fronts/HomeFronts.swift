@@ -1,0 +1,52 @@
+internal import MartletAdministration
+internal import MartletController
+internal import MartletEtcdFront
+internal import MartletGroups
+internal import MartletKafkaFront
+internal import MartletKafkaTunnel
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletNodeClient
+internal import MartletNodeRuntime
+internal import MartletSessions
+
+/// Connects in-process clients to the home shard's fronts.
+struct HomeFronts: LocalFronts {
+    /// The listener whose brokers and authentication mode Kafka clients get; nil if the node has none.
+    let kafka: KafkaListener?
+
+    func etcdSession(for caller: InternalCaller, on home: ShardRuntime) -> any ProtocolSession {
+        EtcdSession(home.front(EtcdFront.self), authenticatedAs: caller.identity)
+    }
+
+    func kafkaSession(
+        at node: NodeID,
+        for caller: InternalCaller,
+        on home: ShardRuntime
+    ) -> (any ProtocolSession)? {
+        home.front(TunnelFront.self).session(
+            at: node,
+            for: caller,
+            listener: listener(on: home.shard)
+        )
+    }
+
+    func topicHost(for caller: InternalCaller, on home: ShardRuntime) -> (any TopicHost)? {
+        caller.identity.isAnonymous && listener(on: home.shard).requiresPassword
+            ? nil : home.front(KafkaFront.self).topicHost
+    }
+
+    /// A node without a listener borrows another's name.
+    ///
+    /// It cannot see whether that one requires a password, and assumes so if the cluster has users.
+    private func listener(on shard: Shard) -> KafkaListener {
+        if let kafka { return kafka }
+        let image = shard.metadata ?? MetadataImage()
+        let name = image.nodes.lazy.compactMap { $0.advertisedKafkaEndpoints.first?.name }.first
+        return KafkaListener(
+            name: name ?? "",
+            isEncrypted: true,
+            requiresPassword: !image.users.users.isEmpty
+        )
+    }
+}
