@@ -1,54 +1,31 @@
 internal import MartletSessions
-internal import Synchronization
 
 /// The node-wide limits of the etcd front; all fronts of a node must share one instance.
 public final class EtcdBudgets: Sendable {
     /// Incomplete requests, and requests on their way to another shard or node.
-    let requests: ByteBudget
-    let requestsInTransit: SharedLimit
+    let requests: SharedBudget
 
     /// Responses that wait for their clients, and responses on their way to another shard or node.
-    let responses: ByteBudget
-    let responsesInTransit: SharedLimit
+    let responses: SharedBudget
 
-    let connections = SharedLimit(Limits.connectionsMax)
-    let recipes = SharedLimit(Limits.recipesMax)
-    let tokens = SharedLimit(Limits.tokensMax)
-    let loginThrottle = LoginThrottle()
+    /// Responses that have been computed, and wait for room in `responses`.
+    let heldResponses: SharedBudget
+
+    /// The memory of open calls and watches; a sole tenant is not charged.
+    let calls: SharedBudget
+
+    /// The part of `connections` that tenants divide.
+    let tenantConnections: SharedBudget
+
+    let connections = SharedBudget(limit: Limits.connectionsMax)
+    let recipes = SharedBudget(limit: Limits.recipesMax)
+    let tokens = SharedBudget(limit: Limits.tokensMax)
 
     public init(_ settings: EtcdFrontSettings) {
-        requests = ByteBudget(limitBytes: settings.requestBudgetBytes)
-        requestsInTransit = SharedLimit(settings.requestBudgetBytes)
-        responses = ByteBudget(limitBytes: settings.responseBudgetBytes)
-        responsesInTransit = SharedLimit(settings.responseBudgetBytes)
-    }
-}
-
-/// A counted resource that one shard may reserve and another release.
-final class SharedLimit: Sendable {
-    private let limit: Int
-    private let count = Atomic(0)
-
-    init(_ limit: Int) { self.limit = limit }
-
-    var used: Int { count.load(ordering: .relaxed) }
-
-    var isExhausted: Bool { used >= limit }
-
-    /// Takes `amount` regardless of the limit, or releases it if it is negative.
-    func adjust(by amount: Int) { if amount != 0 { release(-amount) } }
-
-    /// Takes `amount` unless the limit is already reached, so one reservation may overshoot it.
-    ///
-    /// `usedElsewhere` is usage that counts against the same limit but is tracked separately.
-    func reserve(_ amount: Int, usedElsewhere: Int = 0) -> Bool {
-        if count.add(amount, ordering: .relaxed).oldValue + usedElsewhere < limit { return true }
-        release(amount)
-        return false
-    }
-
-    func release(_ amount: Int) {
-        let rest = count.subtract(amount, ordering: .relaxed).newValue
-        precondition(rest >= 0, "more was released than was reserved")
+        requests = SharedBudget(limit: settings.requestBudgetBytes)
+        tenantConnections = SharedBudget(limit: settings.tenantConnectionsMax)
+        responses = SharedBudget(limit: settings.responseBudgetBytes)
+        heldResponses = SharedBudget(limit: settings.responseBudgetBytes)
+        calls = SharedBudget(limit: settings.responseBudgetBytes)
     }
 }

@@ -21,9 +21,10 @@ public struct EtcdFrontSettings: Sendable {
     public var requestBudgetBytes = 1 << 30
 
     /// The node-wide limit on the bytes of responses that wait for their clients.
-    ///
-    /// Above it, a response that its client does not take at once ends its stream.
     public var responseBudgetBytes = 1 << 30
+
+    /// The connections that are divided among tenants, if there are several.
+    public var tenantConnectionsMax = Limits.connectionsMax
 
     /// The PBKDF2 iterations for new passwords.
     public var passwordIterations = SCRAMCredential.iterationsByDefault

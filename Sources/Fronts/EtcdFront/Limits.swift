@@ -3,9 +3,6 @@ public enum Limits {
     /// Connections of one node; each costs a socket and some kilobytes.
     public static let connectionsMax = 20_000
 
-    /// How much of a user name the login throttle keeps.
-    static let throttledNameBytesMax = 256
-
     /// How long a connection may take to say whether it speaks HTTP/2 or HTTP/1: longer than any
     /// client and network need, and short beside what it takes to fill all places.
     public static let silenceNanosecondsMax: UInt64 = 30_000_000_000
@@ -199,4 +196,30 @@ extension Limits {
 
     /// The queries for the state of other nodes' keyspaces that one shard has open.
     static let keyspaceQueriesMax = 131_072
+}
+
+// Shares of the node's budgets.
+extension Limits {
+    /// The memory that an open call, a watch and a waiting watch response without events are counted for.
+    static let callBytes = 2_048
+    static let watchBytes = 512
+    static let heldNoticeBytes = 256
+
+    /// Calls that a connection may have open even if its holder's share is used up.
+    static let callsAlwaysAdmitted = 4
+
+    /// Request bytes that a connection may buffer before its login, whatever other such connections hold.
+    static let loginBytes = 2_048
+
+    /// A connection with fewer unread bytes gets its replies even if the response budget is used up.
+    static let promptClientBytes = 64 << 10
+
+    /// The unread bytes at which a connection's streams pause: half of what HTTP/2 queues.
+    static let pacedBytesMax = 128 << 20
+
+    /// While the response budget is short, a client must read what waits for it within this time.
+    static let slowReaderNanoseconds: UInt64 = 5_000_000_000
+
+    /// Worker jobs of one shard that tenants divide; they are enough to keep the workers busy.
+    static let sharedJobsMax = 8
 }

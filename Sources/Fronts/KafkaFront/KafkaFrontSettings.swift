@@ -11,6 +11,9 @@ public struct KafkaFrontSettings: Sendable, Equatable {
     /// Open connections; each costs a socket and a few kilobytes.
     public var connectionsMax = 20_000
 
+    /// The connections that are divided among tenants, if there are several.
+    public var tenantConnectionsMax = 20_000
+
     /// Bytes of buffered requests and unsent responses above which the largest connections are closed.
     public var bufferBytesMax = 1 << 30
 

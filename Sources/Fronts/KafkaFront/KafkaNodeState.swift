@@ -13,11 +13,14 @@ public final class KafkaNodeState: Sendable {
     let schemas: (any SchemaIDVerifier)?
 
     /// Buffered requests and unsent responses together.
-    let bufferBudget: ByteBudget
-    let responseBudget: ByteBudget
-    let validationBudget: ByteBudget
-    let verificationBudget: ByteBudget
-    let loginThrottle = LoginThrottle()
+    let bufferBudget: SharedBudget
+    let responseBudget: SharedBudget
+    let validationBudget: SharedBudget
+    let verificationBudget: SharedBudget
+    let tenantConnections: SharedBudget
+
+    /// Requests that are being served, such as fetches that wait for records.
+    let pendingBudget: SharedBudget
 
     /// The number of shards that need producers to pause.
     let congestedShards = Atomic(0)
@@ -36,10 +39,12 @@ public final class KafkaNodeState: Sendable {
         self.settings = settings
         self.tiering = tiering
         self.schemas = schemas
-        bufferBudget = ByteBudget(limitBytes: settings.bufferBytesMax)
-        responseBudget = ByteBudget(limitBytes: settings.responseBytesMax)
-        validationBudget = ByteBudget(limitBytes: settings.pendingBatchBytesMax)
-        verificationBudget = ByteBudget(limitBytes: settings.pendingBatchBytesMax)
+        tenantConnections = SharedBudget(limit: settings.tenantConnectionsMax)
+        bufferBudget = SharedBudget(limit: settings.bufferBytesMax)
+        pendingBudget = SharedBudget(limit: settings.bufferBytesMax)
+        responseBudget = SharedBudget(limit: settings.responseBytesMax)
+        validationBudget = SharedBudget(limit: settings.pendingBatchBytesMax)
+        verificationBudget = SharedBudget(limit: settings.pendingBatchBytesMax)
     }
 
     var nextConnectionID: UInt64 { lastConnectionID.load(ordering: .sequentiallyConsistent) + 1 }

@@ -6,7 +6,7 @@ internal import MartletModel
 /// Every submitted request is completed exactly once, by ``resign()`` at the latest.
 final class GroupCoordinatorRuntime {
     private let log: CoordinatorLog
-    private var coordinator: GroupCoordinator
+    private(set) var coordinator: GroupCoordinator
     private var completions: [CoordinatorWaiter: (GroupAnswer) -> Void] = [:]
     private var lastWaiter: UInt64 = 0
 

@@ -10,6 +10,7 @@ internal import MartletModel
 public final class ShareCoordinatorRuntime {
     private let log: CoordinatorLog
     private let term: Term
+    private let budget: CoordinatorBudget
     private var coordinator = ShareCoordinator()
 
     /// The groups whose progress an administrator is changing; no member may join them meanwhile.
@@ -17,7 +18,8 @@ public final class ShareCoordinatorRuntime {
     private var nextSessionCheck = GroupTime.zero
     private var nextCleanup: GroupTime
 
-    init(_ log: CoordinatorLog, term: Term) {
+    init(_ log: CoordinatorLog, term: Term, budget: CoordinatorBudget) {
+        self.budget = budget
         self.log = log
         self.term = term
         nextCleanup = log.time + log.host.groupSettings.offsetsCheckInterval
@@ -150,6 +152,8 @@ public final class ShareCoordinatorRuntime {
         completion: @escaping (CoordinatorError?) -> Void
     ) {
         guard log.servingTerm == term else { return completion(.notCoordinator) }
+        guard budget.admit(.shareGroup(command.group), growth: log.state?.growth(by: command) ?? 0)
+        else { return completion(.policyViolation) }
         let waiter = log.host.waiter { result in
             guard case .streams(.coordinated) = result else {
                 return completion(.coordinatorNotAvailable)

@@ -5,6 +5,7 @@ import MartletKeyspace
 import MartletKeyspaceModel
 import MartletModel
 import MartletNodeRuntime
+import MartletSessions
 import NIOEmbedded
 import Testing
 
@@ -100,7 +101,7 @@ import Testing
         // Nothing that the server sends is read, so no window opens.
         #expect(client.reply(stream).messages.isEmpty)
         let most = Limits.streamBacklogBytes + Limits.workerPieceBytes
-        let queued = node.front.connections.queueAllowance.bytes
+        let queued = node.front.connections.responses.localBytes
         // A hop adds its window.
         #expect(queued > 0 && queued <= (node.fronts.count == 1 ? most : 2 * most))
         client.http.reset(stream, .cancel)

@@ -43,8 +43,8 @@ import Testing
 
     private func expectNoCalls(on node: Node) {
         #expect(node.fronts.map(\.dispatcher.calls.count) == [0, 0, 0])
-        #expect(node.home.context.budgets.requestsInTransit.used == 0)
-        #expect(node.home.context.budgets.responsesInTransit.used == 0)
+        #expect(node.home.context.budgets.requests.used == 0)
+        #expect(node.home.context.budgets.responses.used == 0)
     }
 
     @Test func everyKeyspaceIsServedFromEveryShard() throws {
@@ -145,7 +145,7 @@ import Testing
             node.turn()
         }
         #expect(node.watches?.laggingCount == 1)
-        #expect(node.front.connections.queueAllowance.bytes < 8 * Self.value.count)
+        #expect(node.front.connections.responses.localBytes < 8 * Self.value.count)
         let events = try watcher.take(stream, as: WatchResponse.self).flatMap(\.events)
         #expect(events.map(\.kv?.modRevision) == (2...41).map { $0 })
     }
@@ -159,7 +159,7 @@ import Testing
         client.http.finishRequest(stream, RangeRequest(key: "k", rangeEnd: "l").encoded)
         try client.send(client.http.takeOutput())
         node.turn()
-        #expect((1..<2 << 20).contains(node.front.connections.queueAllowance.bytes))
+        #expect((1..<2 << 20).contains(node.front.connections.responses.localBytes))
         try client.exchange()
         #expect(client.reply(stream).status == .ok)
         #expect(client.reply(stream).messages.map(\.count).reduce(0, +) > 60 * Self.value.count)

@@ -2,6 +2,7 @@ import MartletBytes
 import MartletEtcdWire
 import MartletHTTP2Wire
 import MartletKeyspaceModel
+import MartletSessions
 import Testing
 
 @testable import MartletEtcdFront
@@ -56,8 +57,8 @@ import Testing
         // It never reads, and so never widens its window.
         try slow.send(slow.http.takeOutput())
         node.turn()
-        #expect(node.front.connections.queueAllowance.bytes > 100_000)
+        #expect(node.front.connections.responses.localBytes > 100_000)
         try slow.close()
-        #expect(node.front.connections.queueAllowance.bytes == 0)
+        #expect(node.front.connections.responses.localBytes == 0)
     }
 }

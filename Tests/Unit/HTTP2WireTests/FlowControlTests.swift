@@ -132,24 +132,6 @@ import Testing
         #expect(server.frames().filter { $0.type == 3 }.map(\.code) == [0xb, 0xb])
     }
 
-    @Test func connectionsThatShareAnAllowanceFillItTogether() {
-        let allowance = QueueAllowance(bytesMax: 10_000)
-        let servers = (0..<3).map { _ in ServerUnderTest(peer: [(4, 0)], allowance: allowance) }
-        let reply = ByteSlice([UInt8](repeating: 1, count: 5_995))
-        let taken = servers.map { server in
-            server.say(RawFrame.headers(1, RawFrame.unary, endStream: true))
-            return server.connection.respondUnary(StreamID(1), reply)
-        }
-        #expect(taken == [true, true, false])
-        #expect(allowance.bytes == 12_000)
-        servers[0].say(RawFrame.reset(1))
-        #expect(allowance.bytes == 6_000)
-        servers[1].connection.goAway(.noError, "")
-        #expect(allowance.bytes == 0)
-        servers[2].say(RawFrame.headers(3, RawFrame.unary, endStream: true))
-        #expect(servers[2].connection.respondUnary(StreamID(3), reply))
-    }
-
     @Test func streamsThatWereResetDoNotWaitForEver() {
         let server = ServerUnderTest(peer: [(4, 1 << 20)])
         // The connection's window is used up, so that nothing leaves the list by being sent.

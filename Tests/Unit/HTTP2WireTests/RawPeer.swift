@@ -116,14 +116,12 @@ struct ServerUnderTest {
     init(
         _ settings: HTTP2Settings = HTTP2Settings(),
         peer: [(UInt16, UInt32)] = [],
-        opened: Bool = true,
-        allowance: QueueAllowance? = nil
+        opened: Bool = true
     ) {
         connection = HTTP2Connection(
             role: .server,
             settings: settings,
-            paths: Self.paths,
-            allowance: allowance
+            paths: Self.paths
         )
         guard opened else { return }
         say(RawFrame.preface + RawFrame.settings(peer) + RawFrame.settingsAcknowledgement)

@@ -45,12 +45,12 @@ import Testing
         let request = ProduceRequest(try batch(.none, bytes: 16 << 20), to: "t")
         let clients = [Client(broker), Client(broker)]
         for client in clients {
-            #expect(!broker.front.appender.shouldPauseProducers)
+            #expect(!broker.front.appender.shouldPauseProducers(of: .soleTenant))
             try client.send(request, version: 9)
         }
-        #expect(broker.front.appender.shouldPauseProducers)
+        #expect(broker.front.appender.shouldPauseProducers(of: .soleTenant))
         for client in clients { client.runWorkers() }
-        #expect(!broker.front.appender.shouldPauseProducers)
+        #expect(!broker.front.appender.shouldPauseProducers(of: .soleTenant))
     }
 
     @Test func recompressionWaitsUntilAllNodesAreUpgraded() {

@@ -37,16 +37,16 @@ struct BookkeepingTests {
 
     @Test func shardsShareOneBudget() {
         let step = BudgetAccount.publishStepBytes
-        let budget = ByteBudget(limitBytes: 2 * step)
+        let budget = SharedBudget(limit: 2 * step)
         var (first, second) = (BudgetAccount(budget), BudgetAccount(budget))
-        first.add(10)
+        first.add(10, for: .soleTenant)
         #expect([first.usedBytes, second.usedBytes] == [10, 0])
-        first.add(step)
-        second.add(step)
+        first.add(step, for: .soleTenant)
+        second.add(step, for: .soleTenant)
         #expect(first.isExceeded && second.isExceeded)
-        first.add(-step)
-        first.add(-10)
-        #expect(second.availableBytes == step)
+        first.add(-step, for: .soleTenant)
+        first.add(-10, for: .soleTenant)
+        #expect(second.available(to: .soleTenant) == step)
     }
 
     @Test func admissionResolvesTheContext() throws {

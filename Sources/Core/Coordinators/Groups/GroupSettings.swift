@@ -2,6 +2,9 @@ public import MartletBytes
 
 /// What an operator may set of groups; times in milliseconds.
 public struct GroupSettings: Sendable, Equatable {
+    /// The memory of one coordinator's groups and transactions that tenants divide, if there are several.
+    public var stateBytesMax = 64 << 20
+
     /// How long the first member of an empty group waits for others: Kafka's
     /// `group.initial.rebalance.delay.ms`.
     public var initialRebalanceDelay: Int64 = 3_000

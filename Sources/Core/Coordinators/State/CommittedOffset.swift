@@ -43,6 +43,9 @@ public struct OffsetTable: Sendable, Equatable {
     private var byTopic: [ByteSlice: [Int32: CommittedOffset]] = [:]
     public private(set) var count = 0
 
+    /// The estimated memory of the offsets, in bytes.
+    private(set) var footprint = 0
+
     public var isEmpty: Bool { count == 0 }
 
     public func offset(of place: TopicPartition) -> CommittedOffset? {
@@ -70,11 +73,17 @@ public struct OffsetTable: Sendable, Equatable {
         var offset = offset
         offset.metadata = offset.metadata.compacted
         if byTopic[place.topic] == nil { byTopic[place.topic.compacted] = [:] }
-        if byTopic[place.topic]?.updateValue(offset, forKey: place.partition) == nil { count += 1 }
+        if let old = byTopic[place.topic]?.updateValue(offset, forKey: place.partition) {
+            footprint += offset.metadata.count - old.metadata.count
+        } else {
+            count += 1
+            footprint += Footprint.element + offset.metadata.count
+        }
     }
 
     mutating func remove(_ place: TopicPartition) {
-        guard byTopic[place.topic]?.removeValue(forKey: place.partition) != nil else { return }
+        guard let old = byTopic[place.topic]?.removeValue(forKey: place.partition) else { return }
+        footprint -= Footprint.element + old.metadata.count
         count -= 1
         if byTopic[place.topic]?.isEmpty == true { byTopic[place.topic] = nil }
     }

@@ -41,6 +41,9 @@ struct Call: Sendable {
     let request: RequestContext
     let role: Role
 
+    /// Who pays for what the call holds of the node's budgets.
+    let holder: BudgetHolder
+
     /// The waiter whose completions reach the call's handler.
     var waiter: Waiter { Waiter(client: WaiterClient.calls, request: id.number) }
 
@@ -59,6 +62,14 @@ enum CallOrigin {
     /// The role of a call from here that executes on this node.
     var role: Call.Role {
         if case .peer(let link, _) = self { .serving(link.origin) } else { .local }
+    }
+
+    var unread: UnreadBytes {
+        switch self {
+        case .local(let connection, _): connection.charges.unread
+        case .remote(let address): address.unread
+        case .peer(let link, _): link.unread
+        }
     }
 }
 
@@ -86,6 +97,8 @@ final class ActiveCalls {
     /// Called once for each call when it ends, after it has left the table.
     var onRelease: (Call) -> Void = { _ in }
 
+    let pacer: ResponsePacer
+    private let jobGate = JobGate(limit: Limits.sharedJobsMax)
     private let connections: ConnectionRegistry
     private var entries = SlotTable<Entry>()
     private var jobs = SlotMap<ShardContext.Job>()
@@ -94,6 +107,7 @@ final class ActiveCalls {
     init(_ context: ShardContext, _ connections: ConnectionRegistry) {
         self.context = context
         self.connections = connections
+        pacer = connections.pacer
         auditor = CallAuditor(context)
         tracer = CallTracer(context)
     }
@@ -126,7 +140,8 @@ final class ActiveCalls {
             caller: head.caller,
             isProvisional: head.isProvisional,
             request: request,
-            role: role
+            role: role,
+            holder: head.holder ?? context.holder(of: head.group)
         )
         if let span = head.span { tracer.begin(call, span) }
         if case .local(let connection, let id) = origin, call.isOfKeyspaceUser {
@@ -142,10 +157,10 @@ final class ActiveCalls {
 
     /// Reopens the window of a remote call, and returns whether that made the call writable.
     func credit(_ call: Call, byteCount: Int) -> Bool {
-        let wasWritable = isWritable(call)
+        let wasOpen = isWindowOpen(call)
         guard let uncredited = entries[call.id]?.uncreditedBytes else { return false }
         entries[call.id]?.uncreditedBytes = max(0, uncredited - byteCount)
-        return !wasWritable && isWritable(call)
+        return !wasOpen && isWritable(call)
     }
 
     /// Makes the next completion fail the call with `NOSPACE` instead of reaching its handler.
@@ -155,6 +170,24 @@ final class ActiveCalls {
 
     /// Whether the client is ready for more; if not, the handler's `resume` is called once it is.
     func isWritable(_ call: Call) -> Bool {
+        guard isWindowOpen(call), let client = client(of: call) else { return false }
+        return pacer.mayContinue(call.id, of: client)
+    }
+
+    private func client(of call: Call) -> ResponsePacer.Client? {
+        guard let unread = entries[call.id]?.origin.unread else { return nil }
+        return ResponsePacer.Client(unread: unread, holder: call.holder)
+    }
+
+    /// Returns whether output may be queued; a client that has exhausted the budget loses the call.
+    private func requireRoom(_ call: Call) -> Bool {
+        guard let client = client(of: call) else { return false }
+        if pacer.admits(client) { return true }
+        end(call, ErrorMapping.clientTooSlow)
+        return false
+    }
+
+    private func isWindowOpen(_ call: Call) -> Bool {
         guard let entry = entries[call.id] else { return false }
         switch entry.origin {
         case .local(let connection, let id): return connection.isWritable(id)
@@ -165,6 +198,7 @@ final class ActiveCalls {
 
     /// Ends a unary call with its response, which is encoded straight into a local session's output.
     func reply(_ call: Call, _ response: some WireMessage) {
+        guard requireRoom(call) else { return }
         meter(call, response.encodedLength)
         switch remove(call.id, .ok) {
         case .local(let connection, let id): connection.reply(id) { response.encode(into: &$0) }
@@ -185,7 +219,14 @@ final class ActiveCalls {
     /// Sends one message of a stream, followed by the already encoded fields in `tail`.
     ///
     /// If the client has too much unread, the call ends: skipping the message would leave a gap.
-    func send(_ call: Call, _ response: some WireMessage, then tail: ByteSlice = .empty) {
+    /// That does not happen to a message that `isPaced`, because its sender has waited for `isWritable`.
+    func send(
+        _ call: Call,
+        _ response: some WireMessage,
+        then tail: ByteSlice = .empty,
+        isPaced: Bool = false
+    ) {
+        guard isPaced || requireRoom(call) else { return }
         meter(call, response.encodedLength + tail.count)
         switch entries[call.id]?.origin {
         case .local(let connection, let id):
@@ -213,6 +254,7 @@ final class ActiveCalls {
 
     /// Passes on the output of a call that executes on another node.
     func relay(_ output: CallOutput, of call: Call) {
+        guard output.cost == 0 || requireRoom(call) else { return }
         if output.isLast {
             let code: GRPCStatusCode =
                 if case .end(let status) = output { status.code } else { .ok }
@@ -246,17 +288,27 @@ final class ActiveCalls {
         _ work: @escaping @Sendable () -> Result<Value, GRPCStatus>,
         then completion: @escaping (Value) -> Void
     ) {
-        guard isActive(call) else { return }
-        precondition(!jobs.contains(call.id), "\(call.method) already has a job")
-        let job = context.offload(as: standing, work) { [unowned self] result in
-            jobs.remove(call.id)
-            switch result {
-            case .success(let value): completion(value)
-            case .failure(let status): fail(call, status)
-            }
+        if standing == .fresh, jobGate.isFull(for: call.holder) {
+            return fail(call, ErrorMapping.tooManyRequests)
         }
-        guard let job else { return fail(call, ErrorMapping.tooManyRequests) }
-        jobs.insert(job, for: call.id)
+        jobGate.submit(for: call.holder) { [unowned self] in
+            guard isActive(call) else { return false }
+            precondition(!jobs.contains(call.id), "\(call.method) already has a job")
+            let job = context.offload(as: standing, work) { [unowned self] result in
+                jobs.remove(call.id)
+                jobGate.finish(for: call.holder)
+                switch result {
+                case .success(let value): completion(value)
+                case .failure(let status): fail(call, status)
+                }
+            }
+            if let job {
+                jobs.insert(job, for: call.id)
+            } else {
+                fail(call, ErrorMapping.tooManyRequests)
+            }
+            return job != nil
+        }
     }
 
     /// Charges the responses that carry a keyspace's data to the caller's read quota.
@@ -279,7 +331,11 @@ final class ActiveCalls {
         case .peer(let link, let number): link.forget(number)
         }
         tracer.end(entry.call, code)
-        if let job = jobs.remove(id) { context.cancel(job) }
+        pacer.release(id)
+        if let job = jobs.remove(id) {
+            context.cancel(job)
+            jobGate.finish(for: entry.call.holder)
+        }
         onRelease(entry.call)
         return entry.origin
     }
@@ -302,19 +358,17 @@ final class ActiveCalls {
         if !post(output, to: origin) { post(.end(ErrorMapping.clientTooSlow), to: origin) }
     }
 
-    /// Sends encoded output to a session half; false if the node's response budget is exhausted.
+    /// Sends encoded output to a session half; false if it is too large for a link.
     @discardableResult
     private func post(_ output: CallOutput, to origin: CallOrigin) -> Bool {
         let cost = output.cost
         switch origin {
         case .local(let connection, let id): connection.receive(output, for: id)
         case .remote(let address):
-            guard cost == 0 || connections.reserveResponseInTransit(cost) else { return false }
+            connections.addResponseInTransit(cost, to: address)
             context.router.send(to: address.shard) { $0.connections.receive(output, for: address) }
         case .peer(let link, let number):
-            guard cost <= ReliableStream.messageBytesMax,
-                cost == 0 || !context.budgets.responsesInTransit.isExhausted
-            else { return false }
+            guard cost <= ReliableStream.messageBytesMax else { return false }
             link.send(.output(output), of: number)
         }
         return true

@@ -71,6 +71,7 @@ final class CallDispatcher {
         handlers = EtcdMethod.allCases.compactMap { byFamily[$0.family] }
         precondition(handlers.count == EtcdMethod.allCases.count, "an API family has no handler")
         calls.onRelease = { [unowned self] in release($0) }
+        calls.pacer.resume = { [unowned self] in resume($0) }
     }
 
     /// Admits a call and returns its ID, or ends its session half with an error and returns nil.
@@ -141,7 +142,7 @@ final class CallDispatcher {
 
     /// Handles a message from a session on another shard.
     func receive(_ input: CallInput, from address: CallAddress) {
-        if input.cost > 0 { context.budgets.requestsInTransit.release(input.cost) }
+        context.budgets.requests.add(-input.cost, for: address.holder)
         if case .open(let head, let metadata) = input {
             open(head, metadata, from: .remote(address))
             return

@@ -12,6 +12,20 @@ struct CallAddress: Hashable, Sendable {
     var shard: ShardID
     var connection: ConnectionID
     var call: SlotID
+
+    /// Who pays for the call's messages.
+    var holder: BudgetHolder
+    var unread: UnreadBytes
+
+    func hash(into hasher: inout Hasher) {
+        hasher.combine(shard)
+        hasher.combine(connection)
+        hasher.combine(call)
+    }
+
+    static func == (left: CallAddress, right: CallAddress) -> Bool {
+        left.call == right.call && left.connection == right.connection && left.shard == right.shard
+    }
 }
 
 /// What a session knows about a call from its headers.
@@ -29,6 +43,9 @@ struct CallHead: Sendable {
 
     /// Nil unless the call is sampled.
     var span: ServerSpan?
+
+    /// Who pays for the call; nil if another node forwards it.
+    var holder: BudgetHolder?
 }
 
 /// The request headers that only some calls need; a session looks them up on demand.

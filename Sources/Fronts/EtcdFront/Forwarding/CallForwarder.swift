@@ -103,7 +103,7 @@ final class CallForwarder: CallHandler {
         guard let state = forwarded[call.id] else { return false }
         let retained = replayBytesOfGroup[call.group, default: 0]
         guard max(retained, state.link?.bufferedBytes ?? 0) < context.settings.limits.gatheredBytes,
-            !context.budgets.requestsInTransit.isExhausted
+            context.budgets.requests.available(to: call.holder) > 0
         else {
             calls.fail(call, ErrorMapping.tooManyRequests)
             return false
@@ -111,7 +111,7 @@ final class CallForwarder: CallHandler {
         guard state.replay != nil else { return true }
         forwarded[call.id]?.replayBytes += cost
         replayBytesOfGroup[call.group] = retained + cost
-        context.budgets.requestsInTransit.adjust(by: cost)
+        context.budgets.requests.add(cost, for: call.holder)
         return true
     }
 
@@ -122,7 +122,7 @@ final class CallForwarder: CallHandler {
         forwarded[call.id]?.replay = nil
         let rest = replayBytesOfGroup[call.group, default: 0] - cost
         replayBytesOfGroup[call.group] = rest == 0 ? nil : rest
-        context.budgets.requestsInTransit.release(cost)
+        context.budgets.requests.add(-cost, for: call.holder)
     }
 
     private func send(_ content: ForwardedRequest.Content, of call: Call) {

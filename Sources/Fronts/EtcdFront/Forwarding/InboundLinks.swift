@@ -22,6 +22,7 @@ final class InboundLink {
     fileprivate init(_ transport: ForwardingLink) { self.transport = transport }
 
     var origin: NodeID { transport.peer }
+    var unread: UnreadBytes { transport.unread }
 
     func send(_ content: ForwardedResponse.Content, of number: UInt64) {
         transport.send(ForwardedResponse(call: number, content: content).encoded)
@@ -122,7 +123,7 @@ final class InboundLinks {
             for: note,
             token: token,
             sender: sender,
-            budget: context.budgets.responsesInTransit
+            budget: context.budgets.responses
         ) { [unowned self] in .response(token: token, state(of: group), $0) }
         let link = InboundLink(transport)
         byKey[key] = link

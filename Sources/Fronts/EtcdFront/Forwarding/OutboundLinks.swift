@@ -156,7 +156,7 @@ final class OutboundLinks {
             for: note,
             token: token,
             sender: sender,
-            budget: context.budgets.requestsInTransit
+            budget: context.budgets.requests
         ) { .request(token: token, $0) }
         onConnect(link.group)
     }

@@ -1,4 +1,6 @@
+internal import DequeModule
 internal import MartletBytes
+internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletGroups
@@ -11,18 +13,27 @@ internal import MartletSessions
 ///
 /// A stream carries any number of watches, which the keyspace's hub tracks.
 final class WatchHandler: CallHandler {
+    /// A response that waits for its client; its events share the keyspace's memory.
+    private struct Held {
+        let response: WatchResponse
+        let isFragmenting: Bool
+
+        /// The charge for a response without events, of which a client can cause any number.
+        let lease: BudgetLease?
+    }
+
     private struct Stream {
+        /// The responses that the hub produced before it knew that the stream must pause, oldest first.
+        var held: Deque<Held> = []
+
         /// The watches whose responses may be split.
         var fragmenting: Set<Int64> = []
 
         /// When the next progress notification is due; nil while no watch has asked for them.
         var progressAt: Instant?
 
-        /// The writability that was last reported to the hub.
-        var isWritable = true
-
-        /// Each watch's share of the caller's quota, by watch ID.
-        var permits: [Int64: QuotaPermit] = [:]
+        /// Each watch's share of the caller's quota and of the node's memory, by watch ID.
+        var permits: [Int64: (QuotaPermit, BudgetLease?)] = [:]
     }
 
     private let calls: ActiveCalls
@@ -58,7 +69,14 @@ final class WatchHandler: CallHandler {
         context.wakeWatches(machine, of: call.group)
     }
 
-    func resume(_ call: Call) { setWritable(call, true) }
+    func resume(_ call: Call) {
+        while calls.isWritable(call) {
+            guard let held = streams[call.id]?.held.popFirst() else {
+                return setWritable(call, true)
+            }
+            transmit(held.response, isFragmenting: held.isFragmenting, to: call)
+        }
+    }
 
     func shutDown(_ call: Call) { calls.end(call, ErrorMapping.stopped) }
 
@@ -107,9 +125,17 @@ final class WatchHandler: CallHandler {
         guard quotas.check(identity, .interactive, .read) == .admitted,
             let permit = quotas.acquire(.watch, for: identity)
         else { return rejectWatch(call, ErrorMapping.throttled) }
+        var lease: BudgetLease?
+        if call.holder != .soleTenant {
+            lease = context.budgets.calls.lease(
+                Limits.watchBytes + request.encodedLength,
+                for: call.holder
+            )
+            guard lease != nil else { return rejectWatch(call, ErrorMapping.tooManyRequests) }
+        }
         let deliveries = machine.watches.create(request, on: call.watchStream, in: machine.keyspace)
         if let response = deliveries.first?.response, !response.canceled {
-            streams[call.id]?.permits[response.watchID] = permit
+            streams[call.id]?.permits[response.watchID] = (permit, lease)
             if request.fragment { streams[call.id]?.fragmenting.insert(response.watchID) }
             if request.progressNotify, streams[call.id]?.progressAt == nil {
                 scheduleProgress(of: call, at: nextProgressTime())
@@ -127,7 +153,7 @@ final class WatchHandler: CallHandler {
             canceled: true,
             cancelReason: status.code.text(status.message)
         )
-        calls.send(call, response)
+        deliver(response, to: call)
     }
 
     private func authorizationError(
@@ -161,32 +187,48 @@ final class WatchHandler: CallHandler {
         guard let isFragmenting = streams[call.id]?.fragmenting.contains(response.watchID) else {
             return
         }
-        guard calls.mayRead(response.events, call) else {
-            return calls.end(call, calls.interruption(of: call))
-        }
         if response.canceled, !response.created {
             streams[call.id]?.permits[response.watchID] = nil
+            streams[call.id]?.fragmenting.remove(response.watchID)
+        }
+        if streams[call.id]?.held.isEmpty == true, response.events.isEmpty || calls.isWritable(call)
+        {
+            transmit(response, isFragmenting: isFragmenting, to: call)
+            if calls.isWritable(call) { return }
+        } else {
+            var lease: BudgetLease?
+            if response.events.isEmpty {
+                lease = context.budgets.heldResponses.lease(
+                    Limits.heldNoticeBytes,
+                    for: call.holder
+                )
+                guard lease != nil else { return calls.end(call, ErrorMapping.clientTooSlow) }
+            }
+            streams[call.id]?.held.append(
+                Held(response: response, isFragmenting: isFragmenting, lease: lease)
+            )
+        }
+        setWritable(call, false)
+    }
+
+    private func transmit(_ response: WatchResponse, isFragmenting: Bool, to call: Call) {
+        guard calls.mayRead(response.events, call) else {
+            return calls.end(call, calls.interruption(of: call))
         }
         var response = response
         // As in etcd, the response to a watch of a compacted revision has revision zero.
         calls.completeHeader(&response.header, call)
-        if isFragmenting {
-            sendFragments(call, response)
-            if response.canceled { streams[call.id]?.fragmenting.remove(response.watchID) }
-        } else {
-            send(call, response)
-        }
-        if !calls.isWritable(call) { setWritable(call, false) }
+        if isFragmenting { sendFragments(call, response) } else { send(call, response) }
     }
 
     /// Sends one message; events that several watches receive are encoded only once.
     private func send(_ call: Call, _ response: WatchResponse) {
         guard let events = sharedEvents.bytes(of: response.events) else {
-            return calls.send(call, response)
+            return calls.send(call, response, isPaced: !response.events.isEmpty)
         }
         var head = response
         head.events = []
-        calls.send(call, head, then: events)
+        calls.send(call, head, then: events, isPaced: true)
     }
 
     /// Splits a response between events so that each part stays below the limit, as etcd does.
@@ -204,7 +246,7 @@ final class WatchHandler: CallHandler {
             // One byte of tag, and at most five of length.
             let size = event.encodedLength + 6
             if !part.events.isEmpty, length + size >= limit {
-                calls.send(call, part)
+                calls.send(call, part, isPaced: true)
                 part.events = []
                 length = overhead
             }
@@ -212,15 +254,12 @@ final class WatchHandler: CallHandler {
             length += size
         }
         part.fragment = false
-        calls.send(call, part)
+        calls.send(call, part, isPaced: true)
     }
 
     /// Applies backpressure: the hub produces no events for a stream that is not writable.
     private func setWritable(_ call: Call, _ isWritable: Bool) {
-        guard streams[call.id]?.isWritable == !isWritable, let machine = calls.machine(call) else {
-            return
-        }
-        streams[call.id]?.isWritable = isWritable
+        guard let machine = calls.machine(call) else { return }
         machine.watches.setWritable(call.watchStream, isWritable)
         if isWritable { context.wakeWatches(machine, of: call.group) }
     }

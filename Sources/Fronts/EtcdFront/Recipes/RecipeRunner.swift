@@ -4,6 +4,7 @@ internal import MartletGroups
 internal import MartletKeyspace
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletSessions
 
 /// Executes the effects of recipes and feeds the results back to them.
 ///
@@ -38,10 +39,12 @@ final class RecipeRunner {
 
     var count: Int { running.count }
 
-    /// Starts a recipe, or fails the call if the node already runs `Limits.recipesMax`.
+    /// Starts a recipe, or fails the call if its tenant has its share of `Limits.recipesMax`.
     func start(_ recipe: Recipe, for call: Call) {
         guard calls.isActive(call) else { return }
-        guard context.budgets.recipes.reserve(1) else { return calls.fail(call, .tooManyInQueue) }
+        guard context.budgets.recipes.reserve(for: call.holder) else {
+            return calls.fail(call, .tooManyInQueue)
+        }
         let id = running.insert(Running(recipe: recipe, call: call))
         recipeOfCall.insert(id, for: call.id)
         execute(running[id]?.recipe.start() ?? [], of: id)
@@ -122,7 +125,7 @@ final class RecipeRunner {
 
     private func finish(_ id: SlotID, _ state: Running) {
         running.remove(id)
-        context.budgets.recipes.release(1)
+        context.budgets.recipes.add(-1, for: state.call.holder)
         if state.isWatching { calls.machine(state.call)?.watches.close(Self.watchStream(of: id)) }
     }
 

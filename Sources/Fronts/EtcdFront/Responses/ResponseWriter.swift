@@ -1,9 +1,11 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletEnvironment
 internal import MartletEtcdWire
 internal import MartletKeyspace
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletSessions
 
 /// Sends responses that may be large, producing their bytes only as fast as the client reads.
 ///
@@ -25,6 +27,9 @@ final class ResponseWriter {
     private let calls: ActiveCalls
     private var paused = SlotMap<Paused>()
 
+    /// The charges for responses that have been encoded whole.
+    private var leases = SlotMap<BudgetLease>()
+
     init(_ calls: ActiveCalls) { self.calls = calls }
 
     /// Replies with a range: at once if it is small, otherwise piece by piece.
@@ -41,11 +46,13 @@ final class ResponseWriter {
     func reply(_ call: Call, _ response: some WireMessage) {
         let length = response.encodedLength
         guard length > Limits.streamBacklogBytes else { return calls.reply(call, response) }
-        if let status = Self.sizeError(length) { return calls.fail(call, status) }
+        if let status = Self.sizeError(length, limit: encodedBytesMax(call)) {
+            return calls.fail(call, status)
+        }
         calls.offload(call, as: .continuation) {
             .success(response.encoded)
         } then: { [unowned self] in
-            begin(call, LargeResponse($0))
+            begin(call, encoded: $0)
         }
     }
 
@@ -61,13 +68,16 @@ final class ResponseWriter {
             case .failure(let status): return calls.fail(call, status)
             }
         }
+        let limit = encodedBytesMax(call)
         calls.offload(call) {
             make().flatMap { response -> Result<ByteSlice, GRPCStatus> in
-                if let status = Self.sizeError(response.encodedLength) { return .failure(status) }
+                if let status = Self.sizeError(response.encodedLength, limit: limit) {
+                    return .failure(status)
+                }
                 return .success(response.encoded)
             }
         } then: { [unowned self] in
-            begin(call, LargeResponse($0))
+            begin(call, encoded: $0)
         }
     }
 
@@ -78,7 +88,7 @@ final class ResponseWriter {
             Self.read(request, in: keyspace, header)
         } then: { [unowned self] result in
             switch result {
-            case .page(let encoded): begin(call, LargeResponse(encoded))
+            case .page(let encoded): begin(call, encoded: encoded)
             case .long(let range):
                 calls.sendHeaders(call)
                 if calls.sendBody(call, range.opening(), beginsMessage: true) { pump(call, range) }
@@ -102,10 +112,39 @@ final class ResponseWriter {
         }
     }
 
-    func release(_ call: Call) { paused.remove(call.id) }
+    func release(_ call: Call) {
+        paused.remove(call.id)
+        leases.remove(call.id)
+    }
 
-    private static func sizeError(_ length: Int) -> GRPCStatus? {
-        length > Limits.responseBytesMax ? .tooLarge(length, limit: Limits.responseBytesMax) : nil
+    private static func sizeError(
+        _ length: Int,
+        limit: Int = Limits.responseBytesMax
+    ) -> GRPCStatus? {
+        length > limit ? .tooLarge(length, limit: limit) : nil
+    }
+
+    /// The size of the largest response that may be encoded whole, which must fit a tenant's share.
+    private func encodedBytesMax(_ call: Call) -> Int {
+        guard case .tenant = call.holder else { return Limits.responseBytesMax }
+        return calls.context.budgets.heldResponses.limit / 2
+    }
+
+    /// Charges a tenant for the encoded bytes that its call keeps, or ends the call and returns false.
+    private func hold(_ byteCount: Int, for call: Call) -> Bool {
+        guard case .tenant = call.holder, calls.isActive(call) else { return true }
+        leases.remove(call.id)
+        let lease = calls.context.budgets.heldResponses.lease(byteCount, for: call.holder)
+        if let lease {
+            leases.insert(lease, for: call.id)
+        } else {
+            calls.end(call, ErrorMapping.clientTooSlow)
+        }
+        return lease != nil
+    }
+
+    private func begin(_ call: Call, encoded: ByteSlice) {
+        if hold(encoded.count, for: call) { begin(call, LargeResponse(encoded)) }
     }
 
     private func pause(_ call: Call, _ response: Paused) {
@@ -156,6 +195,8 @@ final class ResponseWriter {
             let piece = rest.piece(bytes: Limits.workerPieceBytes)
             return .success((rest: rest, piece: piece))
         } then: { [unowned self] result in
+            // Other calls may have taken the room meanwhile; the piece is then made again.
+            guard calls.isWritable(call) else { return pause(call, .longRange(range)) }
             guard calls.sendBody(call, result.piece.bytes) else { return }
             guard result.piece.isLast else { return pump(call, result.rest) }
             if calls.sendBody(call, result.rest.closing()) { calls.end(call, .ok) }
@@ -167,7 +208,8 @@ final class ResponseWriter {
             var response = response
             return .success(response.refill() ? response : nil)
         } then: { [unowned self] (response: StreamedResponse?) in
-            if let response { pump(call, response) } else { calls.end(call, .ok) }
+            guard let response else { return calls.end(call, .ok) }
+            if hold(response.ready.reduce(0) { $0 + $1.count }, for: call) { pump(call, response) }
         }
     }
 

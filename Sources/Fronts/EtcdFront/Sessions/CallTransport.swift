@@ -21,6 +21,12 @@ protocol CallTransport: AnyObject {
     /// If false, the transport later calls `ClientConnection.becameWritable`.
     func isWritable(_ stream: StreamID) -> Bool
 
+    /// The response bytes that wait for the client.
+    var queuedBytes: Int { get }
+
+    /// Closes the channel at once, and discards its output.
+    func dropChannel()
+
     /// Writes buffered output to the channel.
     func flush()
 

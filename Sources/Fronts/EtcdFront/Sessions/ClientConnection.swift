@@ -22,6 +22,9 @@ final class ClientConnection: FlushableSession {
         let begun: Instant
         var route = Route.resolving
 
+        /// Who pays for the call; nil until it is routed.
+        var holder: BudgetHolder?
+
         /// Whether a unary call has its request, or a stream its last one.
         var isRequestComplete = false
 
@@ -32,6 +35,7 @@ final class ClientConnection: FlushableSession {
     /// Nil before `open` and after `close`.
     private(set) var id: ConnectionID?
     var isFlushScheduled = false
+    let charges: ConnectionCharges
 
     private let front: EtcdFront
     private let context: ShardContext
@@ -45,6 +49,7 @@ final class ClientConnection: FlushableSession {
 
     /// The client's IP address.
     private(set) var host = ""
+    var recorder = LoginRecorder()
 
     /// Until this time, calls are denied without first bringing the metadata up to date.
     private var nextRefresh = Instant.zero
@@ -60,7 +65,7 @@ final class ClientConnection: FlushableSession {
 
     /// The bytes in `readers` and `heldRequests`.
     private var bufferedBytes = 0 {
-        didSet { registry.addRequestBytes(bufferedBytes - oldValue) }
+        didSet { charges.addRequestBytes(bufferedBytes - oldValue) }
     }
 
     private let messageBytesMax: Int
@@ -73,6 +78,7 @@ final class ClientConnection: FlushableSession {
         context = front.context
         dispatcher = front.dispatcher
         registry = front.connections
+        charges = ConnectionCharges(front.connections, front.context)
         tracer = ConnectionTracer(context.tracer)
     }
 
@@ -81,8 +87,10 @@ final class ClientConnection: FlushableSession {
         precondition(id == nil, "the connection is already open")
         self.host = host ?? ""
         id = context.admission.isShuttingDown ? nil : registry.insert(self)
-        if id != nil { self.transport = transport }
-        return id != nil
+        guard id != nil else { return false }
+        self.transport = transport
+        charges.open()
+        return true
     }
 
     /// Cancels all calls and releases the transport.
@@ -91,15 +99,31 @@ final class ClientConnection: FlushableSession {
         cancelAll()
         transport = nil
         permits = ConnectionPermits()
+        charges.close()
         self.id = nil
         registry.remove(id)
     }
 
     func scheduleFlush() { if !isFlushScheduled { registry.scheduleFlush(self) } }
 
-    func flush() { transport?.flush() }
+    func flush() {
+        transport?.flush()
+        countQueuedBytes()
+    }
 
-    func tick() { transport?.tick() }
+    func tick() {
+        transport?.tick()
+        charges.tick()
+        if charges.isEvicted { evict() }
+    }
+
+    /// Closes the connection to free its share of the budgets for other clients.
+    func evict() {
+        transport?.dropChannel()
+        close()
+    }
+
+    private func countQueuedBytes() { charges.setQueuedBytes(transport?.queuedBytes ?? 0) }
 
     func beginShutdown() { transport?.beginShutdown() }
 
@@ -220,6 +244,7 @@ extension ClientConnection {
 
     /// The call's stream takes output again.
     func becameWritable(_ call: SlotID) {
+        countQueuedBytes()
         switch entries[call]?.route {
         case .local(let local): dispatcher.resume(local)
         case .remote: sendCredit(call)
@@ -272,17 +297,28 @@ extension ClientConnection {
         guard let entry = entries[call] else { return }
         let (group, caller) = (resolved.group, resolved.caller)
         tracer.identify(call, as: caller.identity)
+        recorder.note(caller.identity)
         if entry.method.family == .kafkaUsers,
             (query.keyspace ?? KeyspaceName.ofDefault) != KeyspaceName.ofDefault
         {
             return end(call, ErrorMapping.kafkaUsersInKeyspace)
         }
         // Administration needs no permit, so that an admin can always raise the quota.
-        if entry.method.policy.selectsKeyspace,
+        if entry.method.policy.selectsKeyspace, !metadata.isInProcess,
             !permits.acquire(for: caller.identity, by: call, from: context.quotas)
         {
             return end(call, ErrorMapping.throttled)
         }
+        guard
+            let holder = charges.admit(
+                call,
+                of: caller,
+                entry.method.policy,
+                openCalls: entries.count,
+                isInProcess: metadata.isInProcess
+            )
+        else { return end(call, ErrorMapping.tooManyRequests) }
+        entries[call]?.holder = holder
         let head = CallHead(
             method: entry.method,
             group: group,
@@ -290,7 +326,8 @@ extension ClientConnection {
             timeoutNanoseconds: query.timeoutNanoseconds,
             caller: caller,
             isProvisional: !context.sync.isConfirmed,
-            span: tracer.span(of: call)
+            span: tracer.span(of: call),
+            holder: holder
         )
         let target = entry.method.runsOnHomeShard ? .home : context.owner(of: group)
         guard target == context.router.shard else {
@@ -351,8 +388,7 @@ extension ClientConnection {
     }
 
     private func enforceBufferLimits(_ call: SlotID) {
-        if bufferedBytes > context.settings.limits.gatheredBytes || registry.isRequestBudgetExceeded
-        {
+        if bufferedBytes > context.settings.limits.gatheredBytes || charges.exceedsRequestShare {
             fail(call, ErrorMapping.tooManyRequests)
         }
     }
@@ -389,10 +425,17 @@ extension ClientConnection {
     /// Sends input to another shard, or fails the call if the node's request budget is exhausted.
     private func post(_ input: CallInput, _ call: SlotID, to shard: ShardID) {
         guard let id else { return }
-        guard input.cost == 0 || registry.reserveRequestInTransit(input.cost) else {
+        let holder = entries[call]?.holder ?? charges.holder
+        guard input.cost == 0 || registry.reserveRequestInTransit(input.cost, for: holder) else {
             return fail(call, ErrorMapping.tooManyRequests)
         }
-        let address = CallAddress(shard: context.router.shard, connection: id, call: call)
+        let address = CallAddress(
+            shard: context.router.shard,
+            connection: id,
+            call: call,
+            holder: holder,
+            unread: charges.unread
+        )
         context.router.send(to: shard) { $0.dispatcher.receive(input, from: address) }
     }
 
@@ -449,6 +492,7 @@ extension ClientConnection {
         guard let entry = remove(call, .ok) else { return }
         context.counters.noteSent(entry.method)
         transport?.sendReply(on: entry.stream, encode)
+        countQueuedBytes()
         scheduleFlush()
     }
 
@@ -459,6 +503,7 @@ extension ClientConnection {
         if !transport.sendMessage(on: entry.stream, encode) {
             abort(call, ErrorMapping.clientTooSlow)
         }
+        countQueuedBytes()
     }
 
     /// A stream can be writable while its connection's queues are full, which ends the call.
@@ -467,6 +512,7 @@ extension ClientConnection {
         if beginsMessage { context.counters.noteSent(entry.method) }
         scheduleFlush()
         if !transport.sendBody(on: entry.stream, bytes) { abort(call, ErrorMapping.clientTooSlow) }
+        countQueuedBytes()
     }
 
     func end(_ call: SlotID, _ status: GRPCStatus) {
@@ -475,6 +521,7 @@ extension ClientConnection {
             || status.message == ErrorMapping.permissionDenied.message
         {
             permits.release(acquiredBy: call)
+            charges.didDeny(call)
         }
         transport?.end(entry.stream, status)
         scheduleFlush()
@@ -488,6 +535,7 @@ extension ClientConnection {
         if let reader = readers.remove(call) { bufferedBytes -= reader.bufferedBytes }
         if !heldRequests.isEmpty { _ = takeHeldRequests(of: call) }
         if entry.method.runsRecipe { recipeCount -= 1 }
+        if let holder = entry.holder { charges.release(callOf: holder) }
         logins.remove(call)
         return entry
     }

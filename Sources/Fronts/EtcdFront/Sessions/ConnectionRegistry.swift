@@ -1,5 +1,4 @@
 internal import MartletController
-internal import MartletHTTP2Wire
 internal import MartletSessions
 
 /// Identifies a connection on its shard; it stays invalid after the connection has closed.
@@ -10,21 +9,22 @@ struct ConnectionID: Hashable, Sendable {
 
 /// The connections of one shard, and their share of the node's memory budgets.
 final class ConnectionRegistry {
-    /// The response bytes that wait in this shard's HTTP/2 streams.
-    let queueAllowance: QueueAllowance
+    /// This shard's accounts with the budgets of the same names.
+    var requests: BudgetAccount
+    var responses: BudgetAccount
+    var calls: BudgetAccount
+    private(set) lazy var pacer = ResponsePacer(self)
 
     private let budgets: EtcdBudgets
     private var table = SessionTable<ClientConnection>(capacity: Limits.connectionsMax)
     private let flushList = FlushList<ClientConnection>()
     private var lastSerial: UInt32 = 0
-    private var requestAccount: BudgetAccount
-    private var responseAccount: BudgetAccount
 
     init(_ budgets: EtcdBudgets) {
         self.budgets = budgets
-        requestAccount = BudgetAccount(budgets.requests)
-        responseAccount = BudgetAccount(budgets.responses)
-        queueAllowance = QueueAllowance(bytesMax: budgets.responses.limitBytes)
+        requests = BudgetAccount(budgets.requests)
+        responses = BudgetAccount(budgets.responses)
+        calls = BudgetAccount(budgets.calls)
     }
 
     var count: Int { table.count }
@@ -33,15 +33,11 @@ final class ConnectionRegistry {
     var all: [ClientConnection] { table.sessions }
 
     /// The bytes of incomplete requests on this shard.
-    var requestBytes: Int { requestAccount.localBytes }
-
-    var isRequestBudgetExceeded: Bool {
-        requestAccount.usedBytes + budgets.requestsInTransit.used > requestAccount.limitBytes
-    }
+    var requestBytes: Int { requests.localBytes }
 
     /// Adds a connection; nil if the node has `Limits.connectionsMax`.
     func insert(_ connection: ClientConnection) -> ConnectionID? {
-        guard budgets.connections.reserve(1) else { return nil }
+        guard budgets.connections.reserve(for: .soleTenant) else { return nil }
         guard let number = table.insert(connection) else {
             preconditionFailure("a shard has more connections than its node")
         }
@@ -51,14 +47,13 @@ final class ConnectionRegistry {
 
     func remove(_ id: ConnectionID) {
         table.remove(id.number)
-        budgets.connections.release(1)
-        settleResponseBudget()
+        budgets.connections.add(-1, for: .soleTenant)
     }
 
     /// Handles a message from a call that executes on another shard.
     func receive(_ output: CallOutput, for address: CallAddress) {
-        if output.cost > 0 { budgets.responsesInTransit.release(output.cost) }
         connection(of: address)?.receive(output, for: address.call)
+        addResponseInTransit(-output.cost, to: address)
     }
 
     /// Takes the caller of a call that executes on another shard.
@@ -70,17 +65,20 @@ final class ConnectionRegistry {
         table[address.connection.number].flatMap { $0.id == address.connection ? $0 : nil }
     }
 
-    /// Records that this shard holds more bytes of incomplete requests, or fewer if negative.
-    func addRequestBytes(_ count: Int) { requestAccount.add(count) }
-
-    /// Charges a message to another shard, which releases it; false if the budget is exhausted.
-    func reserveRequestInTransit(_ cost: Int) -> Bool {
-        budgets.requestsInTransit.reserve(cost, usedElsewhere: requestAccount.usedBytes)
+    /// Charges a message to another shard, which releases it; false if the holder's share is used up.
+    func reserveRequestInTransit(_ cost: Int, for holder: BudgetHolder) -> Bool {
+        guard
+            requests.available(to: holder) > 0
+                || holder == .unauthenticated && cost <= Limits.loginBytes
+        else { return false }
+        budgets.requests.add(cost, for: holder)
+        return true
     }
 
-    /// Charges a message to another shard, which releases it; false if the budget is exhausted.
-    func reserveResponseInTransit(_ cost: Int) -> Bool {
-        budgets.responsesInTransit.reserve(cost, usedElsewhere: responseAccount.usedBytes)
+    /// Charges a response on its way to another shard, or releases it if `cost` is negative.
+    func addResponseInTransit(_ cost: Int, to address: CallAddress) {
+        budgets.responses.add(cost, for: address.holder)
+        address.unread.add(cost)
     }
 
     func scheduleFlush(_ connection: ClientConnection) { flushList.schedule(connection) }
@@ -88,13 +86,19 @@ final class ConnectionRegistry {
     /// Writes the output of every connection that has some.
     func flush() {
         flushList.flushAll()
-        settleResponseBudget()
+        if pacer.resumeWaiting() { flushList.flushAll() }
     }
 
-    /// Publishes this shard's queued responses, and limits them to what the other shards leave.
-    private func settleResponseBudget() {
-        responseAccount.add(queueAllowance.bytes - responseAccount.localBytes)
-        let usedElsewhere = responseAccount.usedBytes - responseAccount.localBytes
-        queueAllowance.bytesMax = max(0, responseAccount.limitBytes - usedElsewhere)
+    /// Runs the connections' timeouts, and closes stalled ones, largest first, while their share is short.
+    func tick() {
+        var stalled: [ClientConnection] = []
+        for connection in all {
+            connection.tick()
+            if connection.charges.isStalled { stalled.append(connection) }
+        }
+        for connection in stalled.sorted(by: { $0.charges.queuedBytes > $1.charges.queuedBytes })
+        where responses.available(to: connection.charges.holder) <= responses.limitBytes / 8 {
+            connection.evict()
+        }
     }
 }

@@ -56,8 +56,7 @@ public final class EtcdSession: ProtocolSession {
         http = HTTP2Connection(
             role: .server,
             settings: context.settings.http2,
-            paths: Self.paths,
-            allowance: registry.queueAllowance
+            paths: Self.paths
         )
     }
 
@@ -66,6 +65,7 @@ public final class EtcdSession: ProtocolSession {
     public var acceptsInput: Bool { phase != .serving || channel?.isWritable == true }
 
     public func channelOpened(_ channel: any SessionChannel) {
+        connection.recorder.tracked = channel.peer?.tracked
         guard connection.open(self, host: channel.peer?.host) else { return channel.close() }
         self.channel = channel
         restartCloseTimeout()
@@ -108,7 +108,6 @@ public final class EtcdSession: ProtocolSession {
     public func channelClosed() {
         guard channel != nil else { return }
         channel = nil
-        // This releases the queued responses from the budget.
         http.goAway(.noError, "connection closed")
         connection.close()
     }
@@ -152,6 +151,10 @@ extension EtcdSession: CallTransport {
     }
 
     func isWritable(_ stream: StreamID) -> Bool { http.isWritable(stream) }
+
+    var queuedBytes: Int { http.queuedBytes }
+
+    func dropChannel() { channel?.close() }
 
     func flush() {
         guard let channel else { return }

@@ -40,8 +40,11 @@ public final class HTTP1Session {
 
     /// The bytes that are charged to the node's request budget.
     private var chargedBytes = 0 {
-        didSet { front.connections.addRequestBytes(chargedBytes - oldValue) }
+        didSet { connection.charges.addRequestBytes(chargedBytes - oldValue) }
     }
+
+    /// The size of the latest unary response, or of what a stream has written since its client kept up.
+    private var written = (bytes: 0, isStream: false)
 
     /// Numbers the gateway calls, so that a call cannot write into its successor's response.
     private var stream = StreamID(0)
@@ -66,6 +69,7 @@ public final class HTTP1Session {
     }
 
     public func channelOpened(_ channel: any HTTP1Channel) {
+        connection.recorder.tracked = channel.tracked
         guard connection.open(self, host: channel.peerHost) else { return channel.close() }
         self.channel = channel
         closeAt = context.now + Limits.http1IdleNanosecondsMax
@@ -144,7 +148,7 @@ public final class HTTP1Session {
                 try handle(event, channel)
             }
             chargedBytes = eventBytes + body.count
-            if case .receiving = state, front.connections.isRequestBudgetExceeded {
+            if case .receiving = state, connection.charges.exceedsRequestShare {
                 throw .overloaded
             }
         } catch {
@@ -229,6 +233,7 @@ public final class HTTP1Session {
         let response = GatewayResponse(to: request, method, on: channel, limits: limits)
         stream = StreamID(stream.rawValue &+ 1)
         state = .calling(response, nil)
+        written = (0, method.streamsResponses)
         let converted: GatewayCall
         do throws(GRPCStatus) {
             let name = channel.certificateName
@@ -259,6 +264,11 @@ public final class HTTP1Session {
         if isInputClosed { connection.inputClosed() } else { connection.halfClose(call) }
     }
 
+    private func noteWritten(_ byteCount: Int) {
+        if written.isStream, channel?.isWritable == true { written.bytes = 0 }
+        written.bytes += byteCount
+    }
+
     private func discardInput() {
         events = []
         eventBytes = 0
@@ -283,16 +293,23 @@ extension HTTP1Session: CallTransport {
     func sendMessage(on stream: StreamID, _ encode: (inout ByteWriter) -> Void) -> Bool {
         var writer = ByteWriter()
         encode(&writer)
-        return response(on: stream)?.send(message: writer.slice) == true
+        let message = writer.slice
+        noteWritten(message.count)
+        return response(on: stream)?.send(message: message) == true
     }
 
     func sendBody(on stream: StreamID, _ bytes: ByteSlice) -> Bool {
-        response(on: stream)?.send(body: bytes) == true
+        noteWritten(bytes.count)
+        return response(on: stream)?.send(body: bytes) == true
     }
 
     func end(_ stream: StreamID, _ status: GRPCStatus) { response(on: stream)?.finish(status) }
 
     func isWritable(_ stream: StreamID) -> Bool { channel?.isWritable == true }
+
+    var queuedBytes: Int { channel?.isWritable == false ? written.bytes : 0 }
+
+    func dropChannel() { channel?.close() }
 
     func flush() {
         guard let channel, !isFlushing else { return }

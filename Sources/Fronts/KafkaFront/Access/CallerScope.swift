@@ -20,6 +20,9 @@ final class CallerScope: Sendable {
     /// The caller's lowest read quota, in bytes per second.
     let readRate: Int
 
+    /// Who pays for what the caller holds of the node's budgets.
+    let holder: BudgetHolder
+
     init(_ identity: Identity, from host: String, in tenancy: Tenancy) {
         let tenant = tenancy[identity.tenant] ?? TenantRecord(id: identity.tenant, name: "#deleted")
         self.identity = identity
@@ -27,6 +30,7 @@ final class CallerScope: Sendable {
         self.tenant = tenant
         permissions = Permissions(of: identity, from: host, in: tenancy)
         tenancyVersion = tenancy.version
+        holder = tenancy.holder(for: identity)
         topicPrefix = ByteSlice(tenant.qualify(""))
         let rates: [Quotas?] = [tenant.quotas, identity.user.map { tenant.quotas(ofUser: $0) }]
         readRate = Int(clamping: rates.compactMap { $0?[.readBytesPerSecond] }.min() ?? .max)

@@ -1,6 +1,7 @@
 internal import MartletController
 internal import MartletGroups
 internal import MartletModel
+internal import MartletSessions
 internal import MartletStreams
 internal import MartletTiering
 
@@ -27,6 +28,27 @@ extension HandlerContext: TieringHost {
 
     /// Reads records that are not in memory, from the disk or from the object store.
     func readRecords(
+        _ query: RecordQuery,
+        of group: GroupID,
+        completion: @escaping (CompletionResult) -> Void
+    ) {
+        let holder = shard.metadata?.holder(of: group) ?? .soleTenant
+        guard holder != .soleTenant else {
+            return startRead(query, of: group, completion: completion)
+        }
+        let isTiered = shard.partition(group)?.remote.endOffset != nil
+        let gate = isTiered ? sessions.remoteGate : sessions.workerGate
+        guard !gate.isFull(for: holder) else { return completion(.refused(.timedOut)) }
+        gate.submit(for: holder) { [unowned self] in
+            startRead(query, of: group) {
+                gate.finish(for: holder)
+                completion($0)
+            }
+            return true
+        }
+    }
+
+    private func startRead(
         _ query: RecordQuery,
         of group: GroupID,
         completion: @escaping (CompletionResult) -> Void

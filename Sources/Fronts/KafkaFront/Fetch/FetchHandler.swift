@@ -121,8 +121,9 @@ final class FetchHandler: RequestHandler {
             sessionCache.markChanged(group) { woken.append($0) }
         }
         for id in woken.count > 1 ? woken.once : woken {
+            guard let call = operations[id]?.call else { continue }
             // Responses that are merely unflushed must not use up the budget of the other consumers.
-            if context.sessions.recordAllowance == 0 { context.sessions.flushAll() }
+            if context.sessions.recordAllowance(of: call) == 0 { context.sessions.flushAll() }
             if let operation = operations[id] { wake(operation) }
         }
     }
@@ -179,7 +180,9 @@ final class FetchHandler: RequestHandler {
         context.router.scatter(pass.partitions) { front, partitions, completion in
             completion(front.reader.read(partitions, options))
         } completion: { [self] (results: [PartitionFetchResult]) in
-            if isRemote, context.sessions.recordAllowance == 0 { context.sessions.flushAll() }
+            if isRemote, context.sessions.recordAllowance(of: operation.call) == 0 {
+                context.sessions.flushAll()
+            }
             finishPass(operation, pass, options, results)
         }
         isRemote = true
@@ -188,7 +191,7 @@ final class FetchHandler: RequestHandler {
     }
 
     private func limitToAllowance(_ options: inout FetchOptions) {
-        let allowance = context.sessions.recordAllowance
+        let allowance = context.sessions.recordAllowance(of: options.call)
         options.bytesMax = min(options.bytesMax, allowance)
         if allowance == 0 { options.mayReturnRecords = false }
     }

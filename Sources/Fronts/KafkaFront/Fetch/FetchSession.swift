@@ -14,6 +14,9 @@ final class FetchSession {
         let topic: ByteSlice
         let topicID: KafkaUUID
         let index: Int32
+
+        /// The partitions that it counts for: more than one if its name is longer than a topic's can be.
+        var weight: Int { 1 + topic.count / 256 }
     }
 
     /// A dirty partition at the start of a pass; it can be marked clean only if it has not changed since.
@@ -47,6 +50,9 @@ final class FetchSession {
 
     /// The only principal that can see the session.
     let owner: Identity
+
+    /// Who pays for the session; it is set before the session enters the cache.
+    var holder = BudgetHolder.soleTenant
 
     /// The epoch that the next request must have.
     private(set) var nextEpoch: Int32 = 1

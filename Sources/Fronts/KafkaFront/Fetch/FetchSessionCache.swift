@@ -16,17 +16,17 @@ final class FetchSessionCache {
         let key: FetchSession.Key
     }
 
-    private let sessionsMax: Int
-    private let partitionsMax: Int
+    private var slots: BudgetTally
+    private var partitions: BudgetTally
     private var sessionsByID: [Int32: FetchSession] = [:]
     private var watchers: [GroupID: [Watcher]] = [:]
 
     /// The number of partitions in all sessions.
-    private(set) var partitionCount = 0
+    var partitionCount: Int { partitions.used }
 
     init(shardCount: Int) {
-        sessionsMax = Limits.fetchSessionsMax / shardCount
-        partitionsMax = Limits.fetchSessionPartitionsMax / shardCount
+        slots = BudgetTally(limit: Limits.fetchSessionsMax / shardCount)
+        partitions = BudgetTally(limit: Limits.fetchSessionPartitionsMax / shardCount)
     }
 
     var count: Int { sessionsByID.count }
@@ -52,7 +52,10 @@ final class FetchSessionCache {
                 usesTopicIDs: usesTopicIDs,
                 now: context.now
             )
-            let count = request.topics.reduce(0) { $0 + $1.partitions.count }
+            session.holder = call.scope.holder
+            let count = request.topics.reduce(0) {
+                $0 + $1.partitions.count * (1 + $1.name.count / 256)
+            }
             guard insert(session, partitionCount: count) else { return nil }
             update(session, from: request, Authorizer(context: context, call: call))
             return session
@@ -66,7 +69,7 @@ final class FetchSessionCache {
         }
         session.advanceEpoch()
         update(session, from: request, Authorizer(context: context, call: call))
-        guard partitionCount <= partitionsMax else {
+        guard partitions.available(to: session.holder) >= 0 else {
             close(session)
             throw PartitionError(.fetchSessionIDNotFound)
         }
@@ -75,17 +78,19 @@ final class FetchSessionCache {
 
     /// Adds a new session if there is room for it and its partitions, evicting one that is unused.
     func insert(_ session: FetchSession, partitionCount added: Int) -> Bool {
-        if count >= sessionsMax,
+        if slots.available(to: session.holder) <= 0,
             let oldest = sessionsByID.values.min(by: { ($0.lastUsed, $0.id) < ($1.lastUsed, $1.id) }
             ),
             oldest.lastUsed + Limits.fetchSessionNanoseconds <= session.lastUsed
         {
             close(oldest)
         }
-        guard session.id > 0, sessionsByID[session.id] == nil, added > 0, count < sessionsMax,
-            partitionCount + added <= partitionsMax
+        guard session.id > 0, sessionsByID[session.id] == nil, added > 0,
+            slots.available(to: session.holder) > 0,
+            added <= partitions.available(to: session.holder)
         else { return false }
         sessionsByID[session.id] = session
+        slots.add(1, for: session.holder)
         return true
     }
 
@@ -128,7 +133,7 @@ final class FetchSessionCache {
                 let isNew = !session.contains(key)
                 session.put(partition, as: key)
                 guard isNew else { continue }
-                partitionCount += 1
+                partitions.add(key.weight, for: session.holder)
                 resolve(key, in: session, authorizer)
             }
         }
@@ -158,12 +163,13 @@ final class FetchSessionCache {
 
     private func close(_ session: FetchSession) {
         sessionsByID[session.id] = nil
+        slots.add(-1, for: session.holder)
         remove(session.keys, from: session)
     }
 
     private func remove(_ keys: [FetchSession.Key], from session: FetchSession) {
         for key in keys where session.contains(key) {
-            partitionCount -= 1
+            partitions.add(-key.weight, for: session.holder)
             if let group = session.group(of: key) { unwatch(group, session) }
         }
         session.remove(keys)

@@ -1,4 +1,5 @@
 internal import DequeModule
+internal import MartletController
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletKafkaWire
@@ -72,12 +73,20 @@ final class OffsetSearch: RequestHandler {
     }
 
     private func startWorker(_ standing: WorkStanding) {
-        guard let (search, lookup) = queue.first else { return }
+        guard let group = queue.first?.search.group else { return }
+        let holder = shard.metadata?.holder(of: group) ?? .soleTenant
+        context.sessions.workerGate.submit(for: holder) { self.offloadFirst(standing, for: holder) }
+    }
+
+    /// Returns whether a worker took the first lookup; if not, all lookups fail.
+    private func offloadFirst(_ standing: WorkStanding, for holder: BudgetHolder) -> Bool {
+        guard let (search, lookup) = queue.first else { return false }
         let isAccepted =
             !client.isClosed
             && context.router.offload(to: context.environment.workers, as: standing) {
                 lookup.result
             } completion: { [self] found in
+                context.sessions.workerGate.finish(for: holder)
                 queue.removeFirst()
                 startWorker(.continuation)
                 finish(lookup, found, for: search)
@@ -85,6 +94,7 @@ final class OffsetSearch: RequestHandler {
         while !isAccepted, let rejected = queue.popFirst() {
             rejected.search.completion(.failure(PartitionError(.kafkaStorageError)))
         }
+        return isAccepted
     }
 
     /// A record that is not in a batch from disk can only be after it.

@@ -54,10 +54,11 @@ final class PartitionAppender: RequestHandler {
         startValidations()
     }
 
-    /// Whether any shard of the node gets records faster than it can validate or write them.
-    var shouldPauseProducers: Bool {
+    /// Whether a shard gets records faster than it writes them, or the holder's wait for validation.
+    func shouldPauseProducers(of holder: BudgetHolder) -> Bool {
         let congested = context.shared.congestedShards.load(ordering: .relaxed)
         return congested > (isCongestionPublished ? 1 : 0) || isCongested
+            || validations.isBacklogged(for: holder)
     }
 
     /// Tells the other shards whether their producers must pause for this one.
@@ -70,7 +71,7 @@ final class PartitionAppender: RequestHandler {
     /// Resumes validations that waited for record memory.
     func tick() { startValidations() }
 
-    private var isCongested: Bool { shard.isRecordMemoryShort || validations.isBacklogged }
+    private var isCongested: Bool { shard.isRecordMemoryShort }
 
     /// Checks that the partition can take a batch now.
     private func admit(
@@ -112,7 +113,7 @@ final class PartitionAppender: RequestHandler {
         let rules = append.topic.settings.produceRules(version: append.version)
         if ImportEnvelope.isEnvelope(bytes) {
             let batch = try ImportAdmission.envelope(bytes, for: append.topic.settings)
-            guard !validations.isFull else { throw .code(.kafkaStorageError) }
+            guard !validations.isFull(for: append.holder) else { throw .code(.kafkaStorageError) }
             let imported = ProducedBatch(batch: batch, rules: rules, receivedAt: context.wallTime)
             return validations.append(ValidationQueue.Entry(append: append, produced: imported))
         }
@@ -126,7 +127,7 @@ final class PartitionAppender: RequestHandler {
         }
         // An uncompressed batch must not overtake compressed ones of its partition.
         if produced.batch.needsCodec(under: rules) || validations.hasBatches(for: append.group) {
-            guard !validations.isFull else { throw .code(.kafkaStorageError) }
+            guard !validations.isFull(for: append.holder) else { throw .code(.kafkaStorageError) }
             return validations.append(ValidationQueue.Entry(append: append, produced: produced))
         }
         let outcome = ProducedBatch.Outcome { () throws(BatchError) in

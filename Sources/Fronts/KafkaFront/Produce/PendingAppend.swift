@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletCoordinators
 internal import MartletGroups
 internal import MartletKafkaWire
@@ -153,4 +154,9 @@ struct PendingAppend {
         }
         context.shard.awaitReplication(of: group, on: count, for: waiter)
     }
+}
+
+extension PendingAppend {
+    /// Who pays for the batch while it waits.
+    var holder: BudgetHolder { request.options.call.scope.holder }
 }

@@ -43,8 +43,8 @@ final class SchemaGate: RequestHandler {
         for append: PendingAppend,
         release: @escaping Release
     ) throws(ProduceError) {
-        guard account.availableBytes > 0 else { throw .code(.notEnoughReplicas) }
-        account.add(validated.batch.bytes.count)
+        guard account.available(to: append.holder) > 0 else { throw .code(.notEnoughReplicas) }
+        account.add(validated.batch.bytes.count, for: append.holder)
         let isFirst = held[append.group] == nil
         held[append.group, default: []].append(
             Held(validated: validated, append: append, release: release)
@@ -71,7 +71,7 @@ final class SchemaGate: RequestHandler {
     private func settleFirst(of group: GroupID, _ rejection: ProduceError?) {
         guard let first = held[group]?.popFirst() else { return }
         if held[group]?.isEmpty == true { held[group] = nil }
-        account.add(-first.validated.batch.bytes.count)
+        account.add(-first.validated.batch.bytes.count, for: first.append.holder)
         if let rejection { return first.append.fail(rejection) }
         first.release(first.validated, first.append)
     }

@@ -65,7 +65,7 @@ final class TransactionVerifier: RequestHandler {
         let earlier = held[key]?.first
         let isOpen = producer?.transactionStart != nil && producer?.epoch == header.producerEpoch
         if isOpen, earlier == nil { return propose(batch) }
-        guard account.availableBytes > 0 else { throw .code(.notEnoughReplicas) }
+        guard account.available(to: append.holder) > 0 else { throw .code(.notEnoughReplicas) }
         if let earlier {
             // It shares the earlier batch's verification, which says nothing about later markers.
             batch.lastMarker = earlier.lastMarker
@@ -74,7 +74,7 @@ final class TransactionVerifier: RequestHandler {
             request.unverified.append((key, partition))
         }
         held[key, default: []].append(batch)
-        account.add(batch.bytes.count)
+        account.add(batch.bytes.count, for: batch.append.holder)
     }
 
     /// Asks the coordinator about all newly held partitions of a request at once, through the home shard.
@@ -98,7 +98,7 @@ final class TransactionVerifier: RequestHandler {
 
     private func release(_ key: Key, _ code: KafkaErrorCode) {
         for (position, batch) in (held.removeValue(forKey: key) ?? []).enumerated() {
-            account.add(-batch.bytes.count)
+            account.add(-batch.bytes.count, for: batch.append.holder)
             if code == .none {
                 propose(batch)
             } else {

@@ -1,6 +1,7 @@
 internal import DequeModule
 internal import MartletBytes
 internal import MartletCompression
+internal import MartletController
 internal import MartletModel
 internal import MartletSessions
 internal import MartletStreams
@@ -95,13 +96,17 @@ struct ValidationQueue {
     private var jobCount = 0
     private var account: BudgetAccount
 
-    init(budget: ByteBudget) { account = BudgetAccount(budget) }
+    init(budget: SharedBudget) { account = BudgetAccount(budget) }
 
-    var isBacklogged: Bool {
-        account.usedBytes >= min(Limits.validationBacklogBytes, account.limitBytes / 2)
+    /// Whether the holder's producers must pause.
+    func isBacklogged(for holder: BudgetHolder) -> Bool {
+        let (limit, held) = (
+            min(Limits.validationBacklogBytes, account.limitBytes / 2), account.held(by: holder)
+        )
+        return held > 0 && holder.available(limit: limit, used: account.usedBytes, held: held) <= 0
     }
 
-    var isFull: Bool { account.availableBytes == 0 }
+    func isFull(for holder: BudgetHolder) -> Bool { account.available(to: holder) <= 0 }
 
     var canStartJob: Bool { jobCount < Limits.validationJobsMax && !ready.isEmpty }
 
@@ -111,7 +116,7 @@ struct ValidationQueue {
         let group = entry.append.group
         if !hasBatches(for: group) { ready.append(group) }
         queues[group, default: []].append(entry)
-        account.add(entry.produced.batch.bytes.count)
+        account.add(entry.produced.batch.bytes.count, for: entry.append.holder)
     }
 
     /// Returns the next job, which must be passed to `finish` later.
@@ -138,7 +143,7 @@ struct ValidationQueue {
         var done: [GroupID: Int] = [:]
         for entry in job.entries.prefix(count) {
             done[entry.append.group, default: 0] += 1
-            account.add(-entry.produced.batch.bytes.count)
+            account.add(-entry.produced.batch.bytes.count, for: entry.append.holder)
         }
         ready.prepend(contentsOf: job.groups.filter { done[$0] == nil })
         for group in job.groups {

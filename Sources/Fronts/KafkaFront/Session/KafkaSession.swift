@@ -36,6 +36,10 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     private var phase = Phase.serving
     var login = Login()
     private var gate = SessionGate()
+    private var slot: ConnectionSlot?
+
+    /// Who pays for the connection's buffers.
+    private(set) var holder = BudgetHolder.soleTenant
 
     /// The client's IP address.
     private var host = ""
@@ -61,12 +65,17 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
 
     /// Bytes of partial and backlogged requests.
     private(set) var requestBytes = 0 {
-        didSet { context.sessions.addRequestBytes(requestBytes - oldValue) }
+        didSet { context.sessions.addRequestBytes(requestBytes - oldValue, for: holder) }
     }
 
     /// Bytes of queued responses, including ``reservedBytes``.
     private(set) var responseBytes = 0 {
-        didSet { context.sessions.addResponseBytes(responseBytes - oldValue) }
+        didSet { context.sessions.addResponseBytes(responseBytes - oldValue, for: holder) }
+    }
+
+    /// Bytes of requests that have started and have no response yet; a sole tenant is not charged.
+    private var pendingBytes = 0 {
+        didSet { context.sessions.pending.add(pendingBytes - oldValue, for: holder) }
     }
 
     /// An upper bound of the records that are being read from disk for this connection.
@@ -84,8 +93,12 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
             let client = context.sessions.add(self, host: channel.peer?.host ?? "")
         else { return channel.close() }
         self.client = client
+        let tenancy = context.quotas.tenancy
+        slot = ConnectionSlot(in: context.shared.tenantConnections, under: tenancy, at: context.now)
+        holder = tenancy.holder(for: .anonymous)
         self.channel = channel
         host = channel.peer?.host ?? ""
+        login.tracked = channel.peer?.tracked
         isPrivate = isPrivate || channel.peer?.isLoopback == true
         idleDeadline = context.now + Limits.idleNanosecondsMax
         loginDeadline = context.now + Limits.loginNanosecondsMax
@@ -102,6 +115,10 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         idleDeadline = context.now + Limits.idleNanosecondsMax
         context.counters.receivedBytes &+= UInt64(bytes.count)
         front.login.readCertificate(of: self)
+        // A client may send nothing after its login but one long request.
+        if holder == .unauthenticated, !assignHolder(for: login.identity(at: context.now)) {
+            return abort()
+        }
         // Dispatching a request can close the session, which resets `frames`.
         var frames = RequestFrames()
         swap(&frames, &self.frames)
@@ -121,7 +138,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         }
         if channel != nil { self.frames = frames }
         countBytes()
-        context.sessions.enforceBufferBudget()
+        context.sessions.enforceBufferBudget(of: holder)
     }
 
     public func readCompleted() {
@@ -171,9 +188,23 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         gate.scope(of: identity, from: host, in: context.quotas.tenancy)
     }
 
-    /// Returns false if the caller already has as many connections as its quota allows.
+    /// Returns false if the caller already has as many connections as its quota or its share allows.
     func claimConnection(for identity: Identity) -> Bool {
-        gate.claimConnection(for: identity, context.quotas)
+        assignHolder(for: identity)
+            && (isInternal || gate.claimConnection(for: identity, context.quotas))
+    }
+
+    /// Charges the connection and its buffers to the caller; false if its tenant has too many connections.
+    private func assignHolder(for identity: Identity) -> Bool {
+        let payer = context.quotas.tenancy.holder(for: identity)
+        guard payer != holder else { return true }
+        let isExempt = isInternal || scope(of: identity).permissions.isClusterAdmin
+        guard slot?.assign(to: isExempt ? .admin : payer) == true else { return false }
+        let held = (requestBytes, responseBytes)
+        (requestBytes, responseBytes, pendingBytes) = (0, 0, 0)
+        holder = payer
+        (requestBytes, responseBytes) = held
+        return true
     }
 
     /// The number of requests that have started and have no response yet.
@@ -242,6 +273,11 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
     func tick() {
         let now = context.now
         if now >= loginDeadline, login.session == nil, needsLogin { return close() }
+        if slot?.isEvicted(at: now) == true,
+            needsLogin || !assignHolder(for: login.identity(at: now))
+        {
+            return abort()
+        }
         if isReadPaused || !backlog.isEmpty || channel == nil { scheduleFlush() }
         guard now >= idleDeadline, replies.openCount == 0 else { return }
         // A client that reads slowly is not idle.
@@ -252,19 +288,25 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         replies.owedCount < Limits.requestsInFlightMax
             && replies.openBytes < Limits.unansweredBytesMax
             && replies.waitingBytes + reservedBytes < Limits.queuedBytesMax
-            && !(isProducer && front.appender.shouldPauseProducers)
+            && !(isProducer && front.appender.shouldPauseProducers(of: holder))
+            && (pendingBytes == 0 || context.sessions.pending.available(to: holder) > 0)
             && !gate.isHolding(at: context.now)
     }
 
-    /// Whether a quota or overload delays the request; shutdown waits for neither.
+    /// Whether a quota, the tenant's share or overload delays the request; shutdown waits for none.
     private func mustWait(_ request: ByteSlice) -> Bool {
-        !login.isRaw && !context.admission.isShuttingDown
-            && gate.holds(
-                request,
-                of: login.identity(at: context.now),
-                context.quotas,
-                at: context.now
-            )
+        guard !login.isRaw, !context.admission.isShuttingDown else { return false }
+        if request.count > Limits.bulkRequestBytes,
+            context.sessions.pending.available(to: holder) <= 0
+        {
+            return true
+        }
+        return gate.holds(
+            request,
+            of: login.identity(at: context.now),
+            context.quotas,
+            at: context.now
+        )
     }
 
     private var hasUnprocessedRequests: Bool { !backlog.isEmpty || replies.openProduceCount > 0 }
@@ -291,6 +333,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
 
     private func countBytes() {
         requestBytes = frames.heldBytes + backlog.byteCount
+        pendingBytes = holder == .soleTenant ? 0 : replies.openBytes
         responseBytes = replies.waitingBytes + reservedBytes
     }
 
@@ -340,6 +383,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         context.sessions.remove(client)
         front.shareRequests.didClose(client)
         gate.releaseConnection()
+        slot = nil
         self.client = nil
         channel = nil
         phase = .lingering

@@ -1,6 +1,15 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletModel
 internal import MartletSessions
+
+extension Limits {
+    /// Disk reads and searches of one shard that tenants divide; they are enough to keep the workers busy.
+    static let sharedJobsMax = 16
+
+    /// Reads of tiered partitions of one shard that tenants divide.
+    static let sharedRemoteReadsMax = 128
+}
 
 /// The sessions of one shard, and their part of the node's connection and memory limits.
 final class SessionRegistry {
@@ -16,6 +25,11 @@ final class SessionRegistry {
     private let flushList = FlushList<KafkaSession>()
     private(set) var buffers: BudgetAccount
     private(set) var responses: BudgetAccount
+    var pending: BudgetAccount
+
+    /// The tenants' turns at the workers, and at the object store.
+    let workerGate = JobGate(limit: Limits.sharedJobsMax)
+    let remoteGate = JobGate(limit: Limits.sharedRemoteReadsMax)
 
     /// Whether the other shards have been asked to evict since the last tick.
     private var hasRequestedEviction = false
@@ -25,6 +39,7 @@ final class SessionRegistry {
         self.router = router
         table = SessionTable(capacity: shared.settings.connectionsMax)
         buffers = BudgetAccount(shared.bufferBudget)
+        pending = BudgetAccount(shared.pendingBudget)
         responses = BudgetAccount(shared.responseBudget)
     }
 
@@ -64,57 +79,75 @@ final class SessionRegistry {
 
     func flushAll() { flushList.flushAll() }
 
-    func addRequestBytes(_ byteCount: Int) { buffers.add(byteCount) }
+    func addRequestBytes(_ byteCount: Int, for holder: BudgetHolder) {
+        buffers.add(byteCount, for: holder)
+    }
 
-    func addResponseBytes(_ byteCount: Int) {
-        buffers.add(byteCount)
-        responses.add(byteCount)
+    func addResponseBytes(_ byteCount: Int, for holder: BudgetHolder) {
+        buffers.add(byteCount, for: holder)
+        responses.add(byteCount, for: holder)
     }
 
     /// The bytes of records that one more response may hold; it leaves most of the budget to others.
-    var recordAllowance: Int { responses.availableBytes / Limits.responseBudgetShares }
+    func recordAllowance(of call: Call) -> Int {
+        max(0, responses.available(to: call.scope.holder)) / Limits.responseBudgetShares
+    }
 
     func tick() {
         hasRequestedEviction = false
         for session in all { session.tick() }
         abortSlowReaders()
-        evictLargest()
+        // No holder exceeds its share while half of the budget is free.
+        guard buffers.usedBytes > buffers.limitBytes / 2 else { return }
+        var seen: Set<BudgetHolder> = []
+        let holders = all.map(\.holder).filter { seen.insert($0).inserted }.map {
+            (holder: $0, held: buffers.held(by: $0))
+        }
+        for (holder, _) in holders.sorted(by: { $0.held > $1.held }) { evictLargest(of: holder) }
     }
 
-    /// Evicts connections on all shards if the node's buffers exceed their budget.
-    func enforceBufferBudget() {
-        evictLargest()
-        guard buffers.isExceeded, !hasRequestedEviction else { return }
+    /// Evicts connections on all shards if a holder's buffers exceed its share.
+    func enforceBufferBudget(of holder: BudgetHolder) {
+        evictLargest(of: holder)
+        guard buffers.available(to: holder) < 0, !hasRequestedEviction else { return }
         hasRequestedEviction = true
-        router.broadcast { $0.context.sessions.evictLargest() }
+        router.broadcast { $0.context.sessions.evictLargest(of: holder) }
     }
 
     /// Evicts the largest connections of the address that holds the most.
     ///
-    /// A shard evicts only while it holds more than an even share of the budget, and likewise an address.
+    /// A shard evicts only while it holds more than an even part of the holder's share, and likewise an address.
     /// A client with small buffers is therefore served however many connections others fill.
-    private func evictLargest() {
-        guard buffers.isExceeded, buffers.localBytes > buffers.limitBytes / router.shardCount else {
-            return
-        }
-        var addresses = sessionsByAddress()
+    private func evictLargest(of holder: BudgetHolder) {
+        let available = buffers.available(to: holder)
+        guard available < 0 else { return }
+        let isSole = holder == .soleTenant
+        let held = { [self] in isSole ? buffers.usedBytes : buffers.held(by: holder) }
+        // A tenant that holds little is not to blame if others have overfilled the budget.
+        let share = max(held() + available, buffers.limitBytes / 64)
+        guard held() > share, buffers.localBytes > share / router.shardCount else { return }
+        var addresses = sessionsByAddress(of: holder)
+        var localBytes = addresses.reduce(0) { $0 + $1.byteCount }
         // Freeing more than necessary amortizes the scan.
-        let target = buffers.limitBytes / 8 * 7
-        while buffers.usedBytes > target, buffers.localBytes > target / router.shardCount,
+        let target = share / 8 * 7
+        while held() > target, localBytes > target / router.shardCount,
             let index = addresses.indices.max(by: {
                 addresses[$0].byteCount < addresses[$1].byteCount
             }), let largest = addresses[index].sessions.popLast()
         {
             addresses[index].byteCount -= largest.bufferedBytes
+            localBytes -= largest.bufferedBytes
             largest.evict()
         }
     }
 
     /// Each address lists its sessions in ascending order of size.
-    private func sessionsByAddress() -> [Address] {
+    private func sessionsByAddress(of holder: BudgetHolder) -> [Address] {
         var addresses: [Address] = []
         var indexByHost: [ByteSlice: Int] = [:]
-        for session in all.sorted(by: { $0.bufferedBytes < $1.bufferedBytes }) {
+        for session in all.filter({ $0.holder == holder }).sorted(by: {
+            $0.bufferedBytes < $1.bufferedBytes
+        }) {
             guard session.bufferedBytes > 0, let host = session.client?.host else { continue }
             let index = indexByHost[host] ?? addresses.count
             if index == addresses.count {
@@ -127,12 +160,12 @@ final class SessionRegistry {
         return addresses
     }
 
-    /// While more than half of the response budget is used, disconnects stalled clients, largest first.
+    /// While more than half of a holder's share of responses is used, disconnects its stalled clients, largest first.
     private func abortSlowReaders() {
-        guard responses.usedBytes > responses.limitBytes / 2 else { return }
+        guard responses.usedBytes > responses.limitBytes / 4 else { return }
         let stalled = all.filter { $0.isStalled(for: Limits.slowReaderNanoseconds) }
         for session in stalled.sorted(by: { $0.responseBytes > $1.responseBytes })
-        where responses.usedBytes > responses.limitBytes / 2 {
+        where responses.held(by: session.holder) > responses.available(to: session.holder) {
             session.abort()
         }
     }

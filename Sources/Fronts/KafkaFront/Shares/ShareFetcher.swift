@@ -200,7 +200,9 @@ final class ShareFetcher: RequestHandler {
         for ready: [(target: ShareTarget, count: Int64)],
         of operation: Operation
     ) -> [Order] {
-        guard !ready.isEmpty, case let allowance = context.sessions.recordAllowance, allowance > 0
+        guard !ready.isEmpty,
+            case let allowance = context.sessions.recordAllowance(of: operation.caller.call),
+            allowance > 0
         else { return [] }
         var (shares, remaining) = (
             [(target: ShareTarget, count: Int64)](), operation.budget.recordsMax

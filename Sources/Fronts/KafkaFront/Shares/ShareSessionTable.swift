@@ -1,4 +1,5 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletKafkaWire
 internal import MartletModel
 
@@ -14,6 +15,10 @@ final class ShareSession {
 
     /// The connection that opened the session; requests may also come on others.
     fileprivate let connection: UInt64
+    fileprivate let holder: BudgetHolder
+
+    /// The slots that the session has taken in its table.
+    fileprivate var slotCount = 0
     fileprivate var nextEpoch: Int32 = 1
 
     /// Sorted.
@@ -28,9 +33,17 @@ final class ShareSession {
     /// The session's latest fetch, which may be waiting for records.
     var latestFetch: UInt64?
 
-    fileprivate init(_ key: Key, connection: UInt64) {
+    fileprivate init(_ key: Key, connection: UInt64, holder: BudgetHolder) {
+        self.holder = holder
         self.key = Key(group: key.group.compacted, member: key.member.compacted)
         self.connection = connection
+    }
+
+    /// The slots that it needs: among several tenants, one more for every 64 partitions.
+    fileprivate var weight: Int { weight(of: partitions.count) }
+
+    private func weight(of partitionCount: Int) -> Int {
+        holder == .soleTenant ? 1 : 1 + partitionCount / 64
     }
 
     /// The partitions in the order in which a fetch tries them, so that none starves.
@@ -41,7 +54,7 @@ final class ShareSession {
         return Array(partitions[next...] + partitions[..<next])
     }
 
-    fileprivate func update(from request: ShareRequest) throws(ShareError) {
+    fileprivate func update(from request: ShareRequest, slotsMax: Int = .max) throws(ShareError) {
         guard let forgotten = request.fetch?.forgotten,
             !request.partitions.isEmpty || !forgotten.isEmpty
         else { return }
@@ -53,17 +66,20 @@ final class ShareSession {
                 "a share session can have at most \(limit) partitions"
             )
         }
+        guard weight(of: updated.count) <= slotsMax else {
+            throw ShareError(.shareSessionLimitReached)
+        }
         partitions = updated.sorted()
     }
 }
 
 /// The share sessions of one shard; each ends with its final request or with its connection.
 struct ShareSessionTable {
-    private let capacity: Int
+    private var slots: BudgetTally
     private var sessionsByKey: [ShareSession.Key: ShareSession] = [:]
     private var keysByConnection: [UInt64: [ShareSession.Key]] = [:]
 
-    init(shardCount: Int) { capacity = Limits.shareSessionsMax / shardCount }
+    init(shardCount: Int) { slots = BudgetTally(limit: Limits.shareSessionsMax / shardCount) }
 
     var count: Int { sessionsByKey.count }
 
@@ -74,7 +90,12 @@ struct ShareSessionTable {
     ) throws(ShareError) -> ShareSession {
         let key = ShareSession.Key(group: caller.group, member: caller.member)
         guard request.epoch != ShareRequest.initialEpoch else {
-            return try open(key, for: request, on: caller.call.client.id)
+            return try open(
+                key,
+                for: request,
+                on: caller.call.client.id,
+                by: caller.call.scope.holder
+            )
         }
         guard let session = sessionsByKey[key] else { throw ShareError(.shareSessionNotFound) }
         guard request.epoch != ShareRequest.finalEpoch else {
@@ -85,31 +106,43 @@ struct ShareSessionTable {
             throw ShareError(.invalidShareSessionEpoch)
         }
         session.nextEpoch = request.epoch == .max ? 1 : request.epoch + 1
-        try session.update(from: request)
+        try session.update(
+            from: request,
+            slotsMax: session.slotCount + max(0, slots.available(to: session.holder))
+        )
+        charge(session, session.weight)
         return session
     }
 
     mutating func removeSessions(ofConnection connection: UInt64) -> [ShareSession] {
-        (keysByConnection.removeValue(forKey: connection) ?? []).compactMap {
-            sessionsByKey.removeValue(forKey: $0)
-        }
+        let sessions = (keysByConnection[connection] ?? []).compactMap { sessionsByKey[$0] }
+        for session in sessions { remove(session) }
+        return sessions
+    }
+
+    private mutating func charge(_ session: ShareSession, _ slotCount: Int) {
+        guard slotCount != session.slotCount else { return }
+        slots.add(slotCount - session.slotCount, for: session.holder)
+        session.slotCount = slotCount
     }
 
     /// A member that replaces its session keeps its records.
     private mutating func open(
         _ key: ShareSession.Key,
         for request: ShareRequest,
-        on connection: UInt64
+        on connection: UInt64,
+        by holder: BudgetHolder
     ) throws(ShareError) -> ShareSession {
         guard request.fetch != nil else { throw ShareError(.invalidShareSessionEpoch) }
         guard !request.hasAcknowledgements else {
             throw ShareError(.invalidRequest, "the first request of a session cannot acknowledge")
         }
-        let session = ShareSession(key, connection: connection)
+        let session = ShareSession(key, connection: connection, holder: holder)
         try session.update(from: request)
         let former = sessionsByKey[key]
         let ofConnection = keysByConnection[connection]?.count { $0 != key } ?? 0
-        guard former != nil || count < capacity, ofConnection < Limits.shareSessionsPerConnectionMax
+        guard session.weight - (former?.slotCount ?? 0) <= max(0, slots.available(to: holder)),
+            ofConnection < Limits.shareSessionsPerConnectionMax
         else { throw ShareError(.shareSessionLimitReached) }
         if let former {
             remove(former)
@@ -117,12 +150,14 @@ struct ShareSessionTable {
             session.latestFetch = former.latestFetch
         }
         sessionsByKey[session.key] = session
+        charge(session, session.weight)
         keysByConnection[connection, default: []].append(session.key)
         return session
     }
 
     private mutating func remove(_ session: ShareSession) {
         sessionsByKey[session.key] = nil
+        charge(session, 0)
         keysByConnection[session.connection]?.removeAll { $0 == session.key }
         if keysByConnection[session.connection]?.isEmpty == true {
             keysByConnection[session.connection] = nil

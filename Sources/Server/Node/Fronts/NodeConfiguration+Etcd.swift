@@ -2,10 +2,16 @@ internal import MartletDiagnostics
 internal import MartletEtcdFront
 internal import MartletNodeSettings
 internal import MartletSessions
+internal import MartletSystemEnvironment
 
 extension NodeConfiguration {
     func etcdFront(_ diagnostics: DiagnosticsService) -> FrontFactory {
         var settings = frontSettings
+        // The etcd and Kafka ports draw on the same descriptors.
+        settings.tenantConnectionsMax = min(
+            settings.tenantConnectionsMax,
+            Descriptors.budget.clientConnections / 2
+        )
         settings.requestBudgetBytes = memory.etcdRequestBytes
         settings.responseBudgetBytes = memory.etcdResponseBytes
         settings.reportCollector = { diagnostics.collect($0, for: $1, reply: $2) }

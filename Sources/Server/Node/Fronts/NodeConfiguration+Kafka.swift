@@ -1,12 +1,20 @@
+internal import MartletCoordinators
 internal import MartletKafkaFront
 internal import MartletNodeSettings
 internal import MartletSessions
+internal import MartletSystemEnvironment
 internal import MartletTelemetry
 internal import MartletTiering
 
 extension NodeConfiguration {
     func kafkaFront(tiering: TieringSettings, schemas: any SchemaIDVerifier) -> FrontFactory {
         var settings = kafkaSettings
+        // The etcd and Kafka ports draw on the same descriptors.
+        settings.tenantConnectionsMax = min(
+            settings.tenantConnectionsMax,
+            Descriptors.budget.clientConnections / 2
+        )
+        settings.groups.stateBytesMax = max(4 << 20, memory.kafkaBufferBytes / 16)
         settings.bufferBytesMax = memory.kafkaBufferBytes
         settings.responseBytesMax = memory.kafkaResponseBytes
         settings.pendingBatchBytesMax = min(settings.pendingBatchBytesMax, memory.kafkaBufferBytes)

@@ -22,7 +22,6 @@ extension HTTP2Connection {
     func hasRoomInQueue(_ slot: Int) -> Bool {
         (streams[slot].outbox?.bytes ?? 0) < settings.streamQueuedBytesMax
             && queuedBytes < settings.queuedBytesMax
-            && (allowance.map { $0.bytes < $0.bytesMax } ?? true)
     }
 
     /// Lets bytes wait in the stream's outbox, in turn.

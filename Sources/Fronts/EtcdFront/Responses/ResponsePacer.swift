@@ -1,0 +1,86 @@
+internal import DequeModule
+internal import MartletController
+internal import MartletSessions
+
+/// Decides when the calls of one shard may add to the response budget, and resumes those that had to wait.
+///
+/// Watches and large responses pause once their client has as many bytes unread as its tenant has left, so
+/// one client cannot take the whole share. They also leave a sixteenth of the budget to replies, which cannot
+/// pause.
+final class ResponsePacer {
+    /// A connection, or a link from another node, with the holder of its call.
+    struct Client: Hashable {
+        let unread: UnreadBytes
+        let holder: BudgetHolder
+    }
+
+    /// Continues a call that had to wait.
+    var resume: (SlotID) -> Void = { _ in }
+
+    private unowned let registry: ConnectionRegistry
+    private var waiting: [Client: Deque<SlotID>] = [:]
+
+    /// The keys of `waiting`, next turn first.
+    private var turns: Deque<Client> = []
+    private var waitingCalls = SlotMap<Client>()
+    private var isResuming = false
+
+    init(_ registry: ConnectionRegistry) { self.registry = registry }
+
+    /// Whether output that cannot wait may be queued; if not, its call must end.
+    func admits(_ client: Client) -> Bool {
+        client.unread.count < Limits.promptClientBytes
+            || registry.responses.available(to: client.holder) > 0
+    }
+
+    /// Whether the call may produce more output; if not, it is resumed when it may.
+    func mayContinue(_ call: SlotID, of client: Client) -> Bool {
+        if hasRoom(for: client) { return true }
+        guard !waitingCalls.contains(call) else { return false }
+        waitingCalls.insert(client, for: call)
+        if waiting[client] == nil { turns.append(client) }
+        waiting[client, default: []].append(call)
+        return false
+    }
+
+    func release(_ call: SlotID) {
+        guard let client = waitingCalls.remove(call),
+            let index = waiting[client]?.firstIndex(of: call)
+        else { return }
+        waiting[client]?.remove(at: index)
+    }
+
+    /// Resumes the calls that have room again, and returns whether there were any.
+    func resumeWaiting() -> Bool {
+        guard !turns.isEmpty, !isResuming else { return false }
+        isResuming = true
+        defer { isResuming = false }
+        var served: [Client] = []
+        for _ in 0..<turns.count {
+            let client = turns.removeFirst()
+            let count = waiting[client]?.count ?? 0
+            if count == 0 {
+                waiting[client] = nil
+            } else if hasRoom(for: client) {
+                served.append(client)
+                for _ in 0..<count {
+                    guard hasRoom(for: client), let call = waiting[client]?.popFirst() else {
+                        break
+                    }
+                    waitingCalls.remove(call)
+                    resume(call)
+                }
+            } else {
+                turns.append(client)
+            }
+        }
+        turns += served
+        return !served.isEmpty
+    }
+
+    private func hasRoom(for client: Client) -> Bool {
+        let room =
+            registry.responses.available(to: client.holder) - registry.responses.limitBytes / 16
+        return client.unread.count < min(room, Limits.pacedBytesMax)
+    }
+}

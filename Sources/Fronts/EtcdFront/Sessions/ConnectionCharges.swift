@@ -1,0 +1,157 @@
+internal import MartletController
+internal import MartletGroups
+internal import MartletModel
+internal import MartletSessions
+internal import Synchronization
+
+/// The response bytes that one client has yet to read, which the shards that run its calls also see.
+final class UnreadBytes: Sendable, Hashable {
+    private let value = Atomic(0)
+
+    var count: Int { value.load(ordering: .relaxed) }
+
+    func add(_ byteCount: Int) { value.add(byteCount, ordering: .relaxed) }
+
+    static func == (left: UnreadBytes, right: UnreadBytes) -> Bool { left === right }
+
+    func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
+}
+
+/// What one connection holds of the node's budgets, and who pays for it.
+///
+/// The first tenant that uses a connection pays for its socket and its buffers.
+final class ConnectionCharges {
+    let unread = UnreadBytes()
+    private(set) var holder = BudgetHolder.soleTenant
+
+    /// The response bytes that wait in the transport.
+    private(set) var queuedBytes = 0
+
+    /// Whether the client read less in the last period than waited for it when the period began.
+    private(set) var isStalled = false
+
+    private let registry: ConnectionRegistry
+    private let context: ShardContext
+    private var slot: ConnectionSlot?
+    private var requestBytes = 0
+    private var period = (end: Instant.zero, owedBytes: 0)
+
+    /// The call that named `holder` with a token that only its keyspace can verify.
+    private var unverifiedCall: SlotID?
+
+    init(_ registry: ConnectionRegistry, _ context: ShardContext) {
+        self.registry = registry
+        self.context = context
+    }
+
+    func open() {
+        let budget = context.budgets.tenantConnections
+        let opened = ConnectionSlot(in: budget, under: context.access.tenancy, at: context.now)
+        slot = opened
+        move(to: opened.holder)
+    }
+
+    func close() {
+        setQueuedBytes(0)
+        slot = nil
+    }
+
+    /// Charges a call, and returns its holder; nil if that has too many connections or calls.
+    func admit(
+        _ call: SlotID,
+        of caller: Caller,
+        _ policy: CallPolicy,
+        openCalls: Int,
+        isInProcess: Bool
+    ) -> BudgetHolder? {
+        let payer = context.holder(of: caller, policy)
+        if payer != holder, replacesHolder(payer) {
+            guard slot?.assign(to: payer, isForced: isInProcess) == true else { return nil }
+            unverifiedCall = caller.isClusterIdentity ? nil : call
+            move(to: payer)
+        }
+        guard payer != .soleTenant else { return payer }
+        guard openCalls <= Limits.callsAlwaysAdmitted || registry.calls.available(to: payer) > 0
+        else { return nil }
+        registry.calls.add(Limits.callBytes, for: payer)
+        return payer
+    }
+
+    func release(callOf payer: BudgetHolder) {
+        if payer != .soleTenant { registry.calls.add(-Limits.callBytes, for: payer) }
+    }
+
+    /// Ensures that a forged token does not make a tenant pay for the connection.
+    func didDeny(_ call: SlotID) {
+        guard call == unverifiedCall, case .tenant = holder,
+            slot?.assign(to: .unauthenticated) == true
+        else { return }
+        move(to: .unauthenticated)
+    }
+
+    /// Records more bytes of incomplete requests, or fewer if `byteCount` is negative.
+    func addRequestBytes(_ byteCount: Int) {
+        requestBytes += byteCount
+        registry.requests.add(byteCount, for: holder)
+    }
+
+    var exceedsRequestShare: Bool {
+        registry.requests.available(to: holder) < 0
+            && (holder != .unauthenticated || requestBytes > Limits.loginBytes)
+    }
+
+    func setQueuedBytes(_ byteCount: Int) {
+        let change = byteCount - queuedBytes
+        guard change != 0 else { return }
+        queuedBytes = byteCount
+        unread.add(change)
+        registry.responses.add(change, for: holder)
+        if change < 0 { period.owedBytes += change }
+        if byteCount == 0 { isStalled = false }
+    }
+
+    /// Whether the connection has not logged in, and must make room for others.
+    var isEvicted: Bool { slot?.isEvicted(at: context.now) == true }
+
+    func tick() {
+        guard context.now >= period.end, queuedBytes > 0 else { return }
+        isStalled = period.owedBytes > 0
+        period = (context.now + Limits.slowReaderNanoseconds, queuedBytes)
+    }
+
+    private func replacesHolder(_ payer: BudgetHolder) -> Bool {
+        switch (holder, payer) {
+        case (_, .soleTenant), (.unauthenticated, _), (.soleTenant, .tenant), (.admin, .tenant):
+            true
+        default: false
+        }
+    }
+
+    private func move(to payer: BudgetHolder) {
+        registry.requests.add(-requestBytes, for: holder)
+        registry.responses.add(-queuedBytes, for: holder)
+        holder = payer
+        registry.requests.add(requestBytes, for: holder)
+        registry.responses.add(queuedBytes, for: holder)
+    }
+}
+
+extension ShardContext {
+    /// Who pays for a call; a cluster admin's reads and writes count for the default tenant.
+    func holder(of caller: Caller, _ policy: CallPolicy) -> BudgetHolder {
+        guard caller.isChecked else {
+            return policy == .open ? access.tenancy.holder(for: .anonymous) : .soleTenant
+        }
+        let tenancy = access.tenancy
+        if policy == .open { return tenancy.holder(for: .anonymous) }
+        let isAdmin =
+            !policy.selectsKeyspace && caller.isClusterIdentity
+            && tenancy.isClusterAdmin(caller.identity, from: caller.host)
+        return isAdmin ? .admin : tenancy.holder(of: caller.identity.tenant)
+    }
+
+    /// Who pays for the calls of a keyspace that are relayed between nodes.
+    func holder(of group: GroupID) -> BudgetHolder {
+        shard.metadata?.holder(of: group) ?? .soleTenant
+    }
+}

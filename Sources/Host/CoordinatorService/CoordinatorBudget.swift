@@ -1,0 +1,140 @@
+internal import DequeModule
+internal import MartletController
+internal import MartletCoordinators
+internal import MartletGroups
+internal import MartletModel
+
+/// Divides one coordinator's limits among the tenants, for one term of this node's leadership.
+///
+/// A request is charged when it is admitted, before the log has it. Items are then measured in rotation, which
+/// returns what was rejected, deleted or has expired. Applying the log never depends on the budget.
+final class CoordinatorBudget {
+    private struct Charge {
+        var measuredBytes = 0
+
+        /// What was admitted since the last measurement; nil if no request was.
+        var admittedBytes: Int?
+    }
+
+    /// The least time between two measurements of an item, in which admitted changes are applied.
+    private static let settleNanoseconds: UInt64 = 1_000_000_000
+
+    /// The bytes of items that one tick measures.
+    private static let bytesPerTick = 64 << 10
+
+    private let log: CoordinatorLog
+    private let groups: GroupCoordinatorRuntime
+
+    /// Indexed by `CoordinatorResource`; empty until the budget is needed.
+    private var tallies: [BudgetTally] = []
+    private var charges: [CoordinatorItem: Charge] = [:]
+    private var rotation: Deque<(item: CoordinatorItem, due: Instant)> = []
+
+    init(_ log: CoordinatorLog, groups: GroupCoordinatorRuntime) {
+        self.log = log
+        self.groups = groups
+    }
+
+    /// Charges a consumer group's request; false if it exceeds its tenant's share.
+    func admit(_ request: GroupRequest, in state: CoordinatorState) -> Bool {
+        guard isNeeded, let (group, bytes) = groups.coordinator.growth(by: request, in: state)
+        else { return true }
+        let isRestore =
+            if case .commitOffsets(let commit) = request { commit.isRestore } else { false }
+        return admit(.group(group), growth: bytes, isForced: isRestore)
+    }
+
+    /// Charges an item, if it is new, and `growth` more bytes; false if that exceeds its tenant's share.
+    func admit(_ item: CoordinatorItem, growth: Int, isForced: Bool = false) -> Bool {
+        guard isNeeded else { return true }
+        if tallies.isEmpty { load() }
+        let isNew = charges[item] == nil
+        guard isNew || growth > 0 else { return true }
+        // The coordinators themselves apply their other limits to a sole tenant.
+        let holder = isDivided ? item.holder : .soleTenant
+        for resource in CoordinatorResource.allCases
+        where holder != .soleTenant || resource == .listedBytes {
+            let needed =
+                (isNew ? resource.cost(of: item) : 0) + (resource == .stateBytes ? growth : 0)
+            if !isForced, needed > max(0, tallies[resource.rawValue].available(to: holder)) {
+                return false
+            }
+        }
+        if isNew { insert(item.compacted) }
+        var charge = charges[item] ?? Charge()
+        charge.admittedBytes = (charge.admittedBytes ?? 0) + growth
+        set(charge, of: item)
+        return true
+    }
+
+    func tick() {
+        guard let due = rotation.first?.due, due <= log.host.now, let state = log.state else {
+            return
+        }
+        var work = 0
+        while work < Self.bytesPerTick, let (item, due) = rotation.first, due <= log.host.now {
+            rotation.removeFirst()
+            let bytes = groups.coordinator.footprint(of: item, in: state)
+            let admitted = charges[item]?.admittedBytes
+            work += CoordinatorResource.stateBytes.cost(of: item) + (bytes ?? 0)
+            if let admitted {
+                // The latest changes may still be on their way through the log.
+                let (now, before) = (bytes ?? 0, charges[item]?.measuredBytes ?? 0)
+                set(Charge(measuredBytes: max(now, min(now, before) + admitted)), of: item)
+            } else {
+                set(Charge(measuredBytes: bytes ?? 0), of: item)
+            }
+            if bytes == nil, admitted == nil {
+                charges[item] = nil
+                count(item, times: -1)
+            } else {
+                rotation.append((item, log.host.now + Self.settleNanoseconds))
+            }
+        }
+    }
+
+    private var isDivided: Bool { log.shard.metadata?.tenancy.dividesBudgets == true }
+
+    /// Without share groups, the consumer groups' own limits keep a sole tenant's listing small enough.
+    private var isNeeded: Bool {
+        !tallies.isEmpty || isDivided || log.state?.hasShareGroups == true
+    }
+
+    private func load() {
+        let settings = log.host.groupSettings
+        tallies = CoordinatorResource.allCases.map { BudgetTally(limit: $0.limit(settings)) }
+        guard let state = log.state else { return }
+        for item in state.items {
+            insert(item)
+            set(
+                Charge(measuredBytes: groups.coordinator.footprint(of: item, in: state) ?? 0),
+                of: item
+            )
+        }
+    }
+
+    private func insert(_ item: CoordinatorItem) {
+        charges[item] = Charge()
+        count(item, times: 1)
+        rotation.append((item, log.host.now + Self.settleNanoseconds))
+    }
+
+    private func count(_ item: CoordinatorItem, times: Int) {
+        let holder = item.holder
+        for resource in CoordinatorResource.allCases {
+            tallies[resource.rawValue].add(times * resource.cost(of: item), for: holder)
+        }
+    }
+
+    private func set(_ charge: Charge, of item: CoordinatorItem) {
+        func total(_ charge: Charge) -> Int { charge.measuredBytes + (charge.admittedBytes ?? 0) }
+        let change = total(charge) - total(charges.updateValue(charge, forKey: item) ?? Charge())
+        if change != 0 {
+            tallies[CoordinatorResource.stateBytes.rawValue].add(change, for: item.holder)
+        }
+    }
+}
+
+extension CoordinatorItem {
+    fileprivate var holder: BudgetHolder { .tenant(TenantID(owning: id)) }
+}

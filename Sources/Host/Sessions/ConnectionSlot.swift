@@ -1,0 +1,44 @@
+public import MartletController
+public import MartletModel
+
+/// One connection's place among those of its port, first as an unauthenticated one and then as a tenant's.
+///
+/// A new connection is never rejected for its share, because it may be an admin's. Instead, those that have
+/// had time to log in are closed while there are too many of them.
+public struct ConnectionSlot {
+    /// The time in which a client can log in, however many others do not.
+    static let loginNanoseconds: UInt64 = 2_000_000_000
+
+    private let budget: SharedBudget
+    private let openedAt: Instant
+    private var lease: BudgetLease
+
+    public init(in budget: SharedBudget, under tenancy: Tenancy, at now: Instant) {
+        self.budget = budget
+        openedAt = now
+        lease = BudgetLease(1, of: budget, for: tenancy.holder(for: .anonymous))
+    }
+
+    public var holder: BudgetHolder { lease.holder }
+
+    /// Moves the connection to a holder's share; false if that is used up and `isForced` is false.
+    public mutating func assign(to holder: BudgetHolder, isForced: Bool = false) -> Bool {
+        guard holder != lease.holder else { return true }
+        if case .tenant = holder, !isForced {
+            // Connections that have not logged in are about to be closed, and take nothing from a tenant.
+            let used = budget.used - budget.held(by: .unauthenticated)
+            let held = budget.held(by: holder)
+            guard holder.available(limit: budget.limit, used: used, held: held) > 0 else {
+                return false
+            }
+        }
+        lease = BudgetLease(1, of: budget, for: holder)
+        return true
+    }
+
+    /// Whether the connection must be closed to make room for others.
+    public func isEvicted(at now: Instant) -> Bool {
+        holder == .unauthenticated && now >= openedAt + Self.loginNanoseconds
+            && budget.available(to: .unauthenticated) < 0
+    }
+}

@@ -1,0 +1,111 @@
+"""One tenant exhausts each budget in turn, while other tenants, probes and admins are still served.
+
+Each exhaust_*.py has ROWS: context managers that take a `Site`, keep one budget exhausted, and may yield a
+further check of the other tenant. Its optional `prepare(node)` adds flags before the node starts.
+"""
+
+import importlib
+import re
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+import pytest
+
+from budget_site import DESCRIPTORS, MEMORY, Site
+from exhaust_ports import PausedClient, fetch_body, watch_request
+from harness import create_topic
+from harness.raw_produce import produce_once
+from harness.tenants import Tenants
+
+MODULES = [importlib.import_module(file.stem) for file in sorted(Path(__file__).parent.glob("exhaust_*.py"))]
+SHORT = {"etcd-requests", "etcd-responses", "etcd-watches", "fetch-sessions"}
+ROWS = [
+    pytest.param(module, row, id=name, marks=() if name in SHORT else pytest.mark.long)
+    for module in MODULES
+    for name, row in module.ROWS.items()
+]
+FLAGS = ["--memory", f"{MEMORY >> 20}MiB", "--shards", "2"]
+LARGE = bytes(900_000)
+
+
+@pytest.fixture(scope="module")
+def make_site(make_module_cluster):
+    """The rows of one module share a node."""
+    started = {}
+
+    def make(module):
+        if module not in started:
+            cluster = make_module_cluster(1, secured=True, start=False, flags=FLAGS)
+            cluster.nodes[0].wrapper = ["sh", "-c", f'ulimit -n {DESCRIPTORS} && exec "$@"', "sh"]
+            getattr(module, "prepare", lambda _: None)(cluster.nodes[0])
+            tenants = Tenants(cluster)
+            other = tenants.create_tenant("other")
+            create_topic(other, "t")
+            started[module] = tenants, other
+        tenants, other = started[module]
+        hog = tenants.create_tenant(f"hog-{uuid.uuid4().hex[:8]}")
+        return Site(tenants, tenants.cluster, tenants.cluster.nodes[0], hog, other)
+
+    return make
+
+
+def open_watch(client, key):
+    stream = client.watch.Watch(iter([watch_request(key)]))
+    assert not next(stream).canceled
+    return stream
+
+
+def check_keys(client):
+    stream = open_watch(client, b"key")
+    for value in (b"small", LARGE):
+        client.put(b"key", value)
+        assert client.get(b"key") == value == next(stream).events[0].kv.value
+
+
+def anonymous_memory(node):
+    status = Path(f"/proc/{node.process.pid}/status").read_text()
+    return int(re.search(r"RssAnon:\s*(\d+)", status)[1]) << 10
+
+
+@pytest.mark.parametrize(("module", "exhaust"), ROWS)
+def test_an_exhausted_share_hurts_only_its_tenant(make_site, module, exhaust):
+    site = make_site(module)
+    with exhaust(site) as check:
+        with site.other.etcd() as client:
+            check_keys(client)
+        with site.other.raw_kafka() as connection:
+            assert produce_once(connection, "t", b"a record") == 0
+            assert b"a record" in connection.call_bytes(1, 7, fetch_body(-1))
+        if check:
+            check()
+        assert site.node.get("/livez")[0] == 200
+        assert anonymous_memory(site.node) < MEMORY
+        site.tenants.root.cli("tenant", "suspend", site.hog.login.split("/")[0])
+
+
+@pytest.fixture(scope="module")
+def sole(make_module_cluster):
+    return make_module_cluster(1, flags=FLAGS)
+
+
+def test_prompt_watchers_get_events_that_exceed_the_budget_together(sole):
+    clients = [sole.etcd() for _ in range(4)]
+    streams = [open_watch(client, b"wide") for client in clients * 20]
+    with ThreadPoolExecutor(len(streams)) as pool:
+        values = pool.map(lambda stream: [next(stream).events[0].kv.value for _ in range(2)], streams)
+        clients[0].put(b"wide", LARGE)
+        clients[0].put(b"wide", b"last")
+        assert all(each == [LARGE, b"last"] for each in values)
+
+
+@pytest.mark.parametrize("count", [1, pytest.param(50, marks=pytest.mark.long)])
+def test_paused_watchers_do_not_fail_their_own_tenant(sole, count):
+    """One is merely paused. Many fill the budget together, and are disconnected."""
+    client, port = sole.etcd(), sole.nodes[0].ports["etcd"]
+    with ExitStack() as stack:
+        for _ in range(count):
+            stack.enter_context(closing(PausedClient(sole.host, port))).watch(b"busy", 200 // count)
+        client.put(b"busy", LARGE)
+        check_keys(client)

@@ -1,0 +1,49 @@
+import MartletBytes
+import MartletController
+import MartletSessions
+import Testing
+
+@Suite struct SharedBudgetTests {
+    private let first = BudgetHolder.tenant(TenantID(1))
+    private let second = BudgetHolder.tenant(TenantID(2))
+
+    @Test func eachHolderLeavesRoomForTheNext() {
+        let budget = SharedBudget(limit: 64)
+        let holders = [first, second, .unauthenticated, .soleTenant, .admin]
+        var leases = holders.map { holder in (0..<100).compactMap { _ in budget.lease(for: holder) }
+        }
+        #expect(leases.map(\.count) == [32, 16, 8, 8, 8])
+        leases = []
+        #expect(holders.map(budget.available(to:)) == [32, 32, 32, 64, 64])
+    }
+
+    @Test func anAccountKeepsItsHoldersApart() {
+        var account = BudgetAccount(SharedBudget(limit: 100))
+        for (bytes, holder) in [(30, first), (5, second), (-10, first)] {
+            account.add(bytes, for: holder)
+        }
+        #expect(
+            [account.held(by: first), account.held(by: second), account.usedBytes] == [20, 5, 25]
+        )
+    }
+
+    @Test func aTenantsJobsWaitOnlyForItsOwn() {
+        let gate = JobGate(limit: 4)
+        var started: [Int] = []
+        for (job, holder) in [first, first, first, first, first, second].enumerated() {
+            gate.submit(for: holder) {
+                if job != 2 { started.append(job) }
+                return job != 2
+            }
+        }
+        gate.finish(for: second)
+        gate.finish(for: first)
+        #expect(started == [0, 1, 5, 3])
+    }
+
+    @Test func aGroupIDCannotChargeAnotherTenant() {
+        let tenants = [TenantID.default, TenantID(7), TenantID(4_321)]
+        let forged = TenantID(9).qualify(id: "1")
+        #expect(tenants.map { TenantID(owning: $0.qualify(id: forged)) } == tenants)
+    }
+}
