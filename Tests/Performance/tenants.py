@@ -1,7 +1,8 @@
 """Measures tenant isolation, overload and the cost of authorization, with puts on three plaintext nodes.
 
 The nodes share the first core and the load generators the second, so that the load can exceed the capacity.
-`make bench WHAT=tenants` runs it with the suite's harness.
+`make bench WHAT=tenants` runs it with the suite's harness. `--only targets --older BINARY` checks a
+neighbour's p99, goodput at five times the capacity, and CPU against an older release build.
 """
 
 import argparse
@@ -15,7 +16,7 @@ from typing import Any
 
 from validation_cpu import cpu_seconds
 
-from harness import PASSWORD, USER, Cluster, run, wait_until
+from harness import MARTLET, PASSWORD, USER, Cluster, run, wait_until
 
 Report = dict[str, Any]
 QUOTA = 1_000
@@ -27,9 +28,12 @@ def admin(cluster: Cluster, *words: str, password: str = "") -> None:
 
 
 @contextmanager
-def start(tenant_count: int) -> Iterator[Cluster]:
+def start(tenant_count: int, binary: object = MARTLET) -> Iterator[Cluster]:
     """A cluster whose tenants t0, t1, ... have a user `app` with an ACL; without tenants it stays open."""
-    with tempfile.TemporaryDirectory() as folder, Cluster(folder, 3, flags=["--shards", "1"]) as cluster:
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        Cluster(folder, 3, flags=["--shards", "1"], binary=binary) as cluster,
+    ):
         for node in cluster.nodes:
             node.wrapper = ["taskset", "--cpu-list", "0"]
         cluster.start()
@@ -51,7 +55,7 @@ def start(tenant_count: int) -> Iterator[Cluster]:
 def put(cluster: Cluster, tenant: str | None, *flags: object) -> Report:
     """Run `bench kv` against the first node; `goodput` is the successful puts per second."""
     login = ("--user", f"{tenant}/app") if tenant else ()
-    command = (cluster.binary, "bench", "kv", "--op", "put", "--endpoints", cluster.nodes[0].etcd, *login)
+    command = (MARTLET, "bench", "kv", "--op", "put", "--endpoints", cluster.nodes[0].etcd, *login)
     options = ("--key-space", 1_000, "--timeout", 30, "-o", "json", *flags)
     done = run(
         "taskset", "--cpu-list", "1", *command, *options, env={"MARTLET_PASSWORD": PASSWORD}, check=False
@@ -90,24 +94,41 @@ def noisy_neighbour(seconds: int) -> None:
             )
 
 
-def overload(seconds: int) -> None:
-    with start(1) as cluster:
-        capacity = put(cluster, "t0", "--connections", 20, "--outstanding", 20, "--duration", seconds)[
-            "goodput"
-        ]
-        admin(cluster, "cluster", "rebalance", "--pause")
-        before = elections(cluster)
-        (report,) = put_at_once(cluster, [5 * capacity], seconds, 100)
-        print(
-            f"capacity {capacity:.0f}/s; at 5 times that, "
-            f"{report['rejected']:.0f}/s were rejected and goodput was {report['goodput']:.0f}/s "
-            f"({report['goodput'] / capacity:.0%}), with {elections(cluster) - before} elections"
-        )
+def overload(seconds: int, is_secured: bool) -> None:
+    """Offers five times the capacity for a fifth of `seconds`; the backlog takes the rest."""
+    with start(2 if is_secured else 0) as cluster, ThreadPoolExecutor(1) as pool:
+        tenant = "t0" if is_secured else None
+        capacity = put(cluster, tenant, "--connections", 20, "--outstanding", 20, "--duration", 4)["goodput"]
+        cluster.cli("cluster", "rebalance", "--pause", *(("--user", USER) if is_secured else ()))
+
+        def flood(label: str) -> None:
+            before = elections(cluster)
+            flags = ("--rate", 5 * capacity, "--count", int(capacity * seconds), "--connections", 100)
+            report = put(cluster, tenant, *flags, "--outstanding", 200)
+            print(
+                f"{label}: at 5 times {capacity:.0f}/s, goodput {report['goodput'] / capacity:.0%} "
+                f"(target 85%), {report['rejected']:.0f}/s rejected, {elections(cluster) - before} elections"
+            )
+
+        def neighbour_p99() -> float:
+            flags = ("--rate", min(500, capacity / 20), "--duration", seconds // 2, "--outstanding", 200)
+            report = put(cluster, "t1", *flags)
+            if report["errors"]:
+                print(f"{report['errors']} puts of the neighbour failed")
+            return float(report["latency_ms"]["p99"])
+
+        flood("secured" if is_secured else "open")
+        if is_secured:
+            alone = neighbour_p99()
+            flooding = pool.submit(flood, "beside a neighbour")
+            beside = neighbour_p99()
+            flooding.result()
+            print(f"the neighbour's p99: {alone:.1f} ms alone, {beside:.1f} ms in the flood (target 2 times)")
 
 
-def cpu_per_put(is_secured: bool, count: int = 400_000) -> float:
+def cpu_per_put(is_secured: bool, count: int = 400_000, binary: object = MARTLET) -> float:
     """Microseconds, summed over the nodes."""
-    with start(int(is_secured)) as cluster:
+    with start(int(is_secured), binary) as cluster:
         if is_secured:
             admin(cluster, "quota", "set", "--tenant", "t0", *UNREACHED_QUOTAS)
         else:
@@ -125,15 +146,28 @@ def authorization_cost(rounds: int) -> None:
     print(f"CPU per put: {plain:.2f} us open, {secured:.2f} us with an ACL and quotas ({change:+.1%})")
 
 
+def targets(older: str | None) -> None:
+    for is_secured in (False, True):
+        overload(8, is_secured)
+    if older:
+        pairs = [[cpu_per_put(True, 150_000, binary) for binary in (older, MARTLET)] for _ in range(3)]
+        old, new = (statistics.median(column) for column in zip(*pairs, strict=True))
+        print(f"CPU per put: {old:.2f} us older, {new:.2f} us now ({new / old - 1:+.1%}; target: no rise)")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seconds", type=int, default=10, help="the length of each load")
-    parser.add_argument("--only", choices=["neighbour", "overload", "cost"])
+    parser.add_argument("--only", choices=["neighbour", "overload", "cost", "targets"])
+    parser.add_argument("--older", help="the binary that `targets` compares CPU with")
     options = parser.parse_args()
+    if options.only == "targets":
+        targets(options.older)
     if options.only in (None, "neighbour"):
         noisy_neighbour(options.seconds)
     if options.only in (None, "overload"):
-        overload(options.seconds)
+        for is_secured in (False, True):
+            overload(options.seconds, is_secured)
     if options.only in (None, "cost"):
         authorization_cost(rounds=5)
 

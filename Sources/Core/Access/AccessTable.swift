@@ -72,7 +72,7 @@ public struct AccessTable: Sendable, Equatable {
     }
 
     /// About how much memory all of it takes.
-    var byteCount: Int {
+    public var byteCount: Int {
         users.reduce(0) { $0 + $1.byteCount } + roles.reduce(0) { $0 + $1.byteCount }
     }
 

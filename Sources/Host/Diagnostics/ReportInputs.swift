@@ -20,6 +20,7 @@ struct ReportInputs: Sendable {
     private let uptimeMilliseconds: Int64
     private let supportedLevel: Int
     private let diskPressure: DiskPressure
+    private let keyMemory: KeyMemory?
     private let hasEtcdAuthentication: Bool
     private let slowRequests: SlowRequestLog
 
@@ -33,6 +34,7 @@ struct ReportInputs: Sendable {
         uptimeMilliseconds = Int64((context.clock.now.number - startedAt.number) / 1_000_000)
         supportedLevel = Int(shard.controlPlane.upgrade.supportedLevel(of: shard.node)?.number ?? 0)
         diskPressure = shard.diskPressure
+        keyMemory = shard.keyspaces.memory
         hasEtcdAuthentication = shard.keyspace(.defaultKeyspace)?.isGuarded == true
         slowRequests = context.slowRequests
     }
@@ -81,7 +83,23 @@ struct ReportInputs: Sendable {
         host.deletionPaused = image.hasDeletionPause
         host.requiresAuthentication = image.tenancy.requiresAuthentication
         host.hasEtcdAuthentication = hasEtcdAuthentication
+        host.keyMemory = keyMemory.map(describe)
         return host
+    }
+
+    private func describe(_ memory: KeyMemory) -> KeyMemoryReport {
+        let (usage, limit) = (memory.usage, memory.limitBytes)
+        let (tenant, held) = usage.largest
+        let room = image.tenancy.holder(of: tenant).available(
+            limit: limit,
+            used: usage.bytes,
+            held: held
+        )
+        var report = KeyMemoryReport(usedBytes: UInt64(usage.bytes), limitBytes: UInt64(limit))
+        report.tenant = image.tenancy[tenant]?.name ?? "\(tenant)"
+        report.tenantBytes = UInt64(held)
+        report.tenantLimitBytes = UInt64(clamping: held + room)
+        return report
     }
 
     private func sample(_ sources: ReportSources) -> TrafficSample {

@@ -24,6 +24,9 @@ public final class Shard {
     public let keyspaces: KeyspaceService
     public let partitions: PartitionService
 
+    /// Updated by a driver that runs the shard on a real thread.
+    public var load = ShardLoad()
+
     private let settings: ShardSettings
     private let output = EffectBuffer()
     private let manager: ReplicaManager
@@ -79,7 +82,13 @@ public final class Shard {
             catalog: MachineFactory.catalog(with: settings.machines),
             output: output
         )
-        keyspaces = KeyspaceService(engine, settings: settings.keyspaces, output: output)
+        keyspaces = KeyspaceService(
+            engine,
+            plane: controlPlane,
+            memory: resources?.keyMemory,
+            settings: settings.keyspaces,
+            output: output
+        )
         partitions = PartitionService(
             engine,
             plane: controlPlane,
@@ -95,12 +104,7 @@ public final class Shard {
             output: output
         )
         manager = ReplicaManager(engine, factory: factory, held: held, settings: settings)
-        scrubber = ScrubScheduler(
-            engine,
-            partitions: partitions,
-            output: output,
-            settings: settings
-        )
+        scrubber = .init(engine, partitions: partitions, output: output, settings: settings)
         storage = StorageDispatcher(
             engine: engine,
             plane: controlPlane,
@@ -142,13 +146,15 @@ public final class Shard {
         scrubber.tick()
         manager.tick()
         partitions.tick()
+        keyspaces.tickMemory()
         if controlPlane.cluster.knowsAllNodes { keyspaces.tickHistory() }
         let rate = partitions.resources.snapshotRate(
             of: id,
             isSending: engine.snapshotSender.isActive,
             nodeBytesPerSecond: copyBytesPerSecond
         )
-        engine.finishTick(snapshotBytesPerSecond: rate, isStarved: controlPlane.monitor.isStarved)
+        let isStarved = controlPlane.monitor.isStarved && !load.isWorking
+        engine.finishTick(snapshotBytesPerSecond: rate, isStarved: isStarved)
     }
 
     /// Handles a peer's frame on the home shard.

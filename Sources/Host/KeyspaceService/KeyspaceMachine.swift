@@ -1,9 +1,10 @@
 internal import MartletAccess
-internal import MartletBytes
+public import MartletBytes
 internal import MartletEtcdWire
 public import MartletKeyspace
 internal import MartletKeyspaceModel
 public import MartletModel
+internal import MartletRaftCore
 public import MartletReplication
 
 /// A keyspace's state on this node, with the watchers that follow it here.
@@ -18,6 +19,12 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     private var leases = LeaseExpiry()
     private var quota = QuotaWatch()
     private var history = RevisionAges()
+
+    /// Nil if the node has no budget for keys.
+    private var account: MemoryAccount?
+
+    /// The snapshot after which the log was last trimmed.
+    private var trimmedIndex = LogIndex.zero
 
     /// Whether a command was applied since the watchers were last notified.
     private var hasChanges = false
@@ -45,19 +52,26 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         // Watchers get the events that a compaction is about to discard.
         if header.kind == .compact || header.kind == .expireHistory { collectWatchEvents() }
         // A command that does not decode is skipped, on every replica alike.
-        guard let command = try? KeyspaceCommand(header.kind, decoding: committed.body) else {
+        guard var command = try? KeyspaceCommand(header.kind, decoding: committed.body) else {
             if let waiter = committed.waiter {
                 service.engine.context.refuse(waiter, .malformedCommand)
             }
             return
         }
+        let byteCount = committed.body.count
+        if byteCount > KeyspaceCommand.sharedBytesMax {
+            command.detachSmallPuts(byteCount: byteCount)
+        }
+        service.logs?.noteApplied(byteCount: byteCount)
         hasChanges = true
         let leaseCount = header.kind == .expireLeases ? keyspace.leaseCount : 0
         let (wasImporting, revision) = (keyspace.isImporting, keyspace.revision)
         let result = keyspace.apply(command, at: header.time, by: header.login)
         // Watchers catch up with imported history at their own pace, as after a snapshot.
         let isReplaced = header.kind == .replaceKeyspace && keyspace.revision != revision
-        if isReplaced || wasImporting && !keyspace.isImporting { watches.reset(to: keyspace) }
+        let isImported = isReplaced || wasImporting && !keyspace.isImporting
+        if isImported { watches.reset(to: keyspace) }
+        if isImported || header.kind == .changeAccess { account?.measureAccess(of: keyspace) }
         if case .success(let response) = result { counters.count(command, response) }
         if let limit = service.settings.quotaBytes {
             quota.check(keyspace, after: header.kind, limit)
@@ -69,6 +83,10 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         if let waiter = committed.waiter { service.output.complete(waiter, with: result) }
     }
 
+    public func reserveSpace(for payload: ByteSlice, in replica: Replica) -> Bool {
+        account?.admit(payload) ?? true
+    }
+
     public func snapshot() -> any MachineSnapshot { keyspace }
 
     public func restore(from snapshot: any MachineSnapshot, in replica: Replica) -> Bool {
@@ -76,18 +94,23 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
         keyspace = restored
         watches.reset(to: restored)
         hasChanges = true
+        account?.measureAccess(of: restored)
         return true
     }
 
     /// A leader with leases is never idle, because they expire by its clock.
     public func isIdle(in replica: Replica) -> Bool {
         !keyspace.isCompacting && !hasChanges && !watches.hasBacklog && !quota.isExceeded
-            && !(replica.isLeader && keyspace.nextExpiry != nil)
+            && !(replica.isLeader && keyspace.nextExpiry != nil) && account?.isSettled != false
     }
 
-    public func didOpen(_ replica: Replica) { service.register(self, for: replica) }
+    public func didOpen(_ replica: Replica) {
+        service.register(self, for: replica)
+        account = service.openAccount(of: replica.id, keyspace)
+    }
 
     public func willClose(_ replica: Replica, failingWith refusal: Refusal) {
+        account.take()?.close()
         service.register(nil, for: replica)
     }
 
@@ -96,6 +119,15 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
     }
 
     public func didStep(_ replica: Replica) {
+        account?.didStep(keyspace, in: replica)
+        if replica.raft.snapshot.index != trimmedIndex {
+            trimmedIndex = replica.raft.snapshot.index
+            service.logs?.trimLog(
+                of: replica,
+                keyspaceBytes: keyspace.byteCount,
+                keyspaceCount: service.count
+            )
+        }
         guard hasChanges || watches.hasBacklog else { return }
         hasChanges = false
         collectWatchEvents()
@@ -112,6 +144,7 @@ public final class KeyspaceMachine: ReplicatedStateMachine {
             engine.proposals.propose(.alarm, body: alarm.encoded, in: replica)
         }
         if keyspace.isCompacting { keyspace.sweep(limit: Self.changesSweptPerTick) }
+        account?.tick(keyspace)
     }
 
     /// Every replica records the age of revisions, so that a new leader continues where the last one was.

@@ -1,3 +1,5 @@
+public import MartletControlPlane
+internal import MartletController
 public import MartletKeyspace
 public import MartletModel
 public import MartletReplication
@@ -34,12 +36,33 @@ public final class KeyspaceService {
     let settings: KeyspaceSettings
     let output: any KeyspaceOutput
     private var machines = ReplicaStates<KeyspaceMachine>()
+    private(set) var count = 0
+    private let plane: ControlPlane
+
+    /// The node's budget for keys; without one, neither keys nor logs are limited.
+    public let memory: KeyMemory?
+    var logs: LogTrimmer?
+
+    /// The version of the metadata that `memory` was last given.
+    private var followedVersion: UInt64?
+
+    /// Two seconds.
+    private static let ticksBetweenSurveys: UInt64 = 40
 
     /// The progress of the round in which every keyspace's history is checked once.
     private var historyRound = (beganAt: Tick.zero, nextSlot: 0)
 
-    public init(_ engine: ReplicationEngine, settings: KeyspaceSettings, output: any KeyspaceOutput)
-    {
+    public init(
+        _ engine: ReplicationEngine,
+        plane: ControlPlane,
+        memory: KeyMemory?,
+        settings: KeyspaceSettings,
+        output: any KeyspaceOutput
+    ) {
+        self.plane = plane
+        self.memory = memory
+        // The logs of all shards get an eighth of the node's memory.
+        logs = memory.map { LogTrimmer(budgetBytes: $0.limitBytes / 3 / plane.cluster.map.count) }
         self.engine = engine
         self.settings = settings
         self.output = output
@@ -74,5 +97,30 @@ public final class KeyspaceService {
         if passed >= policy.roundTicks { historyRound = (tick, 0) }
     }
 
-    func register(_ machine: KeyspaceMachine?, for replica: Replica) { machines[replica] = machine }
+    /// Bounds the logs and, on the home shard, tells `memory` of other nodes and their keyspaces.
+    public func tickMemory() {
+        logs?.tick(engine, machines)
+        guard let memory, plane.cluster.isHome else { return }
+        if followedVersion != plane.cluster.version {
+            followedVersion = plane.cluster.version
+            memory.follow(plane.cluster.image)
+        }
+        guard engine.context.tick.number % Self.ticksBetweenSurveys == 0 else { return }
+        let image = plane.cluster.image
+        var claims: [GroupID: KeyMemory.Claim] = [:]
+        for (group, bytes) in plane.loads.reportedSizes
+        where image.keyspace(of: group)?.placed != nil {
+            claims[group] = KeyMemory.Claim(bytes, of: group, in: image)
+        }
+        memory.setReported(claims)
+    }
+
+    func openAccount(of group: GroupID, _ keyspace: Keyspace) -> MemoryAccount? {
+        memory.map { MemoryAccount($0, plane.cluster, of: group, keyspace) }
+    }
+
+    func register(_ machine: KeyspaceMachine?, for replica: Replica) {
+        count += machine == nil ? -1 : 1
+        machines[replica] = machine
+    }
 }

@@ -2,7 +2,7 @@ public import MartletControlPlane
 public import MartletModel
 internal import Synchronization
 
-/// The budgets that all shards of a node share: record memory, disk space and snapshot bandwidth.
+/// The budgets that all shards of a node share: memory, disk space and snapshot bandwidth.
 ///
 /// Only admission and the timing of flushes depend on them, never replicated state. Shards may therefore see
 /// each other's updates in any order.
@@ -19,6 +19,9 @@ public final class NodeResources: Sendable {
     }
 
     public let shardCount: Int
+
+    /// Nil if keys may take any amount of memory.
+    public let keyMemory: KeyMemory?
     private let recordBytesInMemory = Atomic(0)
     private let usage: Mutex<[Usage]>
     private let reserve: Mutex<DiskReserve>
@@ -27,9 +30,10 @@ public final class NodeResources: Sendable {
     private let pressure = Atomic(DiskPressure.normal.rawValue)
 
     /// `diskReserveBytes` is the free space that records may not use; zero reserves nothing.
-    public init(shardCount: Int, diskReserveBytes: Int) {
+    public init(shardCount: Int, diskReserveBytes: Int, keyMemory: KeyMemory? = nil) {
         precondition(shardCount > 0, "a node has at least one shard")
         self.shardCount = shardCount
+        self.keyMemory = keyMemory
         usage = Mutex(Array(repeating: Usage(), count: shardCount))
         reserve = Mutex(DiskReserve(byteCount: diskReserveBytes))
     }

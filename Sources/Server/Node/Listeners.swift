@@ -1,5 +1,7 @@
+internal import MartletAPIKit
 internal import MartletCacheFront
 internal import MartletDiscovery
+internal import MartletGroups
 internal import MartletHTTPFront
 internal import MartletNodeSettings
 internal import MartletEtcdFront
@@ -140,10 +142,20 @@ struct Listeners: Sendable {
         let service = listener.service
         let gate = gates.gate(for: service)
         try gate.admit(channel, on: service.rawValue)
+        let pipeline = channel.pipeline.syncOperations
+        if [.etcd, .kafka, .resp].contains(service) {
+            let pacer = shards[shard.shard.id.number].pacer(among: shards)
+            try pipeline.addHandler(PacedInputHandler(pacer, isMultiplexed: service == .etcd))
+        }
         let session = try tls.map {
             try gate.secure(channel, on: service.rawValue, with: $0.context)
         }
-        let pipeline = channel.pipeline.syncOperations
+        let directory = services.authenticator.logins.connections
+        try pipeline.addHandler(
+            ConnectionTracker(channel, service: service.rawValue, tls: session, in: directory) {
+                shard.shard.metadata
+            }
+        )
         let identifying = listener.identifiesUserByCertificate ? session : nil
         switch service {
         case .etcd:
@@ -163,7 +175,11 @@ struct Listeners: Sendable {
             }
             try pipeline.addHandler(SessionHandler(session))
         case .http:
-            try http.accept(channel, from: HTTPConnection(channel, on: listener))
+            try http.accept(
+                channel,
+                from: HTTPConnection(channel, on: listener),
+                usesReserve: gate !== gates.clients
+            )
         case .resp:
             let cache = CacheListener(
                 isEncrypted: tls != nil,
@@ -191,6 +207,7 @@ extension HTTPConnection {
             isLoopback: channel.remoteAddress?.isLoopback == true,
             isEncrypted: listener.tls != nil
         )
+        tracked = ConnectionTracker.connection(of: channel)
         guard listener.identifiesUserByCertificate, listener.tls?.clientAuthority != nil else {
             return
         }

@@ -64,6 +64,11 @@ final class ServerObserver: ShardObserver {
             residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
             trim: Heap.trim
         )
+        housekeeping?.memory.trimmer.passTick(
+            recordBytes: shard.keyspaces.memory?.byteCount ?? 0,
+            residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) },
+            trim: Heap.trim
+        )
         let warnings = housekeeping?.memory.tick(
             replicas: { shard.assignedReplicaCount },
             residentBytes: { Int(clamping: ProcessStatistics.read().residentBytes ?? 0) }

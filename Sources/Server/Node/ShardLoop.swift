@@ -1,6 +1,8 @@
 internal import MartletGroups
 internal import MartletModel
 internal import MartletNodeRuntime
+internal import MartletSessionsNIO
+internal import MartletSystemEnvironment
 internal import NIOCore
 internal import Synchronization
 
@@ -25,6 +27,16 @@ final class ShardLoop: Sendable {
     private struct Running {
         let runtime: ShardRuntime
         let ticker: RepeatedTask
+        var pacer: InputPacer?
+        var measured = (at: NIODeadline.now(), cpuSeconds: SystemClock.threadCPUSeconds)
+
+        mutating func measureLoad() {
+            let (now, cpuSeconds) = (NIODeadline.now(), SystemClock.threadCPUSeconds)
+            let seconds = Double(max(1, (now - measured.at).nanoseconds)) / 1e9
+            runtime.shard.load.cpuShare = (cpuSeconds - measured.cpuSeconds) / seconds
+            runtime.shard.load.inputDelayNanoseconds = UInt64(pacer?.takeDelay().nanoseconds ?? 0)
+            measured = (now, cpuSeconds)
+        }
     }
 
     let id: ShardID
@@ -33,6 +45,7 @@ final class ShardLoop: Sendable {
     /// Nil until the shard has started.
     private let state: NIOLoopBoundBox<Running?>
     private let hasMetadata = Atomic(false)
+    private let mailbox = MailboxWatch()
 
     init(_ id: ShardID, on loop: any EventLoop) {
         self.id = id
@@ -57,6 +70,7 @@ final class ShardLoop: Sendable {
                 initialDelay: .zero,
                 delay: .nanoseconds(Int64(runtime.shard.tickNanoseconds))
             ) { [self] _ in
+                state.value?.measureLoad()
                 state.value?.runtime.tick()
                 hasMetadata.store(state.value?.runtime.shard.isReady == true, ordering: .relaxed)
             }
@@ -67,7 +81,28 @@ final class ShardLoop: Sendable {
     }
 
     /// Makes the loop drain the shard's mailbox; it may be called on any thread.
-    func wake() { loop.execute { [state] in state.value?.runtime.drainMailbox() } }
+    func wake() {
+        mailbox.willWake()
+        loop.execute { [self] in
+            mailbox.didWake()
+            state.value?.runtime.drainMailbox()
+        }
+    }
+
+    /// The pacer of this loop's clients, whose requests may go to any of `shards`; only for use on the loop.
+    func pacer(among shards: [ShardLoop]) -> InputPacer {
+        if let pacer = state.value?.pacer { return pacer }
+        let (others, measurements) = (
+            shards.filter { $0 !== self }.map(\.mailbox), LoopWatch.current
+        )
+        let pacer = InputPacer(
+            on: loop,
+            pollCount: { measurements.pollCount },
+            isCongested: { others.contains(where: \.isBehind) }
+        )
+        state.value?.pacer = pacer
+        return pacer
+    }
 
     /// Breaks the reference cycles through the runtime once no connection is left that could use it.
     ///

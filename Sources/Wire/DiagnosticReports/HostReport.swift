@@ -26,6 +26,9 @@ public struct HostReport: Codable, Sendable, Equatable {
     public var openFilesLimit: UInt64?
     public var memoryBytes: UInt64?
     public var memoryLimitBytes: UInt64?
+
+    /// Nil from an older version.
+    public var keyMemory: KeyMemoryReport?
     public var certificates: [CertificateReport] = []
     public var listeners: [ListenerReport] = []
 
@@ -39,6 +42,22 @@ public struct HostReport: Codable, Sendable, Equatable {
     public var deletionPaused: Bool?
 
     public init() {}
+}
+
+/// A node's memory budget for keys.
+public struct KeyMemoryReport: Codable, Sendable, Equatable {
+    public var usedBytes: UInt64
+    public var limitBytes: UInt64
+
+    /// The tenant that holds the most, what it holds, and what it may hold now.
+    public var tenant = ""
+    public var tenantBytes: UInt64 = 0
+    public var tenantLimitBytes: UInt64 = 0
+
+    public init(usedBytes: UInt64, limitBytes: UInt64) {
+        self.usedBytes = usedBytes
+        self.limitBytes = limitBytes
+    }
 }
 
 /// The durations of recent syncs in microseconds, which are all zero if there were none.

@@ -32,7 +32,7 @@ from harness.mounts import small_disk, use_small_disk
 
 CHECKS = [
     "connection", "quorum", "replication", "fsync", "disk", "descriptors", "clock-skew", "certificates",
-    "version-skew", "hanging-transactions", "hot-partitions", "open-access", "deletion",
+    "version-skew", "hanging-transactions", "hot-partitions", "open-access", "deletion", "memory",
 ]  # fmt: skip
 MIB = 1 << 20
 PROXY_PASSWORD = "canary-in-a-setting"

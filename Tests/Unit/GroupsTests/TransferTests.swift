@@ -265,6 +265,16 @@ import Testing
         #expect(cluster[old].shard.status(.defaultKeyspace)?.isLeader == true)
     }
 
+    @Test func anOverloadedLeaderKeepsLeading() {
+        let cluster = TestCluster(nodes: 3)
+        let old = cluster.electLeader()
+        cluster.tick(20)
+        cluster[old].pace = 3
+        cluster[old].shard.load.cpuShare = 0.9
+        writeNowAndThen(cluster, at: old, ticks: 90)
+        #expect(leader(cluster, seenBy: old) == NodeID(old))
+    }
+
     /// A process that is frozen most of the time sends its heartbeats all the same.
     @Test func aLeaderThatGetsTooLittleTimeLetsAnotherLead() {
         let cluster = TestCluster(nodes: 3)

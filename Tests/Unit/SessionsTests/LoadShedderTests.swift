@@ -39,6 +39,14 @@ struct LoadShedderTests {
         #expect((1_800...2_200).contains(served.reduce(0, +)))
     }
 
+    @Test func oneTenantCompetesWithNobody() {
+        var shedder = LoadShedder()
+        for count: UInt32 in [2, 1] {
+            _ = run((0..<count).map { ($0, .interactive, 10) }, capacity: 100, &shedder)
+            #expect(shedder.hasCompetingTenants == (count == 2))
+        }
+    }
+
     @Test func greedyTenantsGetEqualShares() {
         var shedder = LoadShedder()
         let served = run([(1, .interactive, 9_000), (2, .bulk, 3_000)], capacity: 2_000, &shedder)

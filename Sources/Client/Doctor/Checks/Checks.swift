@@ -27,6 +27,7 @@ public struct Checks: Sendable {
             "hot-partitions": checks.hotPartitions,
             "open-access": checks.openAccess,
             "deletion": checks.deletion,
+            "memory": checks.onEachHost(\.memoryVerdict),
         ]
         return verdicts.map { CheckResult($0.key, $0.value) }
     }

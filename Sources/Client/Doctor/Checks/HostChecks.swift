@@ -69,6 +69,32 @@ extension HostReport {
         return HostVerdict(verdict: Verdict(.warning, finding, fix: fix))
     }
 
+    var memoryVerdict: HostVerdict {
+        let fix = "delete and compact keys, or add memory; see docs/operations/memory.md"
+        var (finding, share) = ("its version has no budget for keys", 0.0)
+        if let keys = keyMemory {
+            share = Double(keys.usedBytes) / Double(max(1, keys.limitBytes))
+            finding =
+                "keys take \(Format.bytes(keys.usedBytes)) of \(Format.bytes(keys.limitBytes))"
+            if share >= 0.8 {
+                return HostVerdict(
+                    verdict: Verdict(share >= 0.95 ? .critical : .warning, finding, fix: fix)
+                )
+            }
+            if Double(keys.tenantBytes) > 0.8 * Double(keys.tenantLimitBytes) {
+                finding =
+                    "the keys of tenant \(keys.tenant) take \(Format.bytes(keys.tenantBytes)) "
+                    + "of its share of \(Format.bytes(keys.tenantLimitBytes))"
+                return HostVerdict(verdict: Verdict(.warning, finding, fix: fix))
+            }
+        }
+        guard let used = memoryBytes, let limit = memoryLimitBytes, used > limit / 10 * 9 else {
+            return HostVerdict(verdict: .ok(finding), strain: share)
+        }
+        finding = "the process uses \(Format.bytes(used)) of \(Format.bytes(limit)); \(finding)"
+        return HostVerdict(verdict: Verdict(.warning, finding, fix: fix))
+    }
+
     var descriptorsVerdict: HostVerdict {
         let fix =
             "raise the limit to 65536 (LimitNOFILE, ulimit -Hn or prlimit), or close idle clients; "

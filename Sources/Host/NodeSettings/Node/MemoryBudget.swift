@@ -27,7 +27,7 @@ public struct MemoryLimit: Sendable, Equatable {
 /// Divides a node's memory among everything that grows with load (docs/operations/memory.md).
 ///
 /// Every budget but `logBytes` is for the whole node, whatever its number of shards. They are ceilings,
-/// which a node seldom reaches together. Keys and values are limited by the keyspace quota instead.
+/// which a node seldom reaches together.
 public struct MemoryBudget: Sendable, Equatable {
     /// The memory that one replica of a partition, a coordinator or an empty keyspace is counted for.
     public static let replicaBytes = 8 << 10
@@ -54,6 +54,9 @@ public struct MemoryBudget: Sendable, Equatable {
 
     /// The number of replicas above which creations are rejected.
     public let replicaCapacity: Int
+
+    /// The keys, history, leases and users of all keyspaces; other nodes derive it in the same way.
+    public var keyBytes: Int { KeyMemory.limitBytes(replicaCapacity: replicaCapacity) }
 
     /// The part of `kafkaBufferBytes` above which fetches return no records.
     public var kafkaResponseBytes: Int { kafkaBufferBytes / 2 }

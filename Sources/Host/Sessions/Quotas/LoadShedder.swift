@@ -3,8 +3,8 @@ internal import MartletModel
 
 /// Decides which requests an overloaded shard rejects, sharing what it can serve fairly among tenants.
 ///
-/// A shard is overloaded when its ticks keep running late, because that is what delays heartbeats and
-/// renewals. It then admits a budget of work per tick, which shrinks while ticks are late and grows again
+/// A shard is overloaded when its ticks keep running late, or when several tenants' input keeps
+/// waiting. It then admits a budget of work per tick, which shrinks while ticks are late and grows again
 /// afterwards. Tenants that ask for less than an equal share keep all of it (max-min fairness). Within a
 /// tenant's share, bulk requests get only what its interactive ones leave.
 struct LoadShedder {
@@ -49,6 +49,7 @@ struct LoadShedder {
     private var loads: [TenantID: Load] = [:]
     private var lateTicks = 0
     private var calmTicks = 0
+    private var competitionTicksLeft = 0
 
     /// The work per tick for all tenants; nil unless the shard is shedding.
     private var budget: Int?
@@ -59,6 +60,11 @@ struct LoadShedder {
     private(set) var rejectionCount: UInt64 = 0
 
     var isShedding: Bool { budget != nil }
+
+    /// Whether several tenants have recently asked for work in one tick.
+    ///
+    /// If not, waiting input is no reason to shed: backpressure slows a single tenant at no cost.
+    var hasCompetingTenants: Bool { competitionTicksLeft > 0 }
 
     mutating func load(of tenant: TenantID) -> Load {
         if let load = loads[tenant] { return load }
@@ -89,6 +95,8 @@ struct LoadShedder {
     mutating func tick(lateness: UInt64) {
         lateTicks = lateness > Self.latenessNanoseconds ? lateTicks + 1 : 0
         calmTicks += 1
+        let isContested = loads.values.count { $0.demand > 0 } > 1
+        competitionTicksLeft = isContested ? Self.calmTicksMin : max(0, competitionTicksLeft - 1)
         let admitted = loads.values.reduce(0) { $0 + $1.admitted }
         if let current = budget {
             let next = lateTicks > 0 ? min(current, admitted) * 9 / 10 : current + current / 10

@@ -7,7 +7,7 @@ extension Metric {
             journalEntriesCarried, storageFull, diskPressure, groups, groupsAwake, groupsDamaged,
             groupsHalted,
             scrubbedBytes, scrubDamages, groupsRepaired,
-            memoryLimit, memoryBudget, replicas, replicaCapacity,
+            memoryLimit, memoryBudget, keyMemory, keyMemoryRejections, replicas, replicaCapacity,
             shardCPU, shardTurns, shardGroups, shardConnections, shardRoutedBatches,
         ]
     }
@@ -108,6 +108,16 @@ extension Metric {
         .gauge,
         labels: ["use"],
         "The memory budgeted for each use."
+    )
+    public static let keyMemory = Metric(
+        "martlet_key_memory_bytes",
+        .gauge,
+        "The memory that this node's keyspaces take of the budget for keys."
+    )
+    public static let keyMemoryRejections = Metric(
+        "martlet_key_memory_rejections_total",
+        .counter,
+        "Writes that this node rejected because a replica's node had no memory for them."
     )
     public static let replicas = Metric(
         "martlet_replicas",

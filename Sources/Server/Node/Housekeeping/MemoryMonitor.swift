@@ -16,7 +16,13 @@ struct MemoryMonitor {
     private var isOverCapacity = false
     private var isNearLimit = false
 
-    init(_ budget: MemoryBudget) { self.budget = budget }
+    /// Each shard's thread has its own heap, so what one frees of its keys is of no use to another.
+    var trimmer: HeapTrimmer
+
+    init(_ budget: MemoryBudget) {
+        self.budget = budget
+        trimmer = HeapTrimmer(allowedBytes: budget.limit.bytes / 4 * 3)
+    }
 
     /// Returns a warning once each time a threshold is crossed; the closures are called only for a check.
     mutating func tick(replicas: () -> Int, residentBytes: () -> Int) -> [LogRecord] {
@@ -34,6 +40,10 @@ struct MemoryMonitor {
             for (use, bytes) in budget.parts {
                 samples.add(Exposition.labels([("use", use)]), UInt64(bytes))
             }
+        }
+        if let keys = shard.keyspaces.memory?.usage {
+            page.write(.keyMemory, UInt64(keys.bytes))
+            page.write(.keyMemoryRejections, keys.rejectionCount)
         }
         page.write(.replicas, UInt64(shard.assignedReplicaCount))
         page.write(.replicaCapacity, UInt64(budget.replicaCapacity))
@@ -83,7 +93,7 @@ extension MemoryBudget {
 
     fileprivate var parts: [(use: String, bytes: Int)] {
         [
-            ("records", recordBytes), ("keyspace_log", logBytes),
+            ("records", recordBytes), ("keys", keyBytes), ("keyspace_log", logBytes),
             ("etcd_requests", etcdRequestBytes),
             ("etcd_responses", etcdResponseBytes), ("kafka_buffers", kafkaBufferBytes),
         ]

@@ -46,7 +46,14 @@ struct NodeStorage: Sendable {
         return NodeStorage(
             map: ShardMap(directory.shards),
             shards: shards,
-            resources: NodeResources(shardCount: count, diskReserveBytes: plan.layout.reserveBytes),
+            resources: NodeResources(
+                shardCount: count,
+                diskReserveBytes: plan.layout.reserveBytes,
+                keyMemory: KeyMemory(
+                    node: configuration.id,
+                    limitBytes: configuration.memory.keyBytes
+                )
+            ),
             watermarks: plan.watermarks
         )
     }

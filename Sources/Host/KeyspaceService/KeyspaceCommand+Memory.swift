@@ -1,0 +1,88 @@
+internal import MartletBytes
+internal import MartletKeyspace
+internal import MartletKeyspaceModel
+internal import MartletReplication
+
+extension KeyspaceCommand {
+    /// The memory of a version, a lease or a user besides its bytes, rounded up.
+    private static let itemBytes = 256
+
+    /// The encoded size of the smallest put in a transaction or an import.
+    private static let encodedItemBytesMin = 7
+
+    /// Commands up to this size waste too little to be worth a copy.
+    static let sharedBytesMax = 512
+
+    /// The most that a command of this kind and encoded size adds; zero if it is always admitted.
+    static func growthBound(of kind: CommandKind, byteCount: Int) -> Int {
+        switch kind {
+        case .put, .leaseGrant, .changeAccess: byteCount + itemBytes
+        case .txn, .largeTxn, .mirrorTxn, .importKeyspace, .restoreKeyspace, .replaceKeyspace:
+            byteCount + byteCount / encodedItemBytesMin * itemBytes
+        default: 0
+        }
+    }
+
+    /// The memory that the command adds; tombstones do not count, so that keys can always be deleted.
+    func growth(byteCount: Int) -> Int {
+        switch self {
+        case .put(let request): Keyspace.cost(of: request)
+        case .txn(let request), .mirrorTxn(let request): Keyspace.cost(of: request)
+        case .leaseGrant: Self.itemBytes
+        case .importKeyspace(let request), .restoreKeyspace(let request),
+            .replaceKeyspace(let request):
+            Keyspace.cost(of: request)
+        case .changeAccess(let request):
+            switch request.change {
+            case .addUser, .addRole, .grantRole, .grantPermission: byteCount + Self.itemBytes
+            default: 0
+            }
+        case .deleteRange, .compact, .leaseRevoke, .leaseKeepAlive, .expireLeases, .expireHistory,
+            .advanceTime, .alarm:
+            0
+        }
+    }
+
+    /// Copies the puts that are less than half of the encoded command.
+    ///
+    /// A stored slice keeps its whole log entry in memory, although only its own bytes are counted.
+    mutating func detachSmallPuts(byteCount: Int) {
+        switch self {
+        case .put(let request): if let put = request.detached(from: byteCount) { self = .put(put) }
+        case .txn(let request): self = .txn(request.detached(from: byteCount))
+        case .mirrorTxn(let request): self = .mirrorTxn(request.detached(from: byteCount))
+        default: return
+        }
+    }
+}
+
+extension PutRequest {
+    /// Nil if the put may share its command's storage.
+    fileprivate func detached(from byteCount: Int) -> PutRequest? {
+        guard key.count + value.count < byteCount / 2 else { return nil }
+        var put = self
+        (put.key, put.value) = (key.compacted, value.compacted)
+        return put
+    }
+}
+
+extension TxnRequest {
+    fileprivate func detached(from byteCount: Int) -> TxnRequest {
+        func detach(_ operations: inout [RequestOp]) {
+            for index in operations.indices {
+                switch operations[index].request {
+                case .requestPut(let put):
+                    guard let copy = put.detached(from: byteCount) else { continue }
+                    operations[index].request = .requestPut(copy)
+                case .requestTxn(let nested):
+                    operations[index].request = .requestTxn(nested.detached(from: byteCount))
+                case .requestRange, .requestDeleteRange, nil: continue
+                }
+            }
+        }
+        var request = self
+        detach(&request.success)
+        detach(&request.failure)
+        return request
+    }
+}

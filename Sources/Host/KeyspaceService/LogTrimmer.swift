@@ -1,0 +1,38 @@
+internal import MartletKeyspace
+internal import MartletRaftCore
+internal import MartletReplication
+
+/// Bounds the Raft logs of all keyspaces of a shard together.
+///
+/// A log keeps values in memory that a compaction has discarded. Each may take a quarter of its keyspace's
+/// size, since a snapshot writes all of that; the rest comes from one budget.
+struct LogTrimmer {
+    private let budgetBytes: Int
+    private var uncheckedBytes = 0
+
+    init(budgetBytes: Int) { self.budgetBytes = budgetBytes }
+
+    mutating func noteApplied(byteCount: Int) { uncheckedBytes += byteCount }
+
+    /// Drops the entries before a new snapshot, except a few for followers that are slightly behind.
+    func trimLog(of replica: Replica, keyspaceBytes: Int, keyspaceCount: Int) {
+        let share = budgetBytes / 4 / max(1, keyspaceCount)
+        replica.raft.compactLog(keeping: max(share, keyspaceBytes / 16))
+    }
+
+    /// Requests snapshots of the keyspaces with the longest logs if the budget is exceeded.
+    mutating func tick(_ engine: ReplicationEngine, _ machines: ReplicaStates<KeyspaceMachine>) {
+        guard uncheckedBytes >= budgetBytes / 8 else { return }
+        uncheckedBytes = 0
+        let logs = engine.replicas.compactMap { replica -> (replica: Replica, excess: Int)? in
+            guard let machine = machines[replica] else { return nil }
+            let excess = replica.snapshots.bytesSince - machine.keyspace.byteCount / 4
+            return excess > 0 ? (replica, excess) : nil
+        }
+        let total = logs.reduce(0) { $0 + $1.excess }
+        guard total > budgetBytes else { return }
+        for log in logs where log.excess >= total / logs.count / 2 {
+            engine.snapshots.request(log.replica)
+        }
+    }
+}

@@ -1,0 +1,120 @@
+internal import MartletAccess
+internal import MartletBytes
+internal import MartletControlPlane
+internal import MartletKeyspace
+internal import MartletModel
+internal import MartletRaftCore
+internal import MartletReplication
+
+/// Charges one replica of a keyspace to the node's `KeyMemory`, and admits the commands that fit.
+///
+/// Its claim covers the keyspace, the admitted commands that are not applied yet, and some spare bytes that
+/// the next tick returns.
+struct MemoryAccount {
+    /// A service's writes up to this size may use the reserve, because its deletions are puts too.
+    private static let reservedWriteBytesMax = 4 << 10
+
+    /// The change of size that is published without waiting for a tick.
+    private static let unpublishedBytesMax = 256 << 10
+
+    private let memory: KeyMemory
+    private let cluster: ClusterState
+    private let group: GroupID
+    private var claim: KeyMemory.Claim
+    private var metadataVersion: UInt64
+    private var storedBytes = 0
+    private var publishedStoredBytes = 0
+    private var accessBytes = 0
+
+    /// The growth of admitted commands: those in the log up to an index, and all later ones.
+    private var earlier = (bytes: 0, index: LogIndex.zero)
+    private var laterBytes = 0
+
+    init(_ memory: KeyMemory, _ cluster: ClusterState, of group: GroupID, _ keyspace: Keyspace) {
+        self.memory = memory
+        self.cluster = cluster
+        self.group = group
+        claim = KeyMemory.Claim(0, of: group, in: cluster.image)
+        metadataVersion = cluster.version
+        measureAccess(of: keyspace)
+        measure(keyspace)
+        publish()
+    }
+
+    /// Whether the claim is exact, so that the replica needs no tick.
+    var isSettled: Bool { claim.bytes == storedBytes && pendingBytes == 0 }
+
+    private var pendingBytes: Int { earlier.bytes + laterBytes }
+
+    /// Returns false if the command would add more than its tenant may hold on one of the replicas' nodes.
+    mutating func admit(_ payload: ByteSlice) -> Bool {
+        guard !payload.isEmpty else { return true }
+        let kind = CommandHeader.kind(payload[0])
+        let bound = KeyspaceCommand.growthBound(of: kind, byteCount: payload.count)
+        // The bound saves decoding, as long as its excess cannot crowd out other writes.
+        if bound == 0 || pendingBytes + bound <= memory.limitBytes / 16 && take(bound) {
+            return true
+        }
+        let command = try? KeyspaceCommand(kind, decoding: CommandHeader.body(of: payload))
+        let growth = command?.growth(byteCount: payload.count) ?? 0
+        let usesReserve = claim.isSystem && growth <= Self.reservedWriteBytesMax
+        if growth == 0 || take(growth, usesReserve: usesReserve) { return true }
+        memory.noteRejection()
+        return false
+    }
+
+    /// Counts users and roles, which takes time in proportion to their number.
+    mutating func measureAccess(of keyspace: borrowing Keyspace) {
+        accessBytes = keyspace.access.byteCount
+    }
+
+    mutating func didStep(_ keyspace: borrowing Keyspace, in replica: Replica) {
+        let (applied, last) = (replica.raft.appliedIndex, replica.raft.lastIndex)
+        if applied >= min(earlier.index, last) {
+            earlier = (applied < last ? laterBytes : 0, last)
+            laterBytes = 0
+        }
+        measure(keyspace)
+        if abs(storedBytes - publishedStoredBytes) > Self.unpublishedBytesMax { publish() }
+    }
+
+    mutating func tick(_ keyspace: borrowing Keyspace) {
+        measure(keyspace)
+        if !isSettled || metadataVersion != cluster.version { publish() }
+    }
+
+    func close() { memory.set(nil, of: group) }
+
+    private mutating func measure(_ keyspace: borrowing Keyspace) {
+        let replacement = keyspace.isImporting ? 0 : keyspace.importedByteCount
+        storedBytes = keyspace.byteCount + replacement + accessBytes
+    }
+
+    private mutating func publish() {
+        if metadataVersion != cluster.version {
+            metadataVersion = cluster.version
+            claim = KeyMemory.Claim(0, of: group, in: cluster.image)
+        }
+        claim.bytes = storedBytes + pendingBytes
+        publishedStoredBytes = storedBytes
+        memory.set(claim, of: group)
+    }
+
+    private mutating func take(_ bytes: Int, usesReserve: Bool = false) -> Bool {
+        if storedBytes + pendingBytes + bytes > claim.bytes {
+            claim.bytes = storedBytes + pendingBytes
+            let spare = 64 * (pendingBytes + bytes)
+            let added = memory.extend(
+                claim,
+                of: group,
+                by: bytes,
+                spare: spare,
+                usesReserve: usesReserve
+            )
+            guard added > 0 else { return false }
+            claim.bytes += added
+        }
+        laterBytes += bytes
+        return true
+    }
+}

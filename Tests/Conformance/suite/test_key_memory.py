@@ -1,0 +1,90 @@
+"""Keys stay within --memory on every replica's node, and deletion and compaction make room again."""
+
+import re
+from pathlib import Path
+
+import grpc
+import pytest
+
+from harness import rpc, wait_until
+from harness.diagnosis import wait_for_check
+
+MIB = 1 << 20
+VALUE = bytes(MIB)
+NO_SPACE = "database space exceeded"
+
+
+def fill(client):
+    """Write history until it is rejected, and return the accepted MiB."""
+    for count in range(200):
+        try:
+            client.put(b"large", VALUE)
+        except grpc.RpcError as error:
+            if NO_SPACE not in error.details():
+                raise
+            return count
+    raise AssertionError("no write was rejected")
+
+
+def free(client):
+    deletion = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"large"))
+    revision = client.kv.Txn(rpc.TxnRequest(success=[deletion])).header.revision
+    client.kv.Compact(rpc.CompactionRequest(revision=revision, physical=True))
+
+
+def status_mib(node, field):
+    return int(re.search(rf"{field}:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]) >> 10
+
+
+def test_a_small_follower_limits_writes_even_while_it_is_down(make_cluster):
+    cluster = make_cluster(3, start=False)
+    small = cluster.nodes[2]
+    small.flags += ["--memory", "128MiB"]
+    cluster.start()
+    cluster.cli("keyspace", "create", "other")
+    small.stop()
+    with cluster.etcd(cluster.nodes[0]) as client, cluster.etcd(cluster.nodes[1], "other") as other:
+        assert fill(client) == 47
+        assert other.get(b"large") is None
+        wait_until(lambda: cluster.nodes[1].metric("martlet_key_memory_bytes") > 47 * MIB, "the last put")
+        assert fill(other) == 0
+        assert cluster.nodes[0].metric("martlet_key_memory_rejections_total") == 1
+        small.start()
+        wait_for_check(cluster, "memory", "critical", "n3: keys take 47")
+        free(client)
+        wait_until(lambda: other.put(b"large", VALUE), "room", ignore=grpc.RpcError)
+
+
+def test_data_beyond_the_budget_opens_and_can_be_deleted(make_cluster):
+    cluster = make_cluster(1, flags=["--memory", "160MiB"])
+    node = cluster.nodes[0]
+    with cluster.etcd() as client:
+        assert fill(client) == 59
+    node.flags = ["--memory", "128MiB"]
+    node.restart()
+    with cluster.etcd() as client:
+        assert client.kv.Range(rpc.RangeRequest(key=b"large", revision=2)).kvs[0].value == VALUE
+        put = rpc.RequestOp(request_put=rpc.PutRequest(key=b"k"))
+        for call, request in [
+            (client.lease.LeaseGrant, rpc.LeaseGrantRequest(TTL=60)),
+            (client.kv.Txn, rpc.TxnRequest(success=[put])),
+            (client.auth.RoleAdd, rpc.AuthRoleAddRequest(name="role")),
+        ]:
+            with pytest.raises(grpc.RpcError, match=NO_SPACE):
+                call(request)
+        free(client)
+        assert fill(client) == 47
+
+
+def test_neither_logs_nor_small_values_keep_large_requests_in_memory(make_cluster):
+    cluster = make_cluster(1, flags=["--memory", "128MiB"])
+    request = rpc.TxnRequest(
+        success=[rpc.RequestOp(request_put=rpc.PutRequest(key=b"k", value=b"v"))],
+        failure=[rpc.RequestOp(request_put=rpc.PutRequest(key=b"k", value=VALUE))],
+    )
+    for keyspace in (f"k{number}" for number in range(10)):
+        cluster.cli("keyspace", "create", keyspace)
+        with cluster.etcd(keyspace=keyspace) as client:
+            for _ in range(15):
+                client.kv.Txn(request)
+    assert status_mib(cluster.nodes[0], "RssAnon") < 128

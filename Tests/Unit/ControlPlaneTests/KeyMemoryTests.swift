@@ -1,0 +1,32 @@
+import MartletController
+import MartletModel
+import Testing
+
+@testable import MartletControlPlane
+
+struct KeyMemoryTests {
+    private let memory = KeyMemory(node: NodeID(1), limitBytes: 1_000)
+
+    /// Grows a new keyspace until it is rejected, and returns its size.
+    private func fill(_ group: UInt64, tenant: UInt32 = 0, on nodes: [NodeID]? = nil) -> Int {
+        var claim = KeyMemory.Claim(bytes: 0, tenant: TenantID(tenant), nodes: nodes)
+        while claim.bytes < 2_000, memory.extend(claim, of: GroupID(group), by: 1) > 0 {
+            claim.bytes += 1
+        }
+        return claim.bytes
+    }
+
+    @Test func theFullestNodeOfAKeyspaceLimitsIt() {
+        memory.setLimits(ofPeers: [(NodeID(2), 400)], isDivided: false)
+        memory.setReported([GroupID(9): .init(bytes: 100, tenant: .default, nodes: [NodeID(2)])])
+        #expect([fill(1), fill(2), fill(3, on: [NodeID(1)])] == [300, 0, 700])
+        memory.setReported([GroupID(1): .init(bytes: 300, tenant: .default, nodes: nil)])
+        memory.set(nil, of: GroupID(3))
+        #expect(fill(2) == 100 && memory.usage.bytes == 400)
+    }
+
+    @Test func aTenantLeavesRoomForOthers() {
+        memory.setLimits(ofPeers: [], isDivided: true)
+        #expect([fill(1, tenant: 1), fill(2, tenant: 1), fill(3, tenant: 2)] == [500, 0, 250])
+    }
+}
