@@ -202,18 +202,21 @@ extension AdminClient {
         }
     }
 
-    /// Reads all pages of a list, which is empty if the tenant does not exist.
-    private func list<Item: Decodable>(
+    /// Reads all pages of a list, which by default is empty if the tenant does not exist.
+    func list<Item: Decodable>(
         _ path: String,
         tenant: String? = nil,
-        search: String?
+        search: String?,
+        mustExist: Bool = false
     ) async throws(AdminError) -> [Item] {
         var query: [String: String?] = [
             "limit": "\(Self.pageSize)", "tenant": tenant,
             "search": search.map { String($0.unicodeScalars.prefix(Self.searchLengthMax)) },
         ]
         var items: [Item] = []
-        while let response = try await sendIfFound(AdminRequest(.GET, path, query: query)) {
+        while case let request = AdminRequest(.GET, path, query: query),
+            let response = try await mustExist ? send(request) : sendIfFound(request)
+        {
             let page: Page<Item> = try response.decode()
             items += page.items
             guard let cursor = page.nextCursor else { break }

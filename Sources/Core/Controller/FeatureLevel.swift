@@ -46,7 +46,10 @@ public struct FeatureLevel: Identifier {
     /// Random cluster identities, pauses of automatic deletion, and aborts that name their import.
     public static let recovery = FeatureLevel(12)
 
-    public static let newest = recovery
+    /// Revoked credentials, ACLs for groups and address ranges, and tenants' shares of cluster-wide limits.
+    public static let isolation = FeatureLevel(13)
+
+    public static let newest = isolation
 }
 
 extension MetadataImage {

@@ -1052,6 +1052,76 @@ paths:
       responses:
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
+  /connections:
+    parameters: [{$ref: "#/components/parameters/tenant"}]
+    get:
+      operationId: listConnections
+      summary: Lists the connections of a tenant's users, at most 1,000 per node.
+      tags: [access]
+      parameters: [{name: user, in: query, schema: {type: string, minLength: 1}}]
+      responses:
+        "200":
+          description: The result.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Connections"}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: closeConnections
+      summary: Closes a user's connections, except the one of this request.
+      tags: [access]
+      parameters: [{name: user, in: query, required: true, schema: {type: string, minLength: 1}}]
+      responses:
+        "200":
+          description: The result.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Connections"}}}
+        default: {$ref: "#/components/responses/Error"}
+  /revocations:
+    parameters: [{$ref: "#/components/parameters/tenant"}]
+    get:
+      operationId: listRevocations
+      summary: Lists revoked credentials, including ended sessions.
+      tags: [access]
+      parameters: [{$ref: "#/components/parameters/search"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
+      responses:
+        "200":
+          description: The result.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {$ref: "#/components/schemas/Revocation"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: revokeCredential
+      summary: Revokes a credential, given by its ID, as a token or session cookie, or as a PEM certificate.
+      tags: [access]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {type: object, additionalProperties: false, minProperties: 1, maxProperties: 1, properties: {id: {type: string}, token: {type: string}, certificate: {type: string}}}}}
+      responses:
+        "200":
+          description: The result.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Revocation"}}}
+        default: {$ref: "#/components/responses/Error"}
+  /user-groups:
+    parameters: [{$ref: "#/components/parameters/tenant"}]
+    get:
+      operationId: listUserGroups
+      summary: Lists a tenant's groups of users.
+      tags: [access]
+      parameters: [{$ref: "#/components/parameters/search"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
+      responses:
+        "200":
+          description: The result.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {type: array, items: {type: object, required: [name, members], properties: {name: {type: string}, members: {type: array, items: {type: string}}}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /user-groups/{name}:
+    parameters: [{$ref: "#/components/parameters/name"}, {$ref: "#/components/parameters/tenant"}]
+    put:
+      operationId: setUserGroup
+      summary: Replaces a group's members; an empty list deletes the group.
+      tags: [access]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {type: object, additionalProperties: false, required: [members], properties: {members: {type: array, items: {type: string}}}}}}
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
   /acls:
     parameters: [{$ref: "#/components/parameters/tenant"}]
     get:
@@ -1592,6 +1662,22 @@ components:
               version: {type: string}
 
   schemas:
+    Connections:
+      type: object
+      required: [items, total, unreachable_nodes]
+      properties:
+        items:
+          type: array
+          items:
+            type: object
+            required: [node, user, protocol, host, opened_at, credentials]
+            properties: {node: {type: string}, user: {type: string}, protocol: {type: string}, host: {type: string}, opened_at: {type: integer}, credentials: {type: array, items: {type: string}}}
+        total: {type: integer}
+        unreachable_nodes: {type: array, items: {type: string}}
+    Revocation:
+      type: object
+      required: [id, revoked_at, kept_until]
+      properties: {id: {type: string}, revoked_at: {type: integer}, kept_until: {type: integer}}
     BackupJob:
       type: object
       required: [id, state, phase, bytes, backup, resources, notes]

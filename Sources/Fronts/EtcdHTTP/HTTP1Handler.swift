@@ -1,5 +1,7 @@
 internal import MartletBytes
 internal import MartletEtcdFront
+internal import MartletSessions
+internal import MartletSessionsNIO
 internal import MartletTransport
 internal import NIOCore
 internal import NIOHTTP1
@@ -120,6 +122,10 @@ final class HTTP1Handler: ChannelDuplexHandler {
 }
 
 extension HTTP1Handler: HTTP1Channel {
+    var tracked: TrackedConnection? {
+        context.flatMap { ConnectionTracker.connection(of: $0.channel) }
+    }
+
     var peerHost: String? { context?.remoteAddress?.ipAddress }
 
     var certificateName: String? { context == nil ? nil : readCertificateName() }

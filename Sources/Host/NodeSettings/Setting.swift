@@ -44,6 +44,7 @@ public struct Setting: Sendable, Hashable {
         certificate, key, clientCA, tlsMinVersion, tlsMaxVersion, cipherSuites,
         peerCertificate, peerKey, peerCA, peerVerifyMemberID, kafkaAuth, kafkaSessionLifetime,
         oidcIssuer, oidcAudience, oidcJWKS, oidcRefresh, oidcCA, oidcUserClaim, oidcTenantClaim,
+        oidcGroupsClaim,
         encryptionKeyFile, vaultAddress, vaultKey, vaultTokenFile, vaultCA,
         objectStore, objectStoreEndpoint, objectStoreRegion, objectStoreAddressing, objectStoreCA,
         objectStoreCredentials,

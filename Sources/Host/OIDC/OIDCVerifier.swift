@@ -1,4 +1,5 @@
 internal import FoundationEssentials
+internal import MartletController
 public import MartletNodeSettings
 public import MartletSessions
 public import NIOSSL
@@ -69,7 +70,15 @@ public final class OIDCVerifier: TokenVerifier {
     private func result(for token: String) async -> Result<VerifiedToken, TokenError> {
         do throws(TokenError) {
             let claims = try await signedClaims(of: token)
-            return .success(try claims.accept(under: settings, at: Date().timeIntervalSince1970))
+            var verified = try claims.accept(under: settings, at: Date().timeIntervalSince1970)
+            // The signature is left out, because a holder can encode it in other ways that are also valid.
+            let signed = token.utf8.split(separator: UInt8(ascii: ".")).prefix(2).joined()
+            verified.id = CredentialID(
+                .token,
+                expiresAt: verified.expiresAt,
+                hashing: Array(signed)
+            )
+            return .success(verified)
         } catch {
             return .failure(error)
         }

@@ -23,11 +23,30 @@ struct TokenClaims {
         if let start = try time("nbf"), start > now + Limits.clockSkewSeconds {
             throw .invalid(reason: "the token is not valid yet (nbf)")
         }
-        return VerifiedToken(
+        var token = VerifiedToken(
             tenant: try settings.tenantClaim.map(name),
             user: try name(in: settings.userClaim),
             expiresAt: Int64(min(expiry, Limits.expirySecondsMax) * 1_000)
         )
+        token.groups = try settings.groupsClaim.map(groups) ?? []
+        return token
+    }
+
+    /// A list that cannot be read in full is an error, because a deny rule may name a missing group.
+    private func groups(in claim: String) throws(TokenError) -> [String] {
+        // OpenID Connect Core, section 5.6.2.
+        guard values["_claim_names"]?[claim] == nil else {
+            throw .invalid(
+                reason: "the token's \(claim) is a distributed claim, which is not supported"
+            )
+        }
+        guard let value = values[claim], value != .null else { return [] }
+        return try (value.elements ?? [value]).map { (element) throws(TokenError) in
+            guard case .string(let name) = element else {
+                throw .invalid(reason: "the token's \(claim) must be a string or a list of strings")
+            }
+            return name
+        }
     }
 
     private func time(_ claim: String) throws(TokenError) -> Double? {

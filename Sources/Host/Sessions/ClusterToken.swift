@@ -10,13 +10,14 @@ internal import MartletModel
 ///
 /// The signing key is derived from the cluster's secret and the user's credentials. Every node can
 /// therefore verify the token, and none can once the user is deleted or its password has changed.
-public struct ClusterToken: Equatable {
+public struct ClusterToken: Sendable, Equatable {
     /// Where a token is valid; the kinds have different lifetimes, so one is never accepted for another.
-    public enum Kind: String {
+    public enum Kind: String, Sendable {
         case etcd = "u"
         case webSession = "s"
     }
 
+    public static let sessionMilliseconds: Int64 = 12 * 3_600_000
     public static let etcdPrefix = ByteSlice(Kind.etcd.rawValue + ".")
 
     /// Enough for the longest user name in hexadecimal digits, a time and a signature.
@@ -58,6 +59,15 @@ public struct ClusterToken: Equatable {
         return content + "." + Self.hex(signature[0..<Self.signatureBytes].array)
     }
 
+    /// An etcd token that is not in use expires much sooner than its ID says.
+    public func id(of users: UserTable) -> CredentialID {
+        CredentialID(
+            kind == .etcd ? .token : .session,
+            expiresAt: issuedAt &+ Self.sessionMilliseconds,
+            hashing: Array(text(of: users).utf8)
+        )
+    }
+
     private static func hex(_ bytes: [UInt8]) -> String {
         bytes.reduce(into: "") { $0 += String($1 >> 4, radix: 16) + String($1 & 15, radix: 16) }
     }
@@ -68,6 +78,16 @@ public struct ClusterToken: Equatable {
         return stride(from: 0, to: digits.count, by: 2).map {
             UInt8(digits[$0] << 4 | digits[$0 + 1])
         }
+    }
+}
+
+extension CredentialID {
+    public init(_ kind: Kind, expiresAt: Int64, hashing bytes: [UInt8]) {
+        self.init(
+            kind,
+            expiresAt: expiresAt,
+            digest: HashAlgorithm.sha256.digest(of: ByteSlice(bytes))
+        )
     }
 }
 

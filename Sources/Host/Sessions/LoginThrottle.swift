@@ -1,8 +1,8 @@
-public import MartletBytes
+internal import MartletBytes
 public import MartletModel
 internal import Synchronization
 
-/// Limits the failed logins per second for each user and client address, across all shards of a node.
+/// Limits the failed logins per second for each user and client address, across all protocols of a node.
 ///
 /// Other users and addresses are not affected, and the user's own clients at that address succeed on a retry.
 public final class LoginThrottle: Sendable {
@@ -10,10 +10,16 @@ public final class LoginThrottle: Sendable {
 
     /// Pairs of user and address whose failures are counted in one second.
     private static let sourcesMax = 100_000
+    private static let nameBytesMax = 256
 
     private struct Source: Hashable {
         let user: ByteSlice
-        let host: ByteSlice
+        let host: String
+
+        init(user: String, host: String) {
+            self.user = ByteSlice(Array(user.utf8.prefix(LoginThrottle.nameBytesMax)))
+            self.host = host
+        }
     }
 
     /// The failures of the current second.
@@ -26,15 +32,15 @@ public final class LoginThrottle: Sendable {
 
     public init() {}
 
-    public func isThrottled(_ user: String, from host: ByteSlice) -> Bool {
-        let count = window.withLock { $0.failureCounts[Source(user: ByteSlice(user), host: host)] }
+    public func isThrottled(_ user: String, from host: String) -> Bool {
+        let count = window.withLock { $0.failureCounts[Source(user: user, host: host)] }
         return count ?? 0 >= Self.failuresPerSecond
     }
 
-    public func recordFailure(_ user: String, from host: ByteSlice) {
+    public func recordFailure(_ user: String, from host: String) {
         window.withLock {
             guard $0.failureCounts.count < Self.sourcesMax else { return }
-            $0.failureCounts[Source(user: ByteSlice(user), host: host), default: 0] += 1
+            $0.failureCounts[Source(user: user, host: host), default: 0] += 1
         }
     }
 

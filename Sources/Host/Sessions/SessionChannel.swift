@@ -74,6 +74,9 @@ public struct SessionPeer: Sendable, Equatable {
     public var host: String
     public var isLoopback: Bool
 
+    /// Where a front records the logins of a socket; nil for an in-process client.
+    public var tracked: TrackedConnection?
+
     public init(host: String, isLoopback: Bool) {
         self.host = host
         self.isLoopback = isLoopback

@@ -1,3 +1,5 @@
+public import MartletController
+
 /// The claims of a bearer token whose signature, issuer, audience and lifetime have been checked.
 public struct VerifiedToken: Sendable, Equatable {
     /// The tenant's name; nil means `default`.
@@ -6,6 +8,10 @@ public struct VerifiedToken: Sendable, Equatable {
 
     /// When the token expires, in milliseconds since the Unix epoch.
     public var expiresAt: Int64
+    public var groups: [String] = []
+
+    /// The name under which the token can be revoked.
+    public var id: CredentialID?
 
     public init(tenant: String?, user: String, expiresAt: Int64) {
         self.tenant = tenant

@@ -38,6 +38,7 @@ public final class SessionHandler: ChannelDuplexHandler {
         self.context = context
         if let address = context.remoteAddress, let host = address.ipAddress {
             peer = SessionPeer(host: host, isLoopback: address.isLoopback)
+            peer?.tracked = ConnectionTracker.connection(of: context.channel)
         }
         if session?.allowsHalfClosure == true { RemoteHalfClosure.allow(on: context.channel) }
         session?.channelOpened(self)

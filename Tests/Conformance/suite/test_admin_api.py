@@ -123,6 +123,7 @@ def test_every_route_needs_a_login_and_rights(tenants):
         "PATCH /tenants/{name}/quotas": {"request-rate": 1},
         "POST /users": {"name": "new", "password": "x"},
         "PATCH /users/{name}": {"password": "x"},
+        "PUT /user-groups/{name}": {"members": ["nobody"]},
         "PATCH /acls": {"add": [acl]},
         "POST /apply": {"tenants": [{"acls": [acl]}]},
         "POST /queues/{name}/offsets": {"topic": "guarded", "to": "start"},

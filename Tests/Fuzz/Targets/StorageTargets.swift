@@ -129,6 +129,11 @@ extension FuzzTarget {
         .aclsDeleted(.default, [ACLFilter(type: .group, name: "g", operation: .all)]),
         .quotasSet(.default, user: "ann", Quotas([.connections: 1]), removed: [.watches]),
         .tenantDeleted("other"),
+        .accessChanged(.default, .groupSet(UserGroup("g", members: ["ann"]))),
+        .accessChanged(
+            .default,
+            .revoked(Revocation(CredentialID(.token, expiresAt: 9, digest: "d"), at: 1))
+        ),
     ].map { .tenancyChanged($0) }
 
     private static func controlSamples() -> [ByteSlice] {

@@ -83,6 +83,51 @@ struct TenancyCodecTests {
         #expect(try MetadataImage(decoding: image.encoded) == image)
     }
 
+    @Test func groupsRevocationsAndRangesNeedLevel13AndSurviveSnapshots() throws {
+        let range = ACLBinding(
+            .topic,
+            "t",
+            principal: "Group:g",
+            host: "10.0.0.0/8",
+            operation: .read
+        )
+        let ended = Revocation(
+            CredentialID(.session, expiresAt: 9, digest: "d"),
+            at: 1,
+            loggingOut: "ann",
+            coversEarlier: true
+        )
+        let changes: [TenancyChange] = [
+            .aclsCreated(.default, [range]), .accessChanged(.default, .revoked(ended)),
+            .accessChanged(.default, .groupSet(UserGroup("g", members: ["ann"]))),
+        ]
+        var controller = Controller()
+        // An earlier release logged such a record, and then rejected it.
+        _ = controller.apply(
+            try ClusterRecord(
+                .changeTenancy,
+                decoding: ClusterRecord.tenancyChanged(changes[0]).command.1
+            )
+        )
+        #expect(controller.image.tenancy == Tenancy())
+        for change in changes {
+            let (kind, body) = ClusterRecord.tenancyChanged(change).command
+            #expect(CommandCatalog()[kind] == .isolation)
+            _ = controller.apply(try ClusterRecord(kind, decoding: body))
+        }
+        let image = controller.image
+        #expect(
+            image.tenancy.version == 3 && image.tenancy.defaultTenant.access.revocations == [ended]
+        )
+        let fixture = """
+            AAAAAP8DAAAAAAAAAAAAAAAAAAAAAAAAAOkHAwAAAAAAAQAAAAAHZGVmYXVsdAIAAAECAXQDB0dyb3VwOmcK\
+            MTAuMC4wLjAvOAMBAAABAWcBA2FubgEqc2Vzc2lvbi05LTAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAw\
+            MDY0AQEDYW5uAQ==
+            """
+        #expect(Base64.encode(image.encoded).text == fixture)
+        #expect(try MetadataImage(decoding: image.encoded) == image)
+    }
+
     @Test func aLevel8SnapshotOpens() throws {
         let image = image(isPlacementEnabled: true)
         let bytes = try #require(

@@ -82,7 +82,8 @@ struct NameMatchingTests {
         ]
         let users = ["a\n", "CN=", "CN=a,O=b", "O=b", "/CN=a", "CN=#0c0161", "CN=\"a", "CN=a\\"]
         var invalid = [
-            rule("Group:a"), rule("user:a"), on(.topic, "a*", .literal), on(.topic, "*", .prefixed),
+            rule("Role:a"), rule("Group:*"), rule("user:a"), on(.topic, "a*", .literal),
+            on(.topic, "*", .prefixed),
             on(.keyspace, "a-", .literal), on(.group, ByteSlice([0xff]), .literal),
             on(.cacheKey, "a", .literal),
         ]

@@ -48,7 +48,7 @@ struct TenantCommandTests {
         "--topic a --producer", "--deny b --producer", "--deny b --topic a",
         "--deny b --topic a* --producer", "--deny b --topic * --prefix --producer",
         "--deny b --group g --operation write", "--deny b --keyspace k --consumer",
-        "--deny b --topic a --operation raed", "--deny b --topic a --producer --host 192.0.2.0/24",
+        "--deny b --topic a --operation raed", "--deny b --topic a --producer --host 192.0.2.1/24",
         "--deny b --topic a,,b --producer",
     ])
     func aclsThatWouldMatchNothingAreRejected(_ line: String) {

@@ -7,10 +7,20 @@ import NIOCore
 
 /// The options that describe ACLs: those to add, or a filter for listing and removing.
 struct ACLOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("A user to allow, or '*' for all. Repeatable.", valueName: "user"))
+    @Option(
+        help: ArgumentHelp(
+            "A user or Group:NAME to allow, or '*' for all. Repeatable.",
+            valueName: "user"
+        )
+    )
     var allow: [String] = []
 
-    @Option(help: ArgumentHelp("A user to deny, or '*' for all. Repeatable.", valueName: "user"))
+    @Option(
+        help: ArgumentHelp(
+            "A user or Group:NAME to deny, or '*' for all. Repeatable.",
+            valueName: "user"
+        )
+    )
     var deny: [String] = []
 
     @Option(help: ArgumentHelp("A topic, or '*' for all. Repeatable.", valueName: "name"))
@@ -58,7 +68,10 @@ struct ACLOptions: ParsableArguments {
     var consumer = false
 
     @Option(
-        help: ArgumentHelp("Only for clients at this IP address. Repeatable.", valueName: "ip,...")
+        help: ArgumentHelp(
+            "Only for clients at this IP address or CIDR range. Repeatable.",
+            valueName: "ip,..."
+        )
     )
     var host: [String] = []
 
@@ -119,9 +132,9 @@ struct ACLOptions: ParsableArguments {
                     && (kind == .cluster
                         || prefix == acl.isPrefix && equals($0.name, acl.resourceName))
             }
-            let address = HostAddress(acl.host)
+            let address = HostRange(acl.host)
             let isHost = hosts.contains {
-                $0 == acl.host || address != nil && HostAddress($0) == address
+                $0 == acl.host || address != nil && HostRange($0) == address
             }
             let operations = named + (kind.map(roleOperations) ?? [])
             return (subjects.isEmpty || isSubject)
@@ -184,13 +197,13 @@ struct ACLOptions: ParsableArguments {
     /// Returns the addresses in canonical form, because older nodes compare them as text.
     private func hosts() throws -> [String] {
         try NameList.parse(host, option: "--host").map { text in
-            if text == "*" { return text }
+            if text == "*" || text.contains("/") && HostRange(text) != nil { return text }
             if let address = try? SocketAddress(ipAddress: text, port: 0).ipAddress {
                 return address
             }
             throw CLIError(
                 failure: "invalid --host '\(text)'",
-                cause: "expected one IPv4 or IPv6 address; names and ranges are not supported",
+                cause: "expected one IPv4 or IPv6 address, or a range such as 10.0.0.0/8",
                 fix: "--host 192.0.2.7"
             )
         }

@@ -14,12 +14,15 @@ struct Users: AsyncParsableCommand {
         discussion: """
             Users log in on the Kafka port with SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN and, after \
             'martlet cluster secure', on the etcd port too. A cluster admin names a tenant's user as \
-            TENANT/USER. These commands connect to the etcd port. They prompt for the new password, \
-            or read it from standard input:
+            TENANT/USER. The first four commands connect to the etcd port, the others to the HTTP port. \
+            A new password is prompted for, or read from standard input:
               martlet user create alice
               martlet user create alice < password.txt
             """,
-        subcommands: [Create.self, SetPassword.self, List.self, Delete.self]
+        subcommands: [
+            Create.self, SetPassword.self, List.self, Delete.self, Connections.self,
+            Disconnect.self, Revoke.self, Revocations.self, Groups.self, SetGroup.self,
+        ]
     )
 
     struct Create: AsyncParsableCommand {

@@ -22,6 +22,10 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         public var quotas: [String: [String: UInt64]] = [:]
         public var acls: [ACL] = []
         public var users: [String: [Credential]] = [:]
+
+        /// Both are nil if there are none.
+        public var userGroups: [UserGroup]?
+        public var revocations: [Revocation]?
         public var groupSettings: [String: [String: String]] = [:]
 
         /// The settings of groups whose IDs are canonically equivalent to a key of `groupSettings`, which
@@ -40,6 +44,30 @@ public struct BackupCatalog: Codable, Sendable, Equatable {
         public var omitted: [String]?
 
         public init(name: String) { self.name = name }
+    }
+
+    public struct UserGroup: Codable, Sendable, Equatable {
+        public var name: String
+        public var members: [String]
+
+        public init(name: String, members: [String]) {
+            self.name = name
+            self.members = members
+        }
+    }
+
+    public struct Revocation: Codable, Sendable, Equatable {
+        public var id: String
+        public var revokedAt: Int64
+        public var user: String?
+        public var coversEarlier: Bool
+
+        public init(id: String, revokedAt: Int64, user: String?, coversEarlier: Bool) {
+            self.id = id
+            self.revokedAt = revokedAt
+            self.user = user
+            self.coversEarlier = coversEarlier
+        }
     }
 
     public struct ACL: Codable, Sendable, Equatable {

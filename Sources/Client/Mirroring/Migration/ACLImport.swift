@@ -127,6 +127,9 @@ public struct ACLImport: Sendable {
             return "Martlet has no such resource type or operation"
         }
         if let problem = acl.problem { return problem }
+        if ACLPrincipal.isGroup(acl.principal) {
+            return "the group's members are unknown: define the group, and add the ACL by hand"
+        }
         let image = MetadataImage()
         if acl.problem(in: image.tenancy.defaultTenant, of: image, acceptsTokens: false) != nil {
             return "Martlet names a certificate by its common name alone: map it with --user"

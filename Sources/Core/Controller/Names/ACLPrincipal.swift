@@ -1,11 +1,15 @@
 /// The principal of an ACL, such as `User:bob`; two are equal if they are written with the same bytes.
 public struct ACLPrincipal: Sendable, Hashable {
     static let userPrefix = "User:"
+    private static let groupPrefix = "Group:"
 
     let written: ExactName
 
     /// The text after `User:`; nil for any other principal type.
     let user: ExactName?
+
+    /// The text after `Group:`.
+    let group: ExactName?
 
     /// Nil unless `user` is a distinguished name.
     let subject: CertificateSubject?
@@ -13,6 +17,7 @@ public struct ACLPrincipal: Sendable, Hashable {
     init(_ text: String) {
         written = ExactName(text)
         user = written.removing(prefix: Self.userPrefix).map(ExactName.init)
+        group = written.removing(prefix: Self.groupPrefix).map(ExactName.init)
         subject = user.flatMap { CertificateSubject($0.text) }
     }
 
@@ -25,10 +30,17 @@ public struct ACLPrincipal: Sendable, Hashable {
         ExactName(text).removing(prefix: userPrefix) ?? text
     }
 
-    /// Removes the prefix `User:`, unless the rest would then be read as another user.
+    public static func isGroup(_ text: String) -> Bool { text.utf8.starts(with: groupPrefix.utf8) }
+
+    /// The reverse of ``shortened(_:)``.
+    public static func principal(named text: String) -> String {
+        isGroup(text) ? text : userPrefix + userName(in: text)
+    }
+
+    /// Removes the prefix `User:`, unless the rest would then be read as another user or a group.
     public static func shortened(_ text: String) -> String {
         let name = userName(in: text)
-        return name.utf8.starts(with: userPrefix.utf8) ? text : name
+        return name.utf8.starts(with: userPrefix.utf8) || isGroup(name) ? text : name
     }
 
     /// The common name that a distinguished name stands for.

@@ -6,16 +6,20 @@ extension ACLBinding {
     /// Why no cluster accepts the rule as a new one, or nil.
     public var problem: String? {
         if let storageProblem { return storageProblem }
-        guard let user = parsedPrincipal.user else {
-            return "the principal must start with User:, as there are no other principal types"
+        guard let user = parsedPrincipal.user ?? parsedPrincipal.group else {
+            return "the principal must start with User: or Group:"
+        }
+        if parsedPrincipal.group == ExactName("*") {
+            return "* stands for every user only in User:*"
         }
         guard UserRecord.isSound((parsedPrincipal.commonName(isGrant: isAllowed) ?? user).text)
         else {
             return
                 "the user name must have 1 to \(Limits.userNameBytesMax) bytes, and no control characters"
         }
-        guard host == Self.everyHost || address?.bytes.contains(where: { $0 != 0 }) == true else {
-            return "the host must be the IP address of one client, or * for all"
+        guard host == Self.everyHost || hasRange || range?.base.contains(where: { $0 != 0 }) == true
+        else {
+            return "the host must be the IP address of one client, a range, or * for all"
         }
         guard let text = String(validating: name.array, as: UTF8.self) else {
             return "the resource name must be valid UTF-8"
@@ -45,6 +49,7 @@ extension ACLBinding {
         acceptsTokens: Bool
     ) -> String? {
         if let problem { return problem }
+        guard parsedPrincipal.group == nil else { return nil }
         let user = ACLPrincipal.userName(in: principal)
         let commonName = parsedPrincipal.commonName(isGrant: isAllowed)
         // Other tenants must not learn which tenants exist.

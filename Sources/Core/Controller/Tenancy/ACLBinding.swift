@@ -95,15 +95,15 @@ public struct ACLBinding: Sendable, Hashable {
     public var pattern: Pattern
     public var name: ByteSlice
 
-    /// `User:alice`, or `User:*` for everyone.
+    /// `User:alice`, `Group:billing`, or `User:*` for everyone.
     public var principal: String { parsedPrincipal.written.text }
     let parsedPrincipal: ACLPrincipal
 
-    /// The client's IP address, or `*` for every address.
+    /// The client's IP address, a range such as `10.0.0.0/8`, or `*` for every address.
     public let host: String
 
     /// Nil for `*`, and for a stored host that is not an address.
-    let address: HostAddress?
+    let range: HostRange?
     public var operation: ACLOperation
 
     /// False for a deny rule, which overrides all allow rules.
@@ -127,13 +127,20 @@ public struct ACLBinding: Sendable, Hashable {
         self.name = name
         parsedPrincipal = ACLPrincipal(principal)
         self.host = host
-        address = HostAddress(host)
+        range = HostRange(host)
         self.operation = operation
         self.isAllowed = isAllowed
     }
 
     /// The principal of a user in ACLs; Kafka's name for an anonymous caller if `user` is nil.
     public static func principal(of user: String?) -> String { "User:" + (user ?? "ANONYMOUS") }
+
+    /// The level from which every node enforces the rule.
+    public var level: FeatureLevel {
+        hasRange || parsedPrincipal.group != nil ? .isolation : type.level
+    }
+
+    var hasRange: Bool { host.utf8.contains(UInt8(ascii: "/")) }
 
     public func covers(_ resource: ACLResource) -> Bool {
         guard type == resource.type else { return false }
@@ -152,7 +159,7 @@ public struct ACLBinding: Sendable, Hashable {
     }
 
     func applies(from client: HostAddress?) -> Bool {
-        host == Self.everyHost || address != nil && address == client
+        host == Self.everyHost || client.flatMap { range?.contains($0) } == true
     }
 
     /// Why the controller rejects the rule, or nil; changing this needs a feature level.
@@ -169,8 +176,11 @@ public struct ACLBinding: Sendable, Hashable {
             return "the principal must look like User:alice and have at most \(limit) bytes"
         }
         let isAddress = host.utf8.allSatisfy("0123456789abcdefABCDEF.:".utf8.contains)
-        guard host == Self.everyHost || isAddress && (2...45).contains(host.utf8.count) else {
-            return "the host must be an IP address or *"
+        guard
+            host == Self.everyHost || range != nil
+                || isAddress && (2...45).contains(host.utf8.count)
+        else {
+            return "the host must be an IP address, a range such as 10.0.0.0/8, or *"
         }
         return nil
     }

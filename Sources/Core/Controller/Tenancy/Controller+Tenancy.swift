@@ -50,13 +50,17 @@ extension Controller {
         case .aclsCreated(let id, let acls): try add(acls, to: tenant(id))
         case .aclsDeleted(let id, let filters):
             var tenant = try tenant(id)
-            let matches = filters.map { tenant.acls.filter($0.matchesSlot) }
+            let matches = filters.map { tenant.candidates(for: $0).filter($0.matchesSlot) }
             let matched = Set(matches.joined())
             tenant.acls.removeAll(where: matched.contains)
             image.tenancy.put(tenant)
             return .aclsDeleted(matches)
         case .quotasSet(let id, let user, let quotas, let removed):
             try setQuotas(quotas, removing: removed, of: user, in: tenant(id))
+        case .accessChanged(let id, let change):
+            let tenant = try tenant(id)
+            if let error = image.tenancy.apply(change, to: tenant) { throw Rejection(error) }
+        case .rangesUnsupported: throw Rejection(.invalidACL("the host must be an IP address or *"))
         }
         return .tenancyChanged
     }

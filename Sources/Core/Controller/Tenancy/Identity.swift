@@ -37,11 +37,27 @@ public struct Identity: Sendable, Hashable {
     /// It may use only the tenant's system keyspaces, and the user's quotas count it.
     public var isService = false
 
+    /// What the login rests on; nil for a certificate and for the node's own identities.
+    ///
+    /// Equality ignores it, so that a user's logins share their quotas. A cache of permissions must not.
+    public var proof: LoginProof?
+
     public static let anonymous = Identity(tenant: .default, user: nil)
 
     public init(tenant: TenantID = .default, user: String?) {
         self.tenant = tenant
         self.user = user
+    }
+
+    public static func == (left: Identity, right: Identity) -> Bool {
+        left.tenant == right.tenant && left.name == right.name
+            && left.isDelegate == right.isDelegate
+            && left.isBackup == right.isBackup && left.isService == right.isService
+    }
+
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(tenant)
+        hasher.combine(name)
     }
 
     /// The identity under which a node backs up or restores a tenant.
@@ -76,11 +92,16 @@ public struct Identity: Sendable, Hashable {
         guard tenant == .default, other != tenant, let user else { return self }
         var delegate = Identity(tenant: other, user: "\(TenantName.ofDefault)/\(user)")
         delegate.isDelegate = true
+        delegate.proof = proof
         return delegate
     }
 
     /// The reverse of ``delegate(in:)``.
-    var delegator: Identity { Identity(user: user.flatMap(TenantName.split)?.local) }
+    var delegator: Identity {
+        var delegator = Identity(user: user.flatMap(TenantName.split)?.local)
+        delegator.proof = proof
+        return delegator
+    }
 }
 
 extension MetadataImage {

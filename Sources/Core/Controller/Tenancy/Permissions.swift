@@ -5,8 +5,8 @@ internal import MartletModel
 ///
 /// It holds only the rules that name the caller, so a check costs nothing for other users' rules.
 public struct Permissions: Sendable {
-    private enum Standing {
-        /// The tenant is suspended or deleted, or the caller is anonymous where that is not allowed.
+    private enum Standing: Equatable {
+        /// The tenant is suspended or deleted, the credential revoked, or a required login missing.
         case barred
         case admin
 
@@ -38,14 +38,18 @@ public struct Permissions: Sendable {
         self.identity = identity
         let tenant = tenancy[identity.tenant]
         let names = identity.user.flatMap { tenant?.names(ofUser: $0) } ?? []
-        let named = (tenant?.acls ?? []).filter { $0.applies(to: names) }
-        let address = named.contains { $0.address != nil } ? HostAddress(host) : nil
+        let stored = names.first.flatMap { tenant?.access.groups(of: $0) } ?? []
+        let groupNames = Set(stored + (identity.proof?.groups ?? []))
+        let named = (tenant?.acls ?? []).filter {
+            $0.parsedPrincipal.group.map(groupNames.contains) ?? $0.applies(to: names)
+        }
+        let address = named.contains { $0.range != nil } ? HostAddress(host) : nil
         let rules = named.filter { $0.applies(from: address) }
         allowRules = rules.filter(\.isAllowed)
         denyRules = rules.filter { !$0.isAllowed }
         if identity.isBackup, tenant != nil {
             standing = .admin
-        } else if tenant?.isSuspended != false
+        } else if tenant?.isSuspended != false || tenancy.revokes(identity)
             || tenancy.requiresAuthentication && identity.isAnonymous
         {
             standing = .barred
@@ -69,6 +73,13 @@ public struct Permissions: Sendable {
         case .open(let rules): rules.isEmpty
         case .barred, .delegate, .service, .restricted: false
         }
+    }
+
+    /// Whether no grant of `earlier` has been removed, and no restriction added.
+    public func includes(_ earlier: Permissions) -> Bool {
+        isUnrestricted
+            || standing == earlier.standing && Set(allowRules).isSuperset(of: earlier.allowRules)
+                && Set(denyRules).isSubset(of: earlier.denyRules)
     }
 
     /// Whether the caller may manage its tenant's users and ACLs.

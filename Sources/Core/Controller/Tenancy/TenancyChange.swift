@@ -23,6 +23,18 @@ public enum TenancyChange: Sendable, Equatable {
     ///
     /// The user may be `UserQuotas.everyUser`.
     case quotasSet(TenantID, user: String?, Quotas, removed: [QuotaKind])
+
+    case accessChanged(TenantID, TenantAccessChange)
+
+    /// ACLs with an address range that an earlier release logged and rejected; a replay rejects them too.
+    case rangesUnsupported(TenantID, [ACLBinding])
+
+    /// Whether only nodes of `FeatureLevel.isolation` can apply the change.
+    public var needsIsolation: Bool {
+        if case .aclsCreated(_, let acls) = self { return acls.contains(where: \.hasRange) }
+        if case .accessChanged = self { return true }
+        return false
+    }
 }
 
 /// Why a change was rejected because of a tenant's rules.

@@ -37,6 +37,8 @@ public struct TenantRecord: Sendable, Equatable, KeyedRecord {
     /// Sorted, without duplicates.
     public var acls: [ACLBinding] = []
 
+    public var access = TenantAccess()
+
     /// The limits on all its users together.
     public var quotas = Quotas()
 
@@ -72,7 +74,9 @@ public struct TenantRecord: Sendable, Equatable, KeyedRecord {
     public func usersWithoutAccess(among users: [String]) -> [String] {
         let allowed = acls.filter(\.isAllowed).map(\.parsedPrincipal)
         guard !allowed.contains(ACLPrincipal(ACLBinding.everyUser)) else { return [] }
-        let named = Set(allowed.compactMap(\.user))
+        let groupNames = Set(allowed.compactMap(\.group))
+        let members = access.groups.filter { groupNames.contains($0.name) }.flatMap(\.members)
+        let named = Set(allowed.compactMap(\.user) + members)
         return users.filter { !isAdmin($0) && !named.contains(ExactName($0)) }
     }
 

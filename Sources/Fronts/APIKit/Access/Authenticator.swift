@@ -1,14 +1,11 @@
 internal import FoundationEssentials
 internal import MartletBytes
 internal import MartletClientCore
-internal import MartletController
-internal import MartletEtcdWire
+public import MartletController
 public import MartletHTTPFront
-internal import MartletKeyspaceModel
 internal import MartletModel
 public import MartletNodeClient
 public import MartletSessions
-internal import NIOCore
 
 /// Decides whether the API is available, and identifies its callers.
 public struct Authenticator: Sendable {
@@ -22,17 +19,18 @@ public struct Authenticator: Sendable {
     public let audit: AuditQueue
     public let tokens: (any TokenVerifier)?
 
-    /// The protocol under which callers are audited; copies share the login throttle.
+    /// The protocol under which callers are audited.
     public var api = AuditEvent.API.http
-    private let throttle = LoginThrottle()
-    private let passwords = PasswordCache()
+    public let logins: LoginService
 
     public init(
         node: LocalNode,
         allowsAnonymous: Bool,
         audit: AuditQueue,
-        tokens: (any TokenVerifier)?
+        tokens: (any TokenVerifier)?,
+        logins: LoginService = LoginService()
     ) {
+        self.logins = logins
         self.node = node
         self.allowsAnonymous = allowsAnonymous
         self.audit = audit
@@ -95,23 +93,30 @@ public struct Authenticator: Sendable {
             throw reject(.password(user: "", .empty), anonymous)
         }
         var image = anonymous.metadata
-        try checkThrottle(credential, host: connection.host)
-        var identity = try await verify(credential, in: image)
+        var claim = try await verify(credential, from: connection.host, in: image)
         // The user or tenant may have just been created through another node.
-        if identity == nil, let newer = await refresh(),
+        if claim.flatMap(image.claimant) == nil, let newer = await refresh(),
             newer.users != image.users || newer.tenancy.version != image.tenancy.version
         {
             image = newer
-            identity = try await verify(credential, in: image)
+            claim = try await verify(credential, from: connection.host, in: image)
         }
-        // Other attempts may have failed in the meantime.
-        try checkThrottle(credential, host: connection.host)
-        guard let identity else { throw reject(credential, anonymous) }
+        guard let identity = claim.flatMap(image.claimant) else {
+            throw reject(credential, anonymous)
+        }
+        // The check may have waited for its turn, or for the token's issuer.
+        image = await node.metadata() ?? image
         let caller = caller(identity, host: connection.host, image)
-        guard image.tenancy[identity.tenant]?.isSuspended == false else {
+        let error = image.rejection(of: identity, at: Date().milliseconds)
+        guard error != .suspended else {
             caller.audit("Login", "tenant \(caller.tenantName)", .denied)
-            throw APIError(.forbidden, "the tenant is suspended")
+            throw APIError(.forbidden, LoginError.suspended.description)
         }
+        if case .password(let user) = claim, image.users[user.name] != user {
+            throw reject(credential, anonymous)
+        }
+        guard error == nil else { throw reject(credential, anonymous) }
+        connection.tracked?.note(identity)
         return caller
     }
 
@@ -122,26 +127,33 @@ public struct Authenticator: Sendable {
             metadata: image,
             node: node,
             auditQueue: audit,
+            logins: logins,
             api: api
         )
     }
 
     /// Returns nil if the credential is wrong.
-    private func verify(
+    public func verify(
         _ credential: Credential,
+        from host: String,
         in image: MetadataImage
-    ) async throws(APIError) -> Identity? {
+    ) async throws(APIError) -> LoginClaim? {
         switch credential {
         case .password(let user, let password):
-            let isAccepted = passwords.accepts(password, of: user, in: image.users)
-            return isAccepted ? image.identity(ofLogin: user) : nil
+            // Unlike a continuation, a stream also ends on cancellation, when the workers may have stopped.
+            let (results, sink) = AsyncStream.makeStream(of: Result<LoginClaim, LoginError>.self)
+            logins.check(password: password, of: user, from: host, in: image) { sink.yield($0) }
+            switch await results.first(where: { _ in true }) {
+            case .success(let claim): return claim
+            case .failure(.throttled), nil:
+                throw APIError(.throttled, LoginError.throttled.description)
+            case .failure: return nil
+            }
         case .session(let text):
-            guard let token = ClusterToken(.webSession, text: ByteSlice(text), of: image.users),
-                token.issuedAt >= Date().milliseconds - APILimits.sessionMilliseconds
-            else { return nil }
-            return image.identity(ofLogin: token.name)
-        case .certificate(let name):
-            return UserRecord.isSound(name) ? image.identity(ofLogin: name) : nil
+            return ClusterToken(.webSession, text: ByteSlice(text), of: image.users).map(
+                LoginClaim.clusterToken
+            )
+        case .certificate(let name): return .certificate(name)
         case .token(let text):
             guard let tokens else { return nil }
             let result = await withCheckedContinuation { continuation in
@@ -150,15 +162,8 @@ public struct Authenticator: Sendable {
             guard result != .failure(.unavailable) else {
                 throw APIError(.unavailable, "the token's issuer cannot be reached")
             }
-            return (try? result.get()).flatMap { image.identity(tenant: $0.tenant, user: $0.user) }
+            return (try? result.get()).map(LoginClaim.token)
         }
-    }
-
-    private func checkThrottle(_ credential: Credential, host: String) throws(APIError) {
-        guard case .password(let user, _) = credential else { return }
-        throttle.advance(to: Instant(NIODeadline.now().uptimeNanoseconds))
-        guard throttle.isThrottled(user, from: ByteSlice(host)) else { return }
-        throw APIError(.throttled, "too many failed logins: try again in a second")
     }
 
     /// An unknown name is not recorded, because it may be a password in the wrong field.
@@ -166,9 +171,6 @@ public struct Authenticator: Sendable {
         let (resource, message): (String, String)
         switch credential {
         case .password(let user, _):
-            if UserRecord.isSound(user) {
-                throttle.recordFailure(user, from: ByteSlice(caller.host))
-            }
             resource = caller.metadata.users[user] == nil ? "unknown user" : "user \(user)"
             message = "the user name or password is wrong"
         case .session: (resource, message) = ("session", "the session has ended: log in again")
@@ -182,9 +184,11 @@ public struct Authenticator: Sendable {
 
     /// Returns metadata that has all completed changes, or what there is if that takes a second.
     private func refresh() async -> MetadataImage? {
-        let client = node.client(as: .anonymous, from: SessionPeer(host: "", isLoopback: true))
-        let _: MemberListResponse? = try? await client.withEtcd(timeoutSeconds: 1) {
-            try await $0.call(.memberList, MemberListRequest(linearizable: true))
+        await withTaskGroup(of: Void.self) { tasks in
+            tasks.addTask { _ = try? await node.currentMetadata() }
+            tasks.addTask { try? await Task.sleep(for: .seconds(1)) }
+            await tasks.next()
+            tasks.cancelAll()
         }
         return await node.metadata()
     }

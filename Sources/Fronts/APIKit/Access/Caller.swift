@@ -12,9 +12,10 @@ public struct Caller: Sendable {
     public let host: String
 
     /// The metadata by which the caller was admitted.
-    public let metadata: MetadataImage
+    public internal(set) var metadata: MetadataImage
     public let node: LocalNode
     public let auditQueue: AuditQueue
+    let logins: LoginService
     var api = AuditEvent.API.http
 
     /// Calls the fronts as this caller.
@@ -55,15 +56,50 @@ public struct Caller: Sendable {
 
     /// The same caller under the node's current metadata, for a request or stream that has lasted.
     public func refreshed() async -> Caller {
-        let image = await node.metadata() ?? metadata
-        return Caller(
-            identity: identity,
-            host: host,
-            metadata: image,
-            node: node,
-            auditQueue: auditQueue,
-            api: api
-        )
+        var caller = self
+        caller.metadata = await node.metadata() ?? metadata
+        return caller
+    }
+
+    /// Throws if the caller could no longer log in as it did; otherwise the same as ``refreshed()``.
+    @discardableResult
+    public func confirm() async throws(APIError) -> Caller {
+        let current = await refreshed()
+        var error = current.metadata.rejection(of: identity, at: Date().milliseconds)
+        let isSameUser = identity.proof?.storedUser.map {
+            current.metadata.users[$0] == metadata.users[$0]
+        }
+        if isSameUser == false
+            || identity.isAnonymous && current.metadata.tenancy.requiresAuthentication
+        {
+            error = .revoked
+        }
+        guard let error else { return current }
+        current.audit("Login", "request in progress", .denied)
+        throw APIError(error == .suspended ? .forbidden : .unauthenticated, error.description)
+    }
+
+    /// Also throws if the caller has lost a permission, on which the route may already have relied.
+    public func confirmUnchanged() async throws(APIError) {
+        let current = try await confirm()
+        guard current.metadata.tenancy.version != metadata.tenancy.version,
+            !current.permissions.includes(permissions)
+        else { return }
+        current.audit("Authorize", "request in progress", .denied)
+        throw APIError(.forbidden, "your permissions changed during the request: send it again")
+    }
+
+    /// Runs a password hash in this caller's turn.
+    public func hash<Value: Sendable>(
+        _ work: @escaping @Sendable () -> Value
+    ) async throws(APIError) -> Value {
+        let (results, sink) = AsyncStream.makeStream(of: Value.self)
+        guard logins.hashing.submit(from: host, in: identity.tenant, { sink.yield(work()) }),
+            let value = await results.first(where: { _ in true })
+        else {
+            throw APIError(.throttled, "too many passwords are waiting to be hashed: try again")
+        }
+        return value
     }
 
     /// Throws the same error whether or not the tenant exists.

@@ -21,11 +21,14 @@ public enum Credential: Sendable, Equatable {
     /// The `Authorization` header takes precedence over the cookie, and that over a certificate.
     public static func of(_ request: APIRequest) async throws(APIError) -> Credential? {
         if let header = request.headers[.authorization] { return try Credential(header: header) }
-        if let cookie = request.cookie(cookieName), !cookie.isEmpty {
-            let isSession = cookie.hasPrefix(ClusterToken.Kind.webSession.rawValue + ".")
-            return isSession ? .session(cookie) : .token(cookie)
-        }
+        if let cookie = Credential(cookieOf: request) { return cookie }
         return await request.connection.certificateName().map(Credential.certificate)
+    }
+
+    public init?(cookieOf request: APIRequest) {
+        guard let cookie = request.cookie(Self.cookieName), !cookie.isEmpty else { return nil }
+        let isSession = cookie.hasPrefix(ClusterToken.Kind.webSession.rawValue + ".")
+        self = isSession ? .session(cookie) : .token(cookie)
     }
 
     public init(header: String) throws(APIError) {

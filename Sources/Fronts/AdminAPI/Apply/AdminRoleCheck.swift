@@ -83,7 +83,7 @@ extension ACLBinding {
             type,
             type == .cluster ? ACLResource.cluster.name : ByteSlice(rule.resourceName ?? ""),
             pattern: rule.prefix == true ? .prefixed : .literal,
-            principal: Self.principal(of: ACLPrincipal.userName(in: rule.user)),
+            principal: ACLPrincipal.principal(named: rule.user),
             host: rule.host ?? Self.everyHost,
             operation: operation,
             isAllowed: rule.deny != true

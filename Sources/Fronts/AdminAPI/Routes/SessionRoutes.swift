@@ -2,10 +2,12 @@ internal import FoundationEssentials
 internal import HTTPTypes
 internal import Hummingbird
 internal import MartletAPIKit
+internal import MartletAdministration
 internal import MartletBytes
 internal import MartletClientCore
 internal import MartletController
 internal import MartletHTTPFront
+internal import MartletNodeClient
 internal import MartletSessions
 
 /// The console's login, whose cookie is a signed token that every node accepts.
@@ -48,7 +50,22 @@ struct SessionRoutes: Sendable {
     func add(to table: inout RouteTable) {
         table.addOpen(.get, "session") { try .json(await describe($0)) }
         table.addOpen(.post, "session") { try await logIn($0) }
-        table.addOpen(.delete, "session") { Self.setCookie("", in: .done, on: $0.connection) }
+        table.addOpen(.delete, "session") { try await logOut($0) }
+        LoginRoutes(authenticator: authenticator).add(to: &table)
+    }
+
+    /// Keeps the cookie if its revocation fails, so that the user can try again.
+    private func logOut(_ request: APIRequest) async throws -> Response {
+        if let credential = Credential(cookieOf: request) {
+            let anonymous = try await authenticator.anonymousCaller(on: request.connection)
+            do {
+                try await authenticator.identify(anonymous, by: credential, on: request.connection)
+                    .client.perform(LogOut())
+            } catch let error as APIError where error.code == .unauthenticated {
+                // The session has already ended.
+            }
+        }
+        return Self.setCookie("", in: .done, on: request.connection)
     }
 
     private func describe(_ request: APIRequest) async throws -> Session {
@@ -124,7 +141,7 @@ struct SessionRoutes: Sendable {
         on connection: HTTPConnection
     ) -> Response {
         var response = response
-        let seconds = value.isEmpty ? 0 : APILimits.sessionMilliseconds / 1_000
+        let seconds = value.isEmpty ? 0 : ClusterToken.sessionMilliseconds / 1_000
         response.headers[.setCookie] =
             "\(Credential.cookieName)=\(value); Path=/api/v1; Max-Age=\(seconds); HttpOnly; "
             + "SameSite=Strict" + (connection.isEncrypted ? "; Secure" : "")

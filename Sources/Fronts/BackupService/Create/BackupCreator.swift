@@ -142,6 +142,19 @@ extension BackupCatalog.Tenant {
         self.init(name: record.name)
         (isSuspended, admins, regions) = (record.isSuspended, record.admins, record.regions)
         quotas = record.quotasByUser
+        if !record.access.isEmpty {
+            userGroups = record.access.groups.map {
+                .init(name: $0.name.text, members: $0.members.map(\.text))
+            }
+            revocations = record.access.revocations.map {
+                .init(
+                    id: "\($0.credential)",
+                    revokedAt: $0.revokedAt,
+                    user: $0.user?.text,
+                    coversEarlier: $0.coversEarlier
+                )
+            }
+        }
         for user in image.users(of: record) {
             let name = record.isDefault ? user.name : TenantName.localName(of: user.name)
             users[name] = user.credentials.map {

@@ -1,3 +1,4 @@
+internal import MartletAdministration
 internal import MartletBackup
 internal import MartletBytes
 internal import MartletClientCore
@@ -5,6 +6,7 @@ internal import MartletController
 internal import MartletEtcdWire
 internal import MartletKeyspaceModel
 internal import MartletModel
+internal import MartletNodeClient
 
 /// Adds a tenant with its admins, users and ACLs, and reports each change.
 ///
@@ -36,17 +38,25 @@ struct AccessRestorer {
         guard let existing else {
             return try await change(["create tenant \(tenant.name)"] + grants) { client in
                 guard try await cluster.metadata().tenancy[name: tenant.name] == nil else { return }
-                _ = try await client.createTenant(
-                    tenant.name,
-                    admins: added.map(tenant.qualify),
-                    regions: tenant.regions
+                _ = try await client.perform(
+                    CreateTenantRequest(
+                        name: tenant.name,
+                        admins: added.map(tenant.qualify),
+                        regions: tenant.regions
+                    )
                 )
             }
         }
         if existing.regions.isEmpty, !tenant.regions.isEmpty {
             let regions = tenant.regions.joined(separator: ", ")
             try await change(["confine tenant \(tenant.name) to \(regions)"]) {
-                _ = try await $0.updateTenant(tenant.name, admins: nil, regions: tenant.regions)
+                _ = try await $0.perform(
+                    UpdateTenantRequest(
+                        name: tenant.name,
+                        regions: tenant.regions,
+                        setRegions: true
+                    )
+                )
             }
         }
         guard !added.isEmpty else { return }
@@ -54,10 +64,12 @@ struct AccessRestorer {
             try await change(grants) { client in
                 let current = try await cluster.metadata().tenant(for: tenant)
                 let admins = current.admins + added.filter { !current.isAdmin($0) }
-                _ = try await client.updateTenant(
-                    tenant.name,
-                    admins: admins.map(tenant.qualify),
-                    regions: nil
+                _ = try await client.perform(
+                    UpdateTenantRequest(
+                        name: tenant.name,
+                        admins: admins.map(tenant.qualify),
+                        setAdmins: true
+                    )
                 )
             }
         }
@@ -69,9 +81,10 @@ struct AccessRestorer {
         let record = image.tenancy[name: tenant.name]
         if tenant.isSuspended, record?.isSuspended != true {
             try await change(["suspend tenant \(tenant.name)"]) {
-                _ = try await $0.setSuspended(true, tenant: tenant.name)
+                _ = try await $0.perform(SuspendTenantRequest(name: tenant.name, isSuspended: true))
             }
         }
+        try await restoreAccess(beside: record?.access ?? TenantAccess())
         for (local, credentials) in tenant.users.sorted(by: { $0.key < $1.key }) {
             let name = tenant.qualify(local)
             guard image.users[name] == nil else {
@@ -86,7 +99,7 @@ struct AccessRestorer {
             try await report.attempt("user \(name)") {
                 try await change(["create user \(name) with its backed-up password"]) { client in
                     guard try await cluster.metadata().users[name] == nil else { return }
-                    let _: SetUserResponse = try await client.call(.setUser, request)
+                    try await client.perform(request)
                 }
             }
         }
@@ -95,12 +108,46 @@ struct AccessRestorer {
         }
     }
 
+    /// Adds revocations and groups; a failure stops the restore of the grants that they restrict.
+    private func restoreAccess(beside existing: TenantAccess) async throws {
+        let revoked = Set(existing.revocations.map(\.credential.description))
+        for entry in tenant.revocations ?? [] where !revoked.contains(entry.id) {
+            guard let id = CredentialID(entry.id) else {
+                throw OperationError(.invalid, "the backup has an invalid credential ID")
+            }
+            let revocation = Revocation(
+                id,
+                at: entry.revokedAt,
+                loggingOut: entry.user,
+                coversEarlier: entry.coversEarlier
+            )
+            try await change(["revoke \(id) in tenant \(tenant.name)"]) { _ in
+                try await cluster.client().perform(
+                    RevokeCredential(revocation, tenant: tenant.name)
+                )
+            }
+        }
+        for group in tenant.userGroups ?? [] {
+            let name = "user group \(tenant.qualify(group.name))"
+            guard !existing.groups.contains(where: { $0.name == ExactName(group.name) }) else {
+                restorer.job.note("\(name) exists, and keeps its members")
+                continue
+            }
+            let members = group.members.map { ACLBinding.principal(of: tenant.qualify($0)) }
+            try await change(["create \(name) of \(group.members.joined(separator: ", "))"]) { _ in
+                try await cluster.client().perform(
+                    SetUserGroup(group.name, members: members, tenant: tenant.name)
+                )
+            }
+        }
+    }
+
     /// Reports `changes` once the repeatable `write` has succeeded.
     private func change(
         _ changes: [String],
-        _ write: (EtcdClient) async throws -> Void
+        _ write: (NodeClient) async throws -> Void
     ) async throws {
-        if !restorer.isDryRun { try await cluster.retrying { try await cluster.withEtcd(write) } }
+        if !restorer.isDryRun { try await cluster.retrying { try await write(cluster.client()) } }
         report.changeAccess(changes)
     }
 
@@ -109,7 +156,7 @@ struct AccessRestorer {
         var missing = tenant.acls.map(\.message)
         if !isNew, !missing.isEmpty {
             let listed = try await cluster.retrying {
-                try await cluster.withEtcd { try await $0.acls(tenant: tenant.name).acls }
+                try await cluster.client().perform(ListACLsRequest(tenant: tenant.name)).acls
             }
             let existing = Set(listed.map(\.encoded))
             missing.removeAll { existing.contains($0.encoded) }
@@ -132,7 +179,9 @@ struct AccessRestorer {
     private func add(_ acls: [TenantACL]) async throws {
         do {
             try await change([]) {
-                _ = try await $0.addACLs(acls.map(tenant.qualified), tenant: tenant.name)
+                _ = try await $0.perform(
+                    AddACLsRequest(tenant: tenant.name, acls: acls.map(tenant.qualified))
+                )
             }
             report.changeACLs(acls.map { "tenant \(tenant.name): \($0.rule)" })
         } catch ClientError.refused(Self.invalidArgument, let reason) {
@@ -157,7 +206,7 @@ struct AccessRestorer {
             type,
             type == .cluster ? ACLResource.cluster.name : ByteSlice(acl.resourceName),
             pattern: acl.isPrefix ? .prefixed : .literal,
-            principal: ACLBinding.principal(of: user),
+            principal: ACLPrincipal.principal(named: acl.user),
             host: acl.host,
             operation: operation,
             isAllowed: !acl.isDeny
@@ -180,7 +229,9 @@ extension BackupCatalog.Tenant {
     /// Adds the prefix that the cluster removes, so that a stored `acme/*` does not become `*`.
     fileprivate func qualified(_ stored: TenantACL) -> TenantACL {
         var acl = stored
-        acl.user = ACLBinding.principal(of: qualify(ACLPrincipal.userName(in: stored.user)))
+        if !ACLPrincipal.isGroup(stored.user) {
+            acl.user = ACLBinding.principal(of: qualify(ACLPrincipal.userName(in: stored.user)))
+        }
         if [ACLResourceType.topic.name, ACLResourceType.keyspace.name].contains(acl.resourceType) {
             acl.resourceName = qualify(stored.resourceName)
         }

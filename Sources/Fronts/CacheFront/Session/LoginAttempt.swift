@@ -1,7 +1,6 @@
 internal import MartletBytes
 internal import MartletCacheStore
 internal import MartletController
-internal import MartletCredentials
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletSessions
@@ -10,7 +9,7 @@ internal import MartletSessions
 ///
 /// Neither the reply nor its timing reveals whether the user exists.
 struct LoginAttempt: Sendable {
-    typealias Outcome = Result<SessionAccess.Login, CommandError>
+    typealias Outcome = Result<Identity, CommandError>
 
     /// The name that Redis clients send if they were given only a password.
     static let defaultUser = "default"
@@ -35,63 +34,53 @@ struct LoginAttempt: Sendable {
     }
 
     private func check(on front: CacheFront) {
-        guard front.sessions[session] != nil, let users = front.context.shard.metadata?.users else {
+        guard front.sessions[session] != nil, let image = front.context.shard.metadata else {
             return finish(.failure(Self.unchecked), on: front)
         }
         guard !user.hasLongCombiningRun else { return reject(nil, "login by password", on: front) }
-        if user == Self.defaultUser, users[user] == nil, let verifier = front.context.tokens {
-            let post = front.router.poster
-            return verifier.verify(secret.text) { result in post { accept(result, on: $0) } }
-        }
-        guard !isThrottled(on: front) else { return finish(.failure(Self.throttled), on: front) }
-        let credential = users.credential(of: user)
-        // Deriving the key takes milliseconds.
-        let ticket = front.router.offload(to: front.context.workers) {
-            credential.accepts(password: secret)
-        } completion: { front, isCorrect in
-            accept(isCorrect: isCorrect, on: front)
-        }
-        if ticket == nil { finish(.failure(Self.unchecked), on: front) }
-    }
-
-    private func accept(isCorrect: Bool, on front: CacheFront) {
-        // Other attempts may have failed in the meantime.
-        guard !isThrottled(on: front) else { return finish(.failure(Self.throttled), on: front) }
-        let image = front.context.shard.metadata
-        // An unknown name is not audited, because it may be a misplaced password.
-        let claimed = image?.users[user] == nil ? nil : image?.identity(ofLogin: user)
-        guard isCorrect, let claimed else {
-            if UserRecord.isSound(user) {
-                front.node.loginThrottle.recordFailure(user, from: ByteSlice(host))
+        let post = front.router.poster
+        guard user == Self.defaultUser, image.users[user] == nil,
+            let verifier = front.context.tokens
+        else {
+            return front.context.logins.check(password: secret, of: user, from: host, in: image) {
+                result in
+                post { accept(result, "login by password", on: $0) }
             }
-            return reject(claimed, "login by password", on: front)
         }
-        admit(SessionAccess.Login(identity: claimed, storedUser: user), on: front)
+        verifier.verify(secret.text) { result in
+            post { front in
+                switch result {
+                case .success(let token):
+                    accept(.success(.token(token)), "login by token", on: front)
+                case .failure(.invalid): reject(nil, "login by token", on: front)
+                case .failure(.unavailable): finish(.failure(Self.unchecked), on: front)
+                }
+            }
+        }
     }
 
-    /// Failures are not throttled: a token cannot be guessed, and a bad one names no user.
-    private func accept(_ result: Result<VerifiedToken, TokenError>, on front: CacheFront) {
-        guard result != .failure(.unavailable) else {
-            return finish(.failure(Self.unchecked), on: front)
-        }
-        guard let token = try? result.get(), token.expiresAt > front.context.wallClock.milliseconds,
-            let identity = front.context.shard.metadata?.identity(
-                tenant: token.tenant,
-                user: token.user
+    private func accept(
+        _ result: Result<LoginClaim, LoginError>,
+        _ attempt: String,
+        on front: CacheFront
+    ) {
+        let image = front.context.shard.metadata ?? MetadataImage()
+        do throws(LoginError) {
+            let identity = try image.identity(
+                for: result.get(),
+                at: front.context.wallClock.milliseconds
             )
-        else { return reject(nil, "login by token", on: front) }
-        admit(SessionAccess.Login(identity: identity, expiresAt: token.expiresAt), on: front)
-    }
-
-    private func admit(_ login: SessionAccess.Login, on front: CacheFront) {
-        guard front.context.quotas.tenancy[login.identity.tenant]?.isSuspended == false else {
-            return reject(login.identity, "login to a suspended tenant", on: front)
+            finish(.success(identity), on: front)
+        } catch {
+            guard error != .throttled else { return finish(.failure(Self.throttled), on: front) }
+            // An unknown name is not audited, because it may be a misplaced password.
+            let claim = (try? result.get()) ?? image.users[user].map(LoginClaim.password)
+            reject(
+                claim.flatMap(image.claimant),
+                error == .suspended ? "login to a suspended tenant" : attempt,
+                on: front
+            )
         }
-        finish(.success(login), on: front)
-    }
-
-    private func isThrottled(on front: CacheFront) -> Bool {
-        front.node.loginThrottle.isThrottled(user, from: ByteSlice(host))
     }
 
     private func reject(_ claimed: Identity?, _ attempt: String, on front: CacheFront) {

@@ -21,6 +21,7 @@ final class AccessControl {
     private struct Key: Hashable {
         var group: GroupID
         var caller: Caller
+        var proof: LoginProof?
     }
 
     private let shard: Shard
@@ -58,7 +59,7 @@ final class AccessControl {
     /// Evaluates a caller in a keyspace; it does not allocate if neither is new.
     func grant(of caller: Caller, in group: GroupID) -> Grant {
         refresh()
-        let key = Key(group: group, caller: caller)
+        let key = Key(group: group, caller: caller, proof: caller.identity.proof)
         if let lastGrant, lastGrant.key == key { return lastGrant.grant }
         guard let grant = grants[key] ?? evaluate(key) else {
             return Grant(failure: ErrorMapping.keyspaceGone)
@@ -71,7 +72,9 @@ final class AccessControl {
     private func evaluate(_ key: Key) -> Grant? {
         let caller = key.caller
         var grant = Grant(failure: failure(of: caller))
-        grant.storageLimit = currentTenancy[caller.identity.tenant]?.quotas[.storageBytes]
+        if !caller.identity.isBackup {
+            grant.storageLimit = currentTenancy[caller.identity.tenant]?.quotas[.storageBytes]
+        }
         if grant.failure == nil, caller.isClusterIdentity {
             let stored =
                 key.group == .defaultKeyspace
@@ -96,11 +99,16 @@ final class AccessControl {
         guard let tenant = currentTenancy[caller.identity.tenant] else {
             return ErrorMapping.rejection(of: caller)
         }
-        if case .password(let fingerprint) = caller.credential {
-            let user = caller.identity.user.flatMap { currentUsers[tenant.qualify($0)] }
-            guard user?.fingerprint == fingerprint else { return ErrorMapping.invalidToken }
+        var identity = caller.identity
+        // A node of an earlier release forwards only the fingerprint.
+        if identity.proof == nil, case .password(let fingerprint) = caller.credential {
+            identity.proof = LoginProof(
+                storedUser: tenant.qualify(identity.user ?? ""),
+                fingerprint: fingerprint
+            )
         }
-        return tenant.isSuspended && !caller.identity.isBackup ? ErrorMapping.tenantSuspended : nil
+        guard let error = shard.metadata?.rejection(of: identity) else { return nil }
+        return error == .suspended ? ErrorMapping.tenantSuspended : ErrorMapping.invalidToken
     }
 
     private func refresh() {

@@ -119,7 +119,14 @@ final class Authenticator {
             isInUse || renew(token, in: group)
                 || context.shard.groupTime(group) + -lifetimeMilliseconds <= verified.issuedAt
         else { return .ended }
-        tokens.insert(verified.login, by: token, in: group, signedBy: key, at: now)
+        tokens.insert(
+            verified.login,
+            by: token,
+            in: group,
+            signedBy: key,
+            at: now,
+            for: context.holder(of: group)
+        )
         return verified.login
     }
 
@@ -130,7 +137,14 @@ final class Authenticator {
 
     /// Starts to track a token that a holder has accepted; its signature is checked wherever it is used.
     func remember(_ token: ByteSlice, in group: GroupID) {
-        tokens.insert(.ended, by: token, in: group, signedBy: .empty, at: context.now)
+        tokens.insert(
+            .ended,
+            by: token,
+            in: group,
+            signedBy: .empty,
+            at: context.now,
+            for: context.holder(of: group)
+        )
     }
 
     func tick() { tokens.sweep(at: context.now) }

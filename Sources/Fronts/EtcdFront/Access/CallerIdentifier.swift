@@ -13,6 +13,7 @@ final class CallerIdentifier {
         let identity: Identity
         let credential: Caller.Credential
         var usedAt: Instant
+        let lease: BudgetLease
     }
 
     private let context: ShardContext
@@ -33,7 +34,11 @@ final class CallerIdentifier {
     /// As in etcd, a token takes precedence over a certificate.
     func lookUp(_ metadata: some CallMetadata, host: String) throws(GRPCStatus) -> Caller? {
         if let identity = metadata.assertedIdentity {
-            return Caller(identity: identity, credential: .bearer(expiresAt: .max), host: host)
+            return Caller(
+                identity: identity,
+                credential: .bearer(expiresAt: identity.proof?.expiresAt ?? .max),
+                host: host
+            )
         }
         guard let token = metadata.token, !token.isEmpty else {
             guard let name = metadata.certificateName else { throw ErrorMapping.notLoggedIn }
@@ -74,13 +79,13 @@ final class CallerIdentifier {
         }
     }
 
-    /// Forgets idle tokens, at most once per token lifetime.
+    /// Forgets idle and revoked tokens, at most once per token lifetime.
     func tick() {
         guard context.now >= sweepAt else { return }
         sweepAt = context.now + Limits.tokenNanoseconds
-        let count = tokens.count
-        tokens = tokens.filter { isFresh($0.value) }
-        context.budgets.tokens.release(count - tokens.count)
+        tokens = tokens.filter {
+            isFresh($0.value) && !context.access.tenancy.revokes($0.value.identity)
+        }
     }
 
     private func isFresh(_ token: KnownToken) -> Bool {
@@ -93,8 +98,8 @@ final class CallerIdentifier {
             (certificates, generation) = ([:], context.access.generation)
         }
         if let identity = certificates[ExactName(certificateName)] { return identity }
-        let image = UserRecord.isSound(certificateName) ? context.shard.metadata : nil
-        let identity = image?.identity(ofLogin: certificateName) ?? .anonymous
+        let identity =
+            context.shard.metadata?.claimant(of: .certificate(certificateName)) ?? .anonymous
         certificates[ExactName(certificateName)] = identity
         return identity
     }
@@ -104,7 +109,7 @@ final class CallerIdentifier {
         guard let image = context.shard.metadata,
             let token = ClusterToken(.etcd, text: text, of: image.users),
             token.issuedAt >= oldest, let user = image.users[token.name],
-            let identity = image.identity(ofLogin: token.name)
+            let identity = image.claimant(of: .clusterToken(token))
         else { throw ErrorMapping.invalidToken }
         let credential = Caller.Credential.password(fingerprint: user.fingerprint)
         return remember(Caller(identity: identity, credential: credential, host: host), by: text)
@@ -117,10 +122,7 @@ final class CallerIdentifier {
     ) -> Result<Caller, GRPCStatus> {
         if case .failure(.unavailable) = result { return .failure(ErrorMapping.issuerUnavailable) }
         guard case .success(let claims) = result,
-            let identity = context.shard.metadata?.identity(
-                tenant: claims.tenant,
-                user: claims.user
-            )
+            let identity = context.shard.metadata?.claimant(of: .token(claims))
         else { return .failure(ErrorMapping.invalidToken) }
         let credential = Caller.Credential.bearer(expiresAt: claims.expiresAt)
         let caller = Caller(identity: identity, credential: credential, host: host)
@@ -129,11 +131,13 @@ final class CallerIdentifier {
 
     /// A token for which there is no room is verified again at its next use.
     private func remember(_ caller: Caller, by token: ByteSlice) -> Caller {
-        if tokens[token] != nil || context.budgets.tokens.reserve(1) {
+        let holder = context.access.tenancy.holder(for: caller.identity)
+        if let lease = tokens[token]?.lease ?? context.budgets.tokens.lease(for: holder) {
             tokens[token.compacted] = KnownToken(
                 identity: caller.identity,
                 credential: caller.credential,
-                usedAt: context.now
+                usedAt: context.now,
+                lease: lease
             )
         }
         return caller

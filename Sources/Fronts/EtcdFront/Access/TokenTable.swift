@@ -1,5 +1,7 @@
 internal import MartletBytes
+internal import MartletController
 internal import MartletModel
+internal import MartletSessions
 
 /// The tokens that were used here lately.
 ///
@@ -19,23 +21,22 @@ struct TokenTable {
         var key: ByteSlice
 
         var at: Instant
+        let lease: BudgetLease
     }
 
     private var uses: [Name: Use] = [:]
     private var sweepAt = Instant.zero
 
     /// Counts the tokens that all shards remember.
-    private let limit: SharedLimit
+    private let limit: SharedBudget
 
-    init(limit: SharedLimit) { self.limit = limit }
+    init(limit: SharedBudget) { self.limit = limit }
 
     /// Forgets expired tokens, at most once per token lifetime.
     mutating func sweep(at now: Instant) {
         guard now >= sweepAt else { return }
         sweepAt = now + Limits.tokenNanoseconds
-        let count = uses.count
         uses = uses.filter { isGood($0.value, at: now) }
-        limit.release(count - uses.count)
     }
 
     /// Whose token it is, if it was used here lately; now it was again.
@@ -65,11 +66,12 @@ struct TokenTable {
         by text: ByteSlice,
         in group: GroupID,
         signedBy key: ByteSlice,
-        at now: Instant
+        at now: Instant,
+        for holder: BudgetHolder
     ) {
         let name = Name(group: group, text: text.compacted)
-        guard uses[name] != nil || limit.reserve(1) else { return }
-        uses[name] = Use(login: login, key: key, at: now)
+        guard let lease = uses[name]?.lease ?? limit.lease(for: holder) else { return }
+        uses[name] = Use(login: login, key: key, at: now, lease: lease)
     }
 
     private func isGood(_ use: Use, at now: Instant) -> Bool {

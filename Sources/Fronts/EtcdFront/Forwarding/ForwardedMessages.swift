@@ -65,6 +65,9 @@ struct ForwardedResponse: Equatable, Sendable {
 }
 
 extension ForwardedRequest {
+    /// Precedes the caller's proof, which comes last so that earlier releases ignore it.
+    private static let proofMarker: UInt8 = 0x81
+
     private enum Kind: UInt8 {
         case open = 1
         case message, halfClose, credit, cancel
@@ -85,6 +88,9 @@ extension ForwardedRequest {
             var open = Open(path: path, timeoutNanoseconds: timeout, metadata: metadata)
             if !reader.isAtEnd, !reader.isAtTrace { open.caller = try reader.caller() }
             if reader.isAtTrace { open.trace = try reader.trace() }
+            if open.caller.isChecked, !reader.isAtEnd, try reader.byte() == Self.proofMarker {
+                open.caller.identity.proof = try LoginProof(from: &reader)
+            }
             content = .open(open)
         case .message: content = .message(try reader.slice(reader.remaining))
         case .halfClose: content = .halfClose
@@ -111,6 +117,10 @@ extension ForwardedRequest {
                 writer.byte(ForwardedTrace.marker)
                 writer.lengthPrefixed(trace.parent.encoded)
                 writer.lengthPrefixed(ByteSlice(trace.state.text))
+            }
+            if open.caller.isChecked, let proof = open.caller.identity.proof {
+                writer.byte(Self.proofMarker)
+                proof.write(to: &writer)
             }
         case .message(let message):
             writer.byte(Kind.message.rawValue)

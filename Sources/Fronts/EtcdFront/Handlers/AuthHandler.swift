@@ -159,7 +159,7 @@ final class AuthHandler: CallHandler {
     private func propose(_ call: Call, _ change: AccessChange.Change, hashing password: ByteSlice) {
         let salt = context.random.bytes(SCRAMCredential.saltBytes)
         let iterations = context.settings.passwordIterations
-        calls.offload(call) {
+        calls.hash(call) {
             let credential = SCRAMCredential(
                 mechanism: .sha512,
                 iterations: iterations,
@@ -282,7 +282,7 @@ final class AuthHandler: CallHandler {
         // Where users were imported from etcd, an unknown user's decoy is one of their bcrypt hashes.
         let own = user?.credential.flatMap(BcryptHash.init)
         let decoy = user?.credential == nil ? access.firstCredential(BcryptHash.init) : nil
-        calls.offload(call) {
+        calls.hash(call) {
             guard let hash = own ?? decoy else {
                 return .success(credential.accepts(password: password))
             }

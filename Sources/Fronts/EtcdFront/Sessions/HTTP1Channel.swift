@@ -1,9 +1,12 @@
+public import MartletSessions
+
 /// The HTTP/1 codec and socket beneath an `HTTP1Session`.
 ///
 /// The members that `SessionChannel` also has follow its contracts.
 public protocol HTTP1Channel: AnyObject {
     /// The client's IP address, or nil if it has none.
     var peerHost: String? { get }
+    var tracked: TrackedConnection? { get }
     var certificateName: String? { get }
     var isWritable: Bool { get }
 

@@ -20,7 +20,7 @@ struct SessionGate {
         in tenancy: Tenancy
     ) -> CallerScope {
         if let scope = cachedScope, scope.tenancyVersion == tenancy.version,
-            scope.identity == identity
+            scope.identity == identity, scope.identity.proof === identity.proof
         {
             return scope
         }

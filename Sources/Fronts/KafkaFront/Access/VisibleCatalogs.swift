@@ -7,6 +7,7 @@ final class VisibleCatalogs {
     private struct Caller: Hashable {
         let identity: Identity
         let host: String
+        let proof: LoginProof?
     }
 
     private static let systemTopics: Set<ByteSlice> = [
@@ -23,7 +24,7 @@ final class VisibleCatalogs {
         catalog.version &+= scope.tenancyVersion << 40
         if scope.tenant.isDefault { catalog.hidden = Self.systemTopics }
         guard !scope.permissions.isUnrestricted else { return catalog }
-        let caller = Caller(identity: scope.identity, host: scope.host)
+        let caller = Caller(identity: scope.identity, host: scope.host, proof: scope.identity.proof)
         if hiddenByCaller[caller]?.version != catalog.version {
             if hiddenByCaller.count >= Limits.visibleCatalogsMax { hiddenByCaller = [:] }
             let denied = catalog.topicNames.filter {

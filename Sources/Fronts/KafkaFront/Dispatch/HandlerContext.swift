@@ -73,7 +73,11 @@ final class HandlerContext {
     /// The call under this shard's current ACLs, for a request that has waited for the metadata.
     func reauthorized(_ call: Call) -> Call {
         var call = call
-        if case let tenancy = quotas.tenancy, tenancy.version != call.scope.tenancyVersion {
+        // Deleting a user leaves the tenancy as it is, but closes the user's connections.
+        if call.client.isClosed, shard.metadata?.rejection(of: call.scope.identity) != nil {
+            let nobody = Identity(tenant: call.scope.identity.tenant, user: nil)
+            call.scope = CallerScope(nobody, from: call.scope.host, in: quotas.tenancy)
+        } else if case let tenancy = quotas.tenancy, tenancy.version != call.scope.tenancyVersion {
             call.scope = CallerScope(call.scope.identity, from: call.scope.host, in: tenancy)
         }
         return call

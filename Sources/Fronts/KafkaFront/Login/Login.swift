@@ -35,9 +35,6 @@ struct Login {
     /// A completed SASL login.
     struct Session: Equatable {
         let identity: Identity
-
-        /// The name of the stored user whose password was checked; nil for a token or an asserted identity.
-        let storedUser: String?
         let mechanism: LoginMechanism
 
         /// When the login expires; nil if it never does.
@@ -58,7 +55,7 @@ struct Login {
     enum Step {
         case none
         case chosen(LoginMechanism)
-        case challenged(SCRAMMechanism, user: String, SCRAMChallenge)
+        case challenged(SCRAMMechanism, user: String, UserRecord?, SCRAMChallenge)
 
         /// The error challenge for a token has been sent, and the client must acknowledge it.
         case tokenRejected(reason: String)
@@ -69,6 +66,7 @@ struct Login {
 
     private(set) var session: Session?
     var certificate = Certificate.none
+    var tracked: TrackedConnection?
     var step = Step.none
 
     /// Whether tokens arrive without request headers, as they do after SaslHandshake version 0.
@@ -88,17 +86,14 @@ struct Login {
         return .anonymous
     }
 
-    /// Whether the connection must close, because its user or tenant is gone or its tenant is suspended.
+    /// Whether the connection must close, because its login no longer holds.
     ///
     /// A name that now resolves differently counts too: the client reconnects and gets its new identity.
     func isRevoked(in image: MetadataImage) -> Bool {
-        if let session {
-            guard image.isActive(session.identity) else { return true }
-            guard let name = session.storedUser else { return false }
-            return image.users[name] == nil || image.identity(ofLogin: name) != session.identity
-        }
+        if let session { return image.rejection(of: session.identity) != nil }
         guard case .named(let name, let identity) = certificate else { return false }
-        return image.identity(ofLogin: name) != identity || identity.map(image.isActive) == false
+        return image.identity(ofLogin: name) != identity
+            || identity.flatMap { image.rejection(of: $0) } != nil
     }
 
     /// Completes a login; returns false if a re-authentication changes the user or mechanism (KIP-368).
@@ -109,14 +104,8 @@ struct Login {
         step = .none
         isRaw = false
         session = new
+        tracked?.note(new.identity)
         return true
-    }
-}
-
-extension MetadataImage {
-    /// Whether the identity's tenant exists and is not suspended.
-    func isActive(_ identity: Identity) -> Bool {
-        tenancy[identity.tenant].map { !$0.isSuspended || identity.isBackup } ?? false
     }
 }
 
@@ -131,7 +120,7 @@ extension KafkaSession {
     /// Logs in an in-process client whose caller the node has already authenticated.
     public func authenticate(as identity: Identity) {
         _ = login.begin(
-            Login.Session(identity: identity, storedUser: nil, mechanism: .oauthBearer, end: nil)
+            Login.Session(identity: identity, mechanism: .oauthBearer, end: nil)
         )
     }
 }

@@ -22,6 +22,7 @@ final class LoginHandler: RequestHandler {
 
     /// The users and the version of the tenants when the sessions were last checked against them.
     private var checked = (users: UserTable(), tenancy: UInt64(0))
+    private var checkedVersion: UInt64?
 
     init(context: HandlerContext) { self.context = context }
 
@@ -60,12 +61,21 @@ final class LoginHandler: RequestHandler {
             } catch {
                 reject(.scram(mechanism), call, session, error)
             }
-        case .challenged(let mechanism, let user, let challenge):
+        case .challenged(let mechanism, let user, let record, let challenge):
             guard !isThrottled(user, call) else { return context.disconnect(call) }
             do throws(SASLError) {
                 let signature = try challenge.answer(to: request.authBytes)
-                accept(user, by: .scram(mechanism), signature, call, session)
+                guard let record else { throw SASLError.refused }
+                accept(
+                    .success(.password(record)),
+                    of: user,
+                    by: .scram(mechanism),
+                    signature,
+                    call,
+                    session
+                )
             } catch {
+                logins.throttle.recordFailure(user, from: call.client.address)
                 reject(.scram(mechanism), call, session, error, user: user)
             }
         case .none, .decided:
@@ -85,32 +95,41 @@ final class LoginHandler: RequestHandler {
         guard let name = commonName(), UserRecord.isSound(name) else { return }
         let identity = image.identity(ofLogin: name)
         session.login.certificate = .named(name, identity)
-        if identity.map(image.isActive) != true, let client = session.client {
+        if let identity, image.rejection(of: identity) == nil {
+            session.login.tracked?.note(identity)
+        } else if let client = session.client {
             recordFailure(of: identity ?? .anonymous, "login by certificate \(name)", from: client)
         }
     }
 
-    /// Sends the rejections that are due, and closes the connections whose identity has been revoked.
+    /// Sends the rejections that are due.
     func tick() {
-        if context.isHome { context.shared.loginThrottle.advance(to: now) }
         while let first = rejections.first, first.due <= now {
             rejections.removeFirst()
             sendRejection(to: first.call, reason: first.reason)
         }
+    }
+
+    /// Runs before a turn's results are delivered, so that none reaches a login that the turn has ended.
+    func closeRevokedSessions() {
+        guard checkedVersion != shard.metadataVersion else { return }
+        checkedVersion = shard.metadataVersion
         guard let image = shard.metadata, (image.users, image.tenancy.version) != checked else {
             return
         }
         checked = (image.users, image.tenancy.version)
         for session in context.sessions.all where session.login.isRevoked(in: image) {
-            session.close()
+            session.abort()
         }
     }
 
     private var image: MetadataImage { shard.metadata ?? MetadataImage() }
     private var users: UserTable { image.users }
+    private var logins: LoginService { context.environment.logins }
 
     private func isThrottled(_ user: String, _ call: Call) -> Bool {
-        context.shared.loginThrottle.isThrottled(user, from: call.client.host)
+        logins.throttle.advance(to: now)
+        return logins.throttle.isThrottled(user, from: call.client.address)
     }
 
     private func challenge(
@@ -124,7 +143,12 @@ final class LoginHandler: RequestHandler {
             users.credential(of: opening.user, mechanism),
             ownNonce: Base64.encode(random.bytes(24))
         )
-        session.login.step = .challenged(mechanism, user: opening.user, challenge)
+        session.login.step = .challenged(
+            mechanism,
+            user: opening.user,
+            users[opening.user],
+            challenge
+        )
         let response = SASLAuthenticateResponse(errorMessage: nil, authBytes: challenge.message)
         respond(response, to: call, isRaw: session.login.isRaw)
     }
@@ -138,46 +162,50 @@ final class LoginHandler: RequestHandler {
             return reject(.plain, call, session, error)
         }
         guard !isThrottled(plain.user, call) else { return context.disconnect(call) }
-        let credential = users.credential(of: plain.user)
         session.login.step = .decided
-        let isAccepted = context.router.offload(to: context.environment.workers) {
-            credential.accepts(password: plain.password)
-        } completion: { [self] isCorrect in
+        let resume = context.router.resumption { [self] (result: Result<LoginClaim, LoginError>) in
             guard let session = context.sessions[call.client] else { return }
-            // Other attempts may have failed in the meantime.
-            guard !isThrottled(plain.user, call) else { return context.disconnect(call) }
-            guard isCorrect else {
-                return reject(.plain, call, session, .refused, user: plain.user)
-            }
-            accept(plain.user, by: .plain, .empty, call, session)
+            accept(result, of: plain.user, by: .plain, .empty, call, session)
         }
-        if !isAccepted { context.disconnect(call) }
+        logins.check(
+            password: plain.password,
+            of: plain.user,
+            from: call.client.address,
+            in: image,
+            completion: resume
+        )
     }
 
-    /// Completes a login whose password was right.
+    /// Completes a login whose password has been checked.
     private func accept(
-        _ user: String,
+        _ result: Result<LoginClaim, LoginError>,
+        of user: String,
         by mechanism: LoginMechanism,
         _ message: ByteSlice,
         _ call: Call,
         _ session: KafkaSession
     ) {
-        // `tick` would never notice a user that was deleted during the login.
-        guard users[user] != nil, let identity = image.identity(ofLogin: user) else {
-            return reject(mechanism, call, session, .refused, user: user)
+        do throws(LoginError) {
+            let identity = try image.identity(for: result.get(), at: context.wallTime)
+            let end = settings.sessionNanoseconds.map { now + $0 }
+            begin(
+                Login.Session(identity: identity, mechanism: mechanism, end: end),
+                message,
+                call,
+                session
+            )
+        } catch {
+            guard error != .throttled else { return context.disconnect(call) }
+            guard error == .suspended else {
+                return reject(mechanism, call, session, .refused, user: user)
+            }
+            recordFailure(
+                of: image.identity(ofLogin: user) ?? .anonymous,
+                "login by \(mechanism.name)",
+                from: call.client
+            )
+            scheduleRejection(call, session, reason: error.description)
         }
-        guard image.isActive(identity) else {
-            recordFailure(of: identity, "login by \(mechanism.name)", from: call.client)
-            return scheduleRejection(call, session, reason: "the tenant is suspended")
-        }
-        let end = settings.sessionNanoseconds.map { now + $0 }
-        let login = Login.Session(
-            identity: identity,
-            storedUser: user,
-            mechanism: mechanism,
-            end: end
-        )
-        begin(login, message, call, session)
     }
 
     private func begin(
@@ -210,7 +238,6 @@ final class LoginHandler: RequestHandler {
         // The name of an unknown user is not recorded, because it may be a misplaced password.
         let claimed = user.flatMap { users[$0] == nil ? nil : image.identity(ofLogin: $0) }
         recordFailure(of: claimed ?? .anonymous, "login by \(mechanism.name)", from: call.client)
-        if let user { context.shared.loginThrottle.recordFailure(user, from: call.client.host) }
         scheduleRejection(call, session, reason: error.sentence)
     }
 
@@ -229,7 +256,7 @@ final class LoginHandler: RequestHandler {
             AuditEvent(
                 time: context.wallTime,
                 identity: identity,
-                host: String(client.host.text.dropFirst()),
+                host: client.address,
                 api: .kafka,
                 action: "Authenticate",
                 resource: attempt,
@@ -257,6 +284,11 @@ final class LoginHandler: RequestHandler {
         length.integer(UInt32(response.authBytes.count).byteSwapped)
         context.finish(call, with: Reply(pieces: [length.slice, response.authBytes]))
     }
+}
+
+extension ClientConnection {
+    /// The IP address, without the slash that Kafka puts before it.
+    fileprivate var address: String { String(host.text.dropFirst()) }
 }
 
 // OAUTHBEARER. Failures are not throttled: a token cannot be guessed, and a bad one names no user.
@@ -289,13 +321,17 @@ extension LoginHandler {
         isMetadataCurrent: Bool
     ) {
         guard let session = context.sessions[call.client] else { return }
-        let known = image.identity(tenant: token.tenant, user: token.user)
-        guard let identity = known, image.isActive(identity) else {
-            let reason =
-                known == nil
-                ? "the token names an unknown tenant or an invalid user" : "the tenant is suspended"
-            if isMetadataCurrent {
-                return rejectToken(of: known ?? .anonymous, call, reason: reason)
+        let identity: Identity
+        let time = context.wallTime
+        do throws(LoginError) {
+            identity = try image.identity(for: .token(token), at: time)
+        } catch {
+            if isMetadataCurrent || error == .expired {
+                return rejectToken(
+                    of: image.claimant(of: .token(token)) ?? .anonymous,
+                    call,
+                    reason: error.description
+                )
             }
             // The tenant may have been created or resumed a moment ago, and a rejection is fatal to clients.
             return context.syncMetadata { [self] isCurrent in
@@ -308,14 +344,10 @@ extension LoginHandler {
         {
             return rejectToken(of: identity, call, reason: SASLError.otherIdentity.sentence)
         }
-        guard token.expiresAt > context.wallTime else {
-            return rejectToken(of: identity, call, reason: "the token has expired")
-        }
-        let milliseconds = min(token.expiresAt - context.wallTime, Self.tokenMillisecondsMax)
+        let milliseconds = min(token.expiresAt - time, Self.tokenMillisecondsMax)
         let end = now + min(UInt64(milliseconds) * 1_000_000, settings.sessionNanoseconds ?? .max)
         let login = Login.Session(
             identity: identity,
-            storedUser: nil,
             mechanism: .oauthBearer,
             end: end
         )

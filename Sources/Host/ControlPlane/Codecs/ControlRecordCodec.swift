@@ -39,7 +39,8 @@ enum ControlRecordCodec {
         case .keyspacePolicySet: .setKeyspacePolicy
         case .movesStarted: .startMoves
         case .controlVotersChosen: .chooseControlVoters
-        case .tenancyChanged: .changeTenancy
+        case .tenancyChanged(let change):
+            change.needsIsolation ? .changeTenantAccess : .changeTenancy
         case .cacheChanged: .changeCache
         }
     }
@@ -162,7 +163,8 @@ enum ControlRecordCodec {
         case .wantLeaders: return .leadersWanted(try groupIDs(from: &reader))
         case .changeUser: return .userChanged(try userChange(from: &reader))
         case .dropUser: return .userDropped(try reader.lengthPrefixed().text)
-        case .changeTenancy: return .tenancyChanged(try TenancyCodec.change(from: &reader))
+        case .changeTenancy, .changeTenantAccess:
+            return .tenancyChanged(try TenancyCodec.change(kind, from: &reader))
         case .changeCache: return .cacheChanged(try CacheCodec.change(from: &reader))
         default: return try PlacementCodec.record(kind, from: &reader)
         }

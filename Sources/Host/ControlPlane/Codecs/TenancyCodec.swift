@@ -1,6 +1,7 @@
 internal import MartletBytes
 internal import MartletController
 internal import MartletModel
+internal import MartletReplication
 
 /// Encodes the records of feature level 8, and its part at the end of control snapshots.
 enum TenancyCodec {
@@ -10,7 +11,12 @@ enum TenancyCodec {
         case authenticationSet = 1
         case tenantCreated, tenantUpdated, tenantSuspended, tenantDeleted
         case aclsCreated, aclsDeleted, quotasSet
+        case groupSet, revoked
     }
+
+    /// The flags of a tenant in a snapshot; the second is never set below `FeatureLevel.isolation`.
+    private static let isSuspended: UInt8 = 1
+    private static let hasAccess: UInt8 = 2
 
     static func encode(_ change: TenancyChange, into writer: inout ByteWriter) {
         switch change {
@@ -38,7 +44,7 @@ enum TenancyCodec {
         case .tenantDeleted(let name):
             writer.byte(Tag.tenantDeleted.rawValue)
             writer.text(name)
-        case .aclsCreated(let id, let acls):
+        case .aclsCreated(let id, let acls), .rangesUnsupported(let id, let acls):
             writer.byte(Tag.aclsCreated.rawValue)
             writer.integer(id.number)
             encode(acls, into: &writer)
@@ -54,10 +60,30 @@ enum TenancyCodec {
             encode(quotas, into: &writer)
             writer.varint(UInt64(removed.count))
             for kind in removed { writer.byte(kind.rawValue) }
+        case .accessChanged(let id, .groupSet(let group)):
+            writer.byte(Tag.groupSet.rawValue)
+            writer.integer(id.number)
+            encode(group, into: &writer)
+        case .accessChanged(let id, .revoked(let revocation)):
+            writer.byte(Tag.revoked.rawValue)
+            writer.integer(id.number)
+            encode(revocation, into: &writer)
         }
     }
 
-    static func change(from reader: inout ByteReader) throws(DecodeError) -> TenancyChange {
+    static func change(
+        _ kind: CommandKind,
+        from reader: inout ByteReader
+    ) throws(DecodeError) -> TenancyChange {
+        let change = try change(from: &reader)
+        if change.needsIsolation == (kind == .changeTenantAccess) { return change }
+        guard kind == .changeTenancy, case .aclsCreated(let id, let acls) = change else {
+            throw .malformed("a tenancy record of another feature level")
+        }
+        return .rangesUnsupported(id, acls)
+    }
+
+    private static func change(from reader: inout ByteReader) throws(DecodeError) -> TenancyChange {
         let limit = ControllerLimits.aclsPerChangeMax
         switch try reader.code() as Tag {
         case .authenticationSet:
@@ -81,6 +107,13 @@ enum TenancyCodec {
             return .aclsCreated(TenantID(try reader.integer()), try reader.list(limit, acl))
         case .aclsDeleted:
             return .aclsDeleted(TenantID(try reader.integer()), try reader.list(limit, filter))
+        case .groupSet:
+            return try .accessChanged(TenantID(reader.integer()), .groupSet(group(from: &reader)))
+        case .revoked:
+            return try .accessChanged(
+                TenantID(reader.integer()),
+                .revoked(revocation(from: &reader))
+            )
         case .quotasSet:
             return .quotasSet(
                 TenantID(try reader.integer()),
@@ -100,7 +133,9 @@ enum TenancyCodec {
         for tenant in tenancy.tenants {
             writer.integer(tenant.id.number)
             writer.text(tenant.name)
-            writer.flag(tenant.isSuspended)
+            writer.byte(
+                (tenant.isSuspended ? isSuspended : 0) | (tenant.access.isEmpty ? 0 : hasAccess)
+            )
             Codec.encode(tenant.admins, into: &writer)
             Codec.encode(tenant.regions, into: &writer)
             encode(tenant.acls, into: &writer)
@@ -110,6 +145,11 @@ enum TenancyCodec {
                 writer.text(entry.user)
                 encode(entry.quotas, into: &writer)
             }
+            guard !tenant.access.isEmpty else { continue }
+            writer.varint(UInt64(tenant.access.groups.count))
+            for group in tenant.access.groups { encode(group, into: &writer) }
+            writer.varint(UInt64(tenant.access.revocations.count))
+            for revocation in tenant.access.revocations { encode(revocation, into: &writer) }
         }
     }
 
@@ -117,17 +157,23 @@ enum TenancyCodec {
         guard !reader.isAtEnd else { return Tenancy() }
         let (version, isRequired) = (try reader.varint(), try reader.flag())
         let lastID = TenantID(try reader.integer())
-        return Tenancy(
+        let tenancy = Tenancy(
             requiresAuthentication: isRequired,
             tenants: try reader.list(ControllerLimits.tenantsMax + 1, tenant),
             lastID: lastID,
             version: version
         )
+        guard version > 0 || tenancy == Tenancy() else {
+            throw .malformed("the tenants have changed, but their version is zero")
+        }
+        return tenancy
     }
 
     private static func tenant(from reader: inout ByteReader) throws(DecodeError) -> TenantRecord {
         var tenant = TenantRecord(id: TenantID(try reader.integer()), name: try reader.text())
-        tenant.isSuspended = try reader.flag()
+        let flags = try reader.byte()
+        guard flags <= isSuspended | hasAccess else { throw .malformed("unknown tenant flags") }
+        tenant.isSuspended = flags & isSuspended != 0
         tenant.admins = try reader.texts()
         tenant.regions = try reader.texts()
         tenant.acls = try reader.list(ControllerLimits.aclsOfTenantMax, acl)
@@ -136,7 +182,39 @@ enum TenancyCodec {
             (reader) throws(DecodeError) in
             UserQuotas(user: try reader.text(), quotas: try quotas(from: &reader))
         }
+        guard flags & hasAccess != 0 else { return tenant }
+        let limit = ControllerLimits.accessEntriesOfTenantMax
+        tenant.access = try TenantAccess(
+            groups: reader.list(limit, group),
+            revocations: reader.list(2 * limit, revocation)
+        )
         return tenant
+    }
+
+    private static func encode(_ group: UserGroup, into writer: inout ByteWriter) {
+        writer.text(group.name.text)
+        Codec.encode(group.members.map(\.text), into: &writer)
+    }
+
+    private static func group(from reader: inout ByteReader) throws(DecodeError) -> UserGroup {
+        try UserGroup(reader.text(), members: reader.texts())
+    }
+
+    private static func encode(_ revocation: Revocation, into writer: inout ByteWriter) {
+        revocation.credential.write(to: &writer)
+        writer.varint(UInt64(revocation.revokedAt))
+        writer.optional(revocation.user.map { ByteSlice($0.text) })
+        writer.flag(revocation.coversEarlier)
+    }
+
+    private static func revocation(from reader: inout ByteReader) throws(DecodeError) -> Revocation
+    {
+        try Revocation(
+            CredentialID(from: &reader),
+            at: Int64(clamping: reader.varint()),
+            loggingOut: reader.optional()?.text,
+            coversEarlier: reader.flag()
+        )
     }
 
     private static func encode(_ quotas: Quotas, into writer: inout ByteWriter) {

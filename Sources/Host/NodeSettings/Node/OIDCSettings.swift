@@ -25,6 +25,9 @@ public struct OIDCSettings: Sendable, Equatable {
     /// Nil puts every user in the tenant `default`; otherwise each token must have this claim.
     public var tenantClaim: String?
 
+    /// Nil if tokens name no groups.
+    public var groupsClaim: String?
+
     public init(issuer: String, audiences: [String], keySource: KeySource) {
         self.issuer = issuer
         self.audiences = audiences
@@ -36,7 +39,8 @@ extension OIDCSettings {
     /// Returns nil if no OIDC setting is given.
     init?(_ settings: Settings) throws(CLIError) {
         let required: [Setting] = [.oidcIssuer, .oidcAudience, .oidcJWKS]
-        let all = required + [.oidcRefresh, .oidcCA, .oidcUserClaim, .oidcTenantClaim]
+        let all =
+            required + [.oidcRefresh, .oidcCA, .oidcUserClaim, .oidcTenantClaim, .oidcGroupsClaim]
         let given = all.flatMap(settings.values)
         guard let first = given.first else { return nil }
         if let empty = given.first(where: { $0.text.trimmed.isEmpty }) {
@@ -67,6 +71,7 @@ extension OIDCSettings {
         authorityFile = try settings[.oidcCA].map(settings.path)
         userClaim = settings[.oidcUserClaim]?.text ?? userClaim
         tenantClaim = settings[.oidcTenantClaim]?.text
+        groupsClaim = settings[.oidcGroupsClaim]?.text
     }
 
     /// The errors do not quote the URL, which may contain a secret.
@@ -131,6 +136,11 @@ extension Setting {
         "name",
         default: "sub",
         "The claim that holds the user name."
+    )
+    static let oidcGroupsClaim = Setting(
+        "oidc-groups-claim",
+        "name",
+        "The claim that lists the user's groups, for ACLs that name Group:NAME."
     )
     static let oidcTenantClaim = Setting(
         "oidc-tenant-claim",

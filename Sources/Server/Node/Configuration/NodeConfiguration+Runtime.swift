@@ -1,6 +1,8 @@
+internal import MartletAdministration
 internal import MartletClusterMetrics
 internal import MartletController
 internal import MartletDiagnostics
+internal import MartletKafkaTunnel
 internal import MartletModel
 internal import MartletNodeClient
 internal import MartletNodeRuntime
@@ -49,9 +51,10 @@ extension NodeConfiguration {
         schemas: any SchemaIDVerifier
     ) -> [FrontFactory] {
         [
+            { ConnectionFront($0) },
             etcdFront(diagnostics), kafkaFront(tiering: tiering, schemas: schemas), meteringFront,
             diagnostics.front,
-            { TunnelFront($0) },
+            { TunnelFront($0) }, { AdministrationFront($0) },
         ]
     }
 

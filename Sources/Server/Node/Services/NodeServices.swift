@@ -33,7 +33,8 @@ final class NodeServices: Sendable {
             node: node,
             allowsAnonymous: configuration.adminAPI.mode == .anonymous,
             audit: runtime.audit,
-            tokens: runtime.settings.tokens
+            tokens: runtime.settings.tokens,
+            logins: runtime.logins
         )
         keyspaces = SystemKeyspaces(on: node)
         self.cache = cache

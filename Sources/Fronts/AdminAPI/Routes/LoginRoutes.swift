@@ -1,0 +1,198 @@
+internal import FoundationEssentials
+internal import HTTPTypes
+internal import Hummingbird
+internal import MartletAPIKit
+internal import MartletAdministration
+internal import MartletBytes
+internal import MartletClientCore
+internal import MartletController
+internal import MartletHTTPFront
+internal import MartletModel
+internal import MartletNodeClient
+internal import MartletSessions
+internal import MartletSessionsNIO
+internal import NIOSSL
+
+/// Connections, revocations and user groups.
+struct LoginRoutes: Sendable {
+    private struct Connections: Encodable {
+        struct Row: Encodable {
+            let node, user, `protocol`, host: String
+            let openedAt: Int64
+            let credentials: [String]
+        }
+
+        var items: [Row] = []
+        var total = 0
+        var unreachableNodes: [String] = []
+    }
+
+    private struct NewRevocation: Codable { let id, token, certificate: String? }
+
+    private struct RevocationRow: Encodable {
+        let id: String
+        let revokedAt, keptUntil: Int64
+
+        init(_ entry: Revocation) {
+            (id, revokedAt, keptUntil) = (
+                entry.credential.description, entry.revokedAt, entry.keptUntil
+            )
+        }
+    }
+
+    private struct Members: Codable { let members: [String] }
+
+    private struct GroupRow: Encodable {
+        let name: String
+        let members: [String]
+    }
+
+    private static let credentialBytesMax = 64 << 10
+
+    let authenticator: Authenticator
+
+    func add(to table: inout RouteTable) {
+        let paged = PageRequest.parameters + ["tenant"]
+        table.add(.get, "connections", query: ["tenant", "user"]) {
+            try .json(await connections($0, $1, closes: false))
+        }
+        table.add(.delete, "connections", query: ["tenant", "user"]) {
+            try .json(await connections($0, $1, closes: true))
+        }
+        table.add(.get, "revocations", query: paged) { request, caller in
+            let all = try await describe("ListRevocations", request, caller).tenant.access
+                .revocations
+            let (rows, page) = try PageRequest(request).select(
+                all.map(RevocationRow.init),
+                by: \.id
+            )
+            return try .json(page.with(rows))
+        }
+        table.add(.post, "revocations", query: ["tenant"]) { request, caller in
+            let tenant = try await describe("RevokeCredential", request, caller).tenant
+            let body = try await request.body(NewRevocation.self, bytesMax: Self.credentialBytesMax)
+            let id = try await credential(body, in: tenant, caller.refreshed().metadata)
+            let revocation = Revocation(id, at: Date().milliseconds)
+            try await caller.client.perform(RevokeCredential(revocation, tenant: tenant.name))
+            return try .json(RevocationRow(revocation))
+        }
+        table.add(.get, "user-groups", query: paged) { request, caller in
+            let all = try await describe("ListUserGroups", request, caller).tenant.access.groups
+            let (groups, page) = try PageRequest(request).select(all, by: \.name.text)
+            return try .json(
+                page.with(
+                    groups.map { GroupRow(name: $0.name.text, members: $0.members.map(\.text)) }
+                )
+            )
+        }
+        table.add(.put, "user-groups/{name}", query: ["tenant"]) { request, caller in
+            let members = try await request.body(Members.self).members
+            try await caller.client.perform(
+                SetUserGroup(request.path(), members: members, tenant: tenant(of: request))
+            )
+            return .done
+        }
+    }
+
+    private func tenant(of request: APIRequest) throws -> String {
+        guard request["tenant"] != "" else {
+            throw APIError(.invalidRequest, "tenant must not be empty")
+        }
+        return request["tenant"] ?? ""
+    }
+
+    private func describe(
+        _ action: String,
+        _ request: APIRequest,
+        _ caller: Caller
+    ) async throws -> DescribeAccess.Output {
+        try await caller.client.perform(
+            DescribeAccess(for: action, tenant: tenant(of: request), user: request["user"])
+        )
+    }
+
+    private func connections(
+        _ request: APIRequest,
+        _ caller: Caller,
+        closes: Bool
+    ) async throws -> Connections {
+        let action = closes ? "CloseConnections" : "ListConnections"
+        let (tenant, user) = try await describe(action, request, caller)
+        guard user != nil || !closes else {
+            throw APIError(.invalidRequest, "name the user whose connections to close")
+        }
+        let image = await caller.refreshed().metadata
+        guard image.level ?? .first >= .isolation else {
+            throw APIError(
+                .conflict,
+                "this needs feature level \(FeatureLevel.isolation.number): finish the upgrade"
+            )
+        }
+        var query = ConnectionQuery(tenant: tenant.id, user: user ?? "", closes: closes)
+        if closes { query.spared = request.connection.tracked?.number ?? 0 }
+        let nodes = image.nodes.filter { !image.isFounded || image.member($0.id) != nil }
+        let lists = await caller.node.connections(query, at: nodes.map(\.id))
+        var result = Connections(unreachableNodes: nodes.filter { lists[$0.id] == nil }.map(\.name))
+        for node in nodes {
+            guard let list = lists[node.id] else { continue }
+            result.total += Int(list.total)
+            result.items += list.entries.map {
+                Connections.Row(
+                    node: node.name,
+                    user: $0.user,
+                    protocol: $0.service,
+                    host: $0.host,
+                    openedAt: $0.openedAt,
+                    credentials: $0.credentials.map(\.description)
+                )
+            }
+        }
+        if closes, let user {
+            caller.audit(
+                action,
+                "user \(tenant.qualify(user))",
+                result.unreachableNodes.isEmpty ? .succeeded : .failed
+            )
+        }
+        return result
+    }
+
+    private func credential(
+        _ body: NewRevocation,
+        in tenant: TenantRecord,
+        _ image: MetadataImage
+    ) async throws -> CredentialID {
+        func isCovered(_ owner: Identity?) -> Bool {
+            tenant.isDefault || owner?.tenant == tenant.id
+        }
+        switch (body.id, body.token, body.certificate) {
+        case (let text?, nil, nil):
+            if let id = CredentialID(text) { return id }
+            throw APIError(
+                .invalidRequest,
+                "invalid credential ID: copy one from the list of connections"
+            )
+        case (nil, let text?, nil):
+            var claim = [ClusterToken.Kind.etcd, .webSession].compactMap {
+                ClusterToken($0, text: ByteSlice(text), of: image.users)
+            }.first.map(LoginClaim.clusterToken)
+            if claim == nil {
+                claim = try await authenticator.verify(.token(text), from: "", in: image)
+            }
+            let owner = claim.flatMap(image.claimant)
+            if let id = owner?.proof?.credential, isCovered(owner) { return id }
+            throw APIError(
+                .invalidRequest,
+                "not a valid token of this tenant's users; for a keyspace's own user, change its password"
+            )
+        case (nil, nil, let pem?):
+            guard !pem.isEmpty,
+                let parsed = try? NIOSSLCertificate(bytes: Array(pem.utf8), format: .pem),
+                let certificate = try? TrackedConnection.Certificate(parsed),
+                isCovered(image.claimant(of: .certificate(certificate.commonName)))
+            else { throw APIError(.invalidRequest, "not a PEM certificate of this tenant's users") }
+            return certificate.id
+        default: throw APIError(.invalidRequest, "give exactly one of id, token and certificate")
+        }
+    }
+}

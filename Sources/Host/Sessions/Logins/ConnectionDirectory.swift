@@ -1,0 +1,104 @@
+public import MartletController
+internal import Synchronization
+
+/// A client's connection on any port, which any thread may inspect or close.
+public final class TrackedConnection: Sendable, Equatable {
+    public struct Certificate: Sendable {
+        public let id: CredentialID
+        public let commonName: String
+
+        public init(id: CredentialID, commonName: String) {
+            self.id = id
+            self.commonName = commonName
+        }
+    }
+
+    /// HTTP and gRPC name a user in each request, so one connection can have several logins.
+    private static let loginsMax = 16
+
+    /// Unique on its node until the node restarts.
+    public let number: UInt64
+    public let service: String
+    public let host: String
+
+    /// In milliseconds since the Unix epoch.
+    public let openedAt: Int64
+
+    /// Closes the socket, and drops its unsent output.
+    public let close: @Sendable () -> Void
+    private let state = Mutex<(logins: [Identity], certificate: Certificate?)>(([], nil))
+
+    fileprivate init(
+        _ number: UInt64,
+        _ service: String,
+        _ host: String,
+        _ openedAt: Int64,
+        _ close: @escaping @Sendable () -> Void
+    ) {
+        self.number = number
+        self.service = service
+        self.host = host
+        self.openedAt = openedAt
+        self.close = close
+    }
+
+    /// The latest login of each of the most recent users.
+    public var logins: [Identity] { state.withLock { $0.logins } }
+
+    public var certificate: Certificate? {
+        get { state.withLock { $0.certificate } }
+        set { state.withLock { $0.certificate = newValue } }
+    }
+
+    /// Records a successful login.
+    public func note(_ identity: Identity) {
+        guard !identity.isAnonymous else { return }
+        state.withLock { state in
+            state.logins.removeAll { $0 == identity }
+            state.logins.append(identity)
+            if state.logins.count > Self.loginsMax { state.logins.removeFirst() }
+        }
+    }
+
+    public func hasRevokedCertificate(in image: MetadataImage) -> Bool {
+        guard let certificate else { return false }
+        let owner = image.claimant(of: .certificate(certificate.commonName))
+        return image.tenancy.revokes(certificate.id, of: owner ?? .anonymous)
+    }
+
+    public static func == (left: TrackedConnection, right: TrackedConnection) -> Bool {
+        left === right
+    }
+}
+
+/// The open client connections of a node.
+public final class ConnectionDirectory: Sendable {
+    private let open = Mutex<[UInt64: TrackedConnection]>([:])
+    private let lastNumber = Atomic<UInt64>(0)
+
+    /// A snapshot, oldest first.
+    public var all: [TrackedConnection] {
+        open.withLock { Array($0.values) }.sorted { $0.number < $1.number }
+    }
+
+    public func add(
+        service: String,
+        host: String,
+        at time: Int64,
+        close: @escaping @Sendable () -> Void
+    ) -> TrackedConnection {
+        let connection = TrackedConnection(
+            lastNumber.add(1, ordering: .relaxed).newValue,
+            service,
+            host,
+            time,
+            close
+        )
+        open.withLock { $0[connection.number] = connection }
+        return connection
+    }
+
+    public func remove(_ connection: TrackedConnection) {
+        open.withLock { $0[connection.number] = nil }
+    }
+}
