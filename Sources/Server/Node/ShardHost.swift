@@ -79,8 +79,7 @@ final class ShardHost: Sendable {
             thresholdNanoseconds: configuration.slowRequestNanoseconds,
             log: log
         )
-        let backupMetrics = BackupMetrics()
-        let serviceMetrics = ServiceMetrics()
+        let (backupMetrics, serviceMetrics) = (BackupMetrics(), ServiceMetrics())
         let diagnostics = configuration.diagnostics(
             timeline: timeline,
             certificates: certificates,

@@ -7,6 +7,7 @@ import MartletModel
 import MartletStreams
 import Testing
 
+@testable import MartletAdministration
 @testable import MartletKafkaFront
 
 @Suite struct ValidationQueueTests {
@@ -60,7 +61,13 @@ import Testing
         broker.shard.propose(.nodeRegistered(node))
         broker.turn()
         let settings = [TopicSetting(name: "compression.type", value: "lz4")]
-        let validator = TopicSettingValidator(context: broker.front.context)
+        var validator: TopicSettingValidator {
+            let image = broker.shard.metadata ?? MetadataImage()
+            let permissions = Permissions(of: .anonymous, from: "", in: image.tenancy)
+            let caller = CallAuthority(permissions, host: "")
+            let node = broker.front.context.environment
+            return .init(context: OperationContext(image, caller, node, topics: nil))
+        }
         #expect(validator.conflict(in: settings, replicas: 1)?.code == .invalidConfig)
         broker.register()
         #expect(validator.conflict(in: settings, replicas: 1) == nil)

@@ -43,7 +43,10 @@ struct ClientQuotaHandler: RequestHandler {
 
     func alterQuotas(_ request: AlterClientQuotasRequest, _ call: Call) {
         let names = request.entries.compactMap { $0.entity.first?.entityName }
-        let spellings = Dictionary(grouping: names.prefix(Limits.usersAlteredAtOnceMax), by: \.self)
+        let lookalikesByName = Dictionary(
+            grouping: names.prefix(Limits.usersAlteredAtOnceMax),
+            by: \.self
+        )
         MetadataProposer(context: context, call: call).perform(each: request.entries) {
             entry,
             state -> Plan<Void> in
@@ -55,7 +58,7 @@ struct ClientQuotaHandler: RequestHandler {
             }
             let change = try Self.change(for: entry, isDryRun: request.validateOnly)
             if let name = entry.entity.first?.entityName,
-                let error = TenancyError(lookalikeOf: name, among: spellings[name] ?? [])
+                let error = TenancyError(lookalikeOf: name, among: lookalikesByName[name] ?? [])
             {
                 throw AdminError(.tenancy(error))
             }

@@ -74,10 +74,12 @@ struct UserHandler: RequestHandler {
         guard named.count <= Limits.usersAlteredAtOnceMax else {
             return reply(AlterUserSCRAMCredentialsResponse(users: names.map(tooMany)), to: call)
         }
-        let deletions = Dictionary(grouping: request.deletions, by: \.name)
-        let upsertions = Dictionary(grouping: request.upsertions, by: \.name)
+        let deletionsByName = Dictionary(grouping: request.deletions, by: \.name)
+        let upsertionsByName = Dictionary(grouping: request.upsertions, by: \.name)
         MetadataProposer(context: context, call: call).perform(each: names) { name, state in
-            try change(of: name, deletions[name] ?? [], upsertions[name] ?? []).plan(in: state)
+            try change(of: name, deletionsByName[name] ?? [], upsertionsByName[name] ?? []).plan(
+                in: state
+            )
         } completion: { results in
             let users = zip(names, results.map(\.error)).map { name, error in
                 AlterUserSCRAMCredentialsResponse.User(
