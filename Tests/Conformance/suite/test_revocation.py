@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import re
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
@@ -203,8 +204,8 @@ def test_acls_name_groups_and_ranges_and_a_restore_keeps_them(site, name):
     assert statuses() == {200}
 
     root = AdminAPI.of(site.root)
-    site.root.cli("backup", "create", role="http-tls")
-    backup = root.get("backups")["items"][0]["id"]
+    created = site.root.cli("backup", "create", role="http-tls")
+    backup = re.search(r"\d{8}-\d{6}-\w{8}", created.stdout + created.stderr)[0]
     site.root.cli("backup", "restore", backup, "--tenant", "acme", "--as", "copy", role="http-tls")
     for path in ("user-groups", "revocations", "acls"):
         assert root.items(path, tenant="copy") == site.api.items(path) != []
