@@ -1,0 +1,66 @@
+public import MartletBytes
+public import MartletSessions
+
+/// A peer note of the cache.
+///
+///     0xf1 · kind: UInt8 · link or epoch: varint · a segment, for kinds 2 and 3
+///
+/// A link's messages are a number and a `Batch`, or that number and a `BatchResult`.
+public enum CacheNote: PeerMessage, Equatable {
+    public static let kind = PeerMessageKind.cache
+
+    public enum LinkMessage: Equatable {
+        case open
+        case request(ReliableStream.Segment)
+        case response(ReliableStream.Segment)
+
+        /// The link is unknown to the node that it leads to.
+        case reset
+    }
+
+    case link(UInt64, LinkMessage)
+
+    /// A new owner asks for a `released` note.
+    case releaseWanted
+
+    /// The sender has given up every partition that it does not own in this epoch.
+    case released(epoch: UInt64)
+
+    /// The sender is a member that cannot renew its lease, and asks to be removed.
+    case leaseLost
+
+    public init(decoding bytes: ByteSlice) throws(DecodeError) {
+        var reader = ByteReader(bytes)
+        try reader.skip(1)
+        let (kind, number) = try (reader.byte(), reader.varint())
+        switch kind {
+        case 1: self = .link(number, .open)
+        case 2: self = .link(number, .request(try ReliableStream.Segment(from: &reader)))
+        case 3: self = .link(number, .response(try ReliableStream.Segment(from: &reader)))
+        case 4: self = .link(number, .reset)
+        case 5: self = .releaseWanted
+        case 6: self = .released(epoch: number)
+        case 7: self = .leaseLost
+        default: throw .malformed("unknown cache note")
+        }
+    }
+
+    public var encoded: ByteSlice {
+        let (kind, number, segment): (UInt8, UInt64, ReliableStream.Segment?) =
+            switch self {
+            case .link(let id, .open): (1, id, nil)
+            case .link(let id, .request(let segment)): (2, id, segment)
+            case .link(let id, .response(let segment)): (3, id, segment)
+            case .link(let id, .reset): (4, id, nil)
+            case .releaseWanted: (5, 0, nil)
+            case .released(let epoch): (6, epoch, nil)
+            case .leaseLost: (7, 0, nil)
+            }
+        var writer = ByteWriter(capacity: 64 + (segment?.payload.count ?? 0))
+        writer.byte(Self.kind.rawValue)
+        writer.byte(kind)
+        writer.varint(number)
+        segment?.write(to: &writer)
+        return writer.slice
+    }
+}

@@ -1,0 +1,200 @@
+internal import MartletCacheStore
+internal import MartletController
+internal import MartletEnvironment
+internal import MartletGroups
+public import MartletModel
+public import MartletSessions
+
+/// Runs a node's part in assigning the partitions, on its home shard (ADR 52).
+///
+/// It joins and leaves the cache, renews the node's lease and releases the partitions that it has lost.
+/// On the control group's leader it also removes the members that are silent or cannot renew their leases.
+public final class OwnershipKeeper {
+    private static let renewalNanoseconds: UInt64 = 250_000_000
+    private static let proposalNanoseconds: UInt64 = 250_000_000
+
+    /// How long a member stays after it has missed an election timeout's heartbeats.
+    private static let silenceNanoseconds: UInt64 = 500_000_000
+
+    /// How many renewals a member without a lease attempts before it asks to be removed.
+    private static let renewalsWithoutLeaseMax = 4
+    private static let internalUseNanoseconds: UInt64 = 60_000_000_000
+
+    private let shard: Shard
+    private let peers: PeerRPC
+    private let wallClock: any WallClock
+    private let node: any PartitionHolder
+    private var followedVersion: UInt64?
+    private var tenancyVersion: UInt64 = 0
+    private var ownership = CacheOwnership()
+    private var announcedEpoch: UInt64 = 0
+    private var nextRenewal = Instant.zero
+    private var nextProposal = Instant.zero
+    private var usedUntil = Instant.zero
+    private var silentSince: [NodeID: Instant] = [:]
+    private var renewalsWithoutLease = 0
+
+    /// Since when this node has led the control group without a stall; nil if it does not lead.
+    private var leadingSince: Instant?
+    private var lastTick = Instant.zero
+
+    /// An epoch with departed nodes, and when their leases will have expired.
+    private var settlement: (epoch: UInt64, due: Instant)?
+
+    public init(_ context: FrontContext, node: any PartitionHolder) {
+        shard = context.shard
+        peers = context.peers
+        wallClock = context.wallClock
+        self.node = node
+    }
+
+    private var isMember: Bool { ownership.members.contains(shard.node) }
+
+    /// Keeps a lease for a while on a node that holds no partitions.
+    public func noteUse() { usedUntil = node.now + Self.internalUseNanoseconds }
+
+    public func tick() {
+        guard node.holdsPartitions || ownership.epoch > 0 else { return }
+        let (now, milliseconds) = (node.now, wallClock.milliseconds)
+        if node.holdsPartitions || isMember || now < usedUntil { renew(at: now, milliseconds) }
+        let awaited = node.withLeases { leases, store in
+            leases.advance(to: now)
+            store.maintain(now: milliseconds)
+            return leases.awaitedNodes
+        }
+        let hasLease = node.hasLease
+        if hasLease { renewalsWithoutLease = 0 }
+        if hasStalled(at: now) { leadingSince = nil }
+        lastTick = now
+        leadingSince = shard.servingTerm(.control) == nil ? nil : leadingSince ?? now
+        for other in awaited { peers.send(CacheNote.releaseWanted, to: other) }
+        announceNewRelease()
+        let changes =
+            (hasLease ? ownChanges() : []) + supervise(at: now)
+        guard !changes.isEmpty, now >= nextProposal else { return }
+        nextProposal = now + Self.proposalNanoseconds
+        for change in changes { shard.propose(.cacheChanged(change)) }
+    }
+
+    /// Ends and begins tenures as the metadata says; it does not call the shard, which may be in a step.
+    public func followMetadata() {
+        guard followedVersion != shard.metadataVersion, let image = shard.metadata else { return }
+        followedVersion = shard.metadataVersion
+        if tenancyVersion != image.tenancy.version {
+            tenancyVersion = image.tenancy.version
+            node.retainTenants(in: image.tenancy)
+        }
+        guard image.cache != ownership else { return }
+        let (latest, now, wasMember) = (image.cache, node.now, isMember)
+        let skipsEpochs = latest.epoch > ownership.epoch + 1
+        ownership = latest
+        // A node that was away may have missed a change of the rules.
+        if isMember, !wasMember || skipsEpochs { node.suspendRules() }
+        let (lost, droppedKeys) = node.withLeases { leases, store in
+            let lost = leases.follow(latest, at: now)
+            return (lost, lost.reduce(0) { $0 + store.drop(partition: $1) })
+        }
+        if !lost.isEmpty { node.handOver(lost, lostIn: latest.epoch, droppedKeys: droppedKeys) }
+    }
+
+    /// Handles a peer's note, unless it belongs to a link.
+    public func receive(_ note: CacheNote, from peer: NodeID) {
+        switch note {
+        case .releaseWanted: announceRelease(to: peer)
+        case .released(let epoch): noteRelease(upTo: epoch, by: peer)
+        case .leaseLost: noteLostLease(of: peer)
+        case .link: return
+        }
+    }
+
+    private func announceRelease(to other: NodeID) {
+        let epoch = node.withLeases { leases, _ in leases.releasedEpoch }
+        peers.send(CacheNote.released(epoch: epoch), to: other)
+    }
+
+    private func noteRelease(upTo epoch: UInt64, by other: NodeID) {
+        let now = node.now
+        node.withLeases { leases, _ in leases.noteRelease(upTo: epoch, by: other, at: now) }
+    }
+
+    /// Removes a member that still sends heartbeats but cannot serve, as when its peer port is blocked.
+    ///
+    /// A leader that is new or has stalled waits, because all members lose their leases while none responds.
+    private func noteLostLease(of other: NodeID) {
+        let now = node.now
+        guard let leadingSince, ownership.members.contains(other), !hasStalled(at: now),
+            now >= leadingSince + PartitionLeases.leaseNanoseconds
+        else { return }
+        shard.propose(.cacheChanged(.left(other)))
+    }
+
+    /// Whether a whole lease has passed since the last tick.
+    private func hasStalled(at now: Instant) -> Bool {
+        now >= lastTick + PartitionLeases.leaseNanoseconds
+    }
+
+    private func announceNewRelease() {
+        let epoch = node.withLeases { leases, _ in leases.releasedEpoch }
+        guard epoch > announcedEpoch else { return }
+        announcedEpoch = epoch
+        for other in ownership.members where other != shard.node { announceRelease(to: other) }
+    }
+
+    /// Reads overlap, so that one which went to a dead leader delays nothing.
+    private func renew(at now: Instant, _ milliseconds: Int64) {
+        guard now >= nextRenewal else { return }
+        nextRenewal = now + Self.renewalNanoseconds
+        if isMember, renewalsWithoutLease >= Self.renewalsWithoutLeaseMax {
+            // A node that receives nothing does not know the leader.
+            for peer in shard.controlPlane.cluster.peers {
+                peers.send(CacheNote.leaseLost, to: peer)
+            }
+        }
+        renewalsWithoutLease += 1
+        shard.controlPlane.requests.readControl { [weak self] outcome in
+            guard outcome == .readable, let self else { return }
+            followMetadata()
+            node.renewLease(readStartedAt: now, milliseconds: milliseconds)
+        }
+    }
+
+    private func ownChanges() -> [CacheChange] {
+        let wantsPartitions = node.holdsPartitions && !node.isLeaving
+        let cluster = shard.controlPlane.cluster
+        guard wantsPartitions != isMember, cluster.commonLevel >= .services,
+            cluster.image.member(shard.node) != nil
+        else { return [] }
+        return [wantsPartitions ? .joined(shard.node) : .left(shard.node)]
+    }
+
+    /// Every node keeps the timers, so that a new leader can act at once.
+    private func supervise(at now: Instant) -> [CacheChange] {
+        var changes: [CacheChange] = []
+        let absent = ownership.members.filter {
+            $0 != shard.node
+                && (shard.controlPlane.monitor.isSilent($0)
+                    || shard.controlPlane.cluster.image.member($0) == nil)
+        }
+        silentSince = Dictionary(absent.map { ($0, silentSince[$0] ?? now) }) { first, _ in first }
+        for member in absent where now >= (silentSince[member] ?? now) + Self.silenceNanoseconds {
+            changes.append(.left(member))
+        }
+        if let latest = ownership.departed.last?.since {
+            if settlement?.epoch != latest {
+                settlement = (latest, now + PartitionLeases.takeoverNanoseconds)
+            }
+            if let settlement, now >= settlement.due { changes.append(.settled(epoch: latest)) }
+        }
+        guard !changes.isEmpty, shard.servingTerm(.control) != nil, hearsMajority else { return [] }
+        return changes
+    }
+
+    /// Whether a majority of the control group's voters is not silent.
+    ///
+    /// A removal that is proposed without one would commit only when the silent node is back.
+    private var hearsMajority: Bool {
+        let voters = shard.controlPlane.cluster.image.controlVoters
+        let heard = voters.filter { $0 == shard.node || !shard.controlPlane.monitor.isSilent($0) }
+        return heard.count > voters.count / 2
+    }
+}
