@@ -61,6 +61,17 @@ import Testing
         }
     }
 
+    @Test func aTenantsTokenIsNeverServedAsAnonymous() throws {
+        let secured = try SecuredNode()
+        for name in ["acme", "globex"] { secured.change(.tenantDeleted(name)) }
+        secured.change(.authenticationSet(isRequired: false, admins: []))
+        // A keyspace's user in tenant 1, and the cluster users `a/b` and `ab`.
+        let codes = try ["t1.2.0.00", "u.612f62.0.00", "u.6162.0.00"].map {
+            try secured.client(nil).put([("token", $0)])?.code
+        }
+        #expect(codes == [.unavailable, .unavailable, .ok])
+    }
+
     @Test func strangersCannotTellWhichKeyspacesExist() throws {
         let secured = try SecuredNode()
         let tokens = ["2.0.00", "t\(secured.acme.number).2.0.00", "t99.2.0.00", "u.00.0.00", "eyJ"]

@@ -57,6 +57,7 @@ final class CallResolver {
         }
         guard query.qualifiedKeyspace == nil else { return nil }
         guard context.access.isRequired || metadata.assertedIdentity?.isBackup == true else {
+            if policy != .open, isOfNamedTenant(metadata.token) { return nil }
             let group = try keyspaces.lookUp(query.keyspace)
             return group.map { CallTarget(group: $0, caller: unchecked) }
         }
@@ -143,7 +144,10 @@ final class CallResolver {
     ) {
         // In an open cluster a keyspace may still have users of its own, whom a backup does not know.
         guard context.access.isRequired || metadata.assertedIdentity?.isBackup == true else {
-            return resolveUnchecked(query, completion)
+            guard isOfNamedTenant(metadata.token) else {
+                return resolveUnchecked(query, completion)
+            }
+            return completion(.failure(ErrorMapping.securityChanged))
         }
         identifier.identify(metadata, host: query.host) { [unowned self] result in
             switch result {
@@ -176,6 +180,26 @@ final class CallResolver {
             case .failure(let status) where caller.isClusterIdentity: completion(.failure(status))
             case .failure: deny(query, caller, ErrorMapping.rejection(of: caller), completion)
             }
+        }
+    }
+
+    /// Whether the token was issued in a tenant other than `default`.
+    ///
+    /// A lagging node may not know yet that the cluster is secured. If it ignored such a token, the
+    /// tenant would read and write the keyspaces of `default`.
+    private func isOfNamedTenant(_ token: ByteSlice?) -> Bool {
+        guard let token else { return false }
+        switch TokenKind(token) {
+        case .bearer: return false
+        case .keyspace(let tenant, _): return tenant != .default
+        case .cluster:
+            // The name is in hexadecimal digits. A user that predates tenants may have a slash in it too.
+            let name = stride(from: ClusterToken.etcdPrefix.count, to: token.count - 1, by: 2).lazy
+                .prefix { token[$0] != UInt8(ascii: ".") }
+            return name.contains {
+                token[$0] == UInt8(ascii: "2") && token[$0 + 1] == UInt8(ascii: "f")
+            }
+                && ClusterToken(.etcd, text: token, of: context.access.users) == nil
         }
     }
 
