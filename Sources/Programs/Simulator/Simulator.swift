@@ -62,6 +62,15 @@ struct Simulator: AsyncParsableCommand {
     @Flag(help: "With up to 15 nodes that join, leave, are drained and lose racks.")
     var placement = false
 
+    @Flag(help: "With tenants whose access changes while they use both ports.")
+    var tenants = false
+
+    @Flag(help: "With topics, on encrypted disks whose keys are rotated.")
+    var encryption = false
+
+    @Flag(help: "With the cache's partitions moving between nodes.")
+    var cache = false
+
     @Flag(help: "Measure the placement planner on 100 nodes and 200,000 partitions instead.")
     var plannerBenchmark = false
 
@@ -101,6 +110,9 @@ struct Simulator: AsyncParsableCommand {
         if queues { campaign.options = { SimulationOptions(queuesSeed: $0) } }
         if tiering { campaign.options = { SimulationOptions(tieringSeed: $0) } }
         if access { campaign.options = { SimulationOptions(accessSeed: $0) } }
+        if tenants { campaign.options = { SimulationOptions(tenantsSeed: $0) } }
+        if encryption { campaign.options = { SimulationOptions(encryptionSeed: $0) } }
+        if cache { campaign.options = { SimulationOptions(cacheSeed: $0) } }
         if locks { campaign.options = { SimulationOptions(locksSeed: $0) } }
         if leases { campaign.options = { SimulationOptions(leaseSeed: $0) } }
         if replacements { campaign.options = { SimulationOptions(replacementSeed: $0) } }

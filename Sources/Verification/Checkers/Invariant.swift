@@ -99,6 +99,18 @@ public enum Invariant: String, Sendable, CaseIterable {
     /// Nobody is refused who may, whatever else is granted and revoked.
     case accessGranted = "A2"
 
+    /// A tenant never reads or writes another tenant's keys or records.
+    case tenantIsolation = "A3"
+
+    /// An encrypted node writes no plaintext to its disks, and uses no nonce twice.
+    case encryptionAtRest = "E1"
+
+    /// A node serves a cache partition only after its earlier owners have stopped serving and flushing it.
+    case cacheExclusivity = "H1"
+
+    /// A cache read returns the key's latest value or nothing.
+    case cacheFreshness = "H2"
+
     /// Each record of a producer is in its partition once, in the order of sending, without a gap.
     case recordOrder = "P1"
 

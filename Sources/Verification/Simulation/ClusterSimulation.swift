@@ -34,6 +34,7 @@ public final class ClusterSimulation {
     private init(_ context: SimulationContext) {
         self.context = context
         let cluster = Cluster(context)
+        CiphertextMonitor.attach(to: cluster)
         let catalog = GroupCatalog(context)
         let monitors = Monitors(cluster, catalog: catalog)
         let network = PeerNetwork(cluster)
@@ -59,6 +60,7 @@ public final class ClusterSimulation {
             registrations, PlacementWorkload(host), TenancyWorkload(cluster), tiering,
             QueueWorkload(clientNetwork, monitor: monitors.streams),
             LockServiceWorkload(clientNetwork, monitors: monitors),
+            TenantsWorkload(clientNetwork), CacheWorkload(cluster, network: network),
         ]
         faults = FaultInjector(
             host: host,

@@ -32,6 +32,8 @@ final class KafkaConnection: SimulationComponent {
         connection.onClose = { self.close() }
     }
 
+    var node: SimulatedNode { connection.node }
+
     /// Sends a request and calls `completion` once, with nil if the connection ends first.
     ///
     /// Like Kafka's clients, it closes the connection when a request times out.
@@ -60,9 +62,9 @@ final class KafkaConnection: SimulationComponent {
     /// Starts a SCRAM exchange.
     ///
     /// Later requests wait for it and are sent even if it fails.
-    func logIn(saltedPassword: ByteSlice) {
+    func logIn(as user: String = SimulatedUser.name, saltedPassword: ByteSlice) {
         held = []
-        let first = "n=\(SimulatedUser.name),r=nonce\(now)"
+        let first = "n=\(user),r=nonce\(now)"
         exchange(SASLHandshakeRequest(mechanism: "SCRAM-SHA-256")) { (_: SASLHandshakeResponse) in
             self.exchange(SASLAuthenticateRequest(authBytes: ByteSlice("n,,\(first)"))) {
                 (challenge: SASLAuthenticateResponse) in

@@ -86,6 +86,17 @@ public enum Mark: Int, CaseIterable, Sendable {
     case removalsOverlapped, nodeDecommissioned, allFoundersReplaced
     case rackInterrupted, rackLost, grewBeyondFiveNodes, nodeDeclaredDead, movePlanned
 
+    // Tenants.
+    case tenantKeyWritten, tenantRecordWritten, tenantWatchServed, tenantLongPollServed
+    case suspendedTenantRejected, revokedTokenRejected, deletedUserRejected
+    case denyRuleApplied, allowRuleMissing, foreignNameTried
+
+    // Encryption at rest.
+    case journalEncrypted, snapshotEncrypted, segmentEncrypted, keyRotated, ciphertextTorn
+
+    // The cache.
+    case cacheHit, cacheHandedOver, cacheTakenFromDeadOwner, cacheTakenFromUnawareOwner
+
     public var isFault: Bool { rawValue < Mark.transferAsked.rawValue }
 }
 

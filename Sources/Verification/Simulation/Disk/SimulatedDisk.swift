@@ -34,6 +34,9 @@ final class SimulatedDisk: Disk {
 
     private(set) var syncs = 0
 
+    /// Called with the path and the bytes of every write, even one that fails.
+    var onWrite: ((String, [ByteSlice]) -> Void)?
+
     private struct OpenFile {
         var id: Int
         var path: String
@@ -58,6 +61,8 @@ final class SimulatedDisk: Disk {
     }
 
     var usedBytes: Int { names.entries.reduce(0) { $0 + $1.file.size } }
+
+    var hasUnsyncedWrites: Bool { names.entries.contains { !$0.file.isClean } }
 
     func list(_ directory: String) throws(DiskError) -> [String] {
         try checkPower(directory)
@@ -112,6 +117,7 @@ final class SimulatedDisk: Disk {
 
     func write(_ file: FileID, at offset: Int, _ slices: [ByteSlice]) throws(DiskError) {
         let open = try findWritable(file)
+        onWrite?(open.path, slices)
         let count = slices.reduce(0) { $0 + $1.count }
         let growth = max(0, offset + count - open.file.size)
         let isCut = isOutOfSpace(for: growth)

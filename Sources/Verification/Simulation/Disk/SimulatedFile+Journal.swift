@@ -7,6 +7,10 @@ extension SimulatedFile {
             return Self.provenBatches(in: content)
         }
         if content.prefix(8).elementsEqual("MRTLSNAP".utf8) { return Self.snapshots(in: content) }
+        if content.prefix(8).elementsEqual("MRTLENC1".utf8), content.count >= 36 {
+            // The header and the first frame, because a crash may have torn later ones.
+            return [0..<min(content.count, 80 + Int(Self.integer(content, at: 32, byteCount: 4)))]
+        }
         // Zeros end a segment's head.
         let isSegment = content.prefix(8).elementsEqual("MRTLSEGM".utf8) && content.count > 64
         if isSegment { return [0..<36, 64..<content.count] }

@@ -22,18 +22,8 @@ extension ObservedBatch {
         )
     }
 
-    /// The batches of a fetch response, which must all be complete.
     static func all(in bytes: ByteSlice) throws(Violation) -> [ObservedBatch] {
-        var batches: [ObservedBatch] = []
-        var rest = bytes
-        while !rest.isEmpty {
-            guard let count = RecordBatch.byteCount(atStartOf: rest), count <= rest.count,
-                let batch = try? StoredBatch(stamped: rest[0..<count])
-            else { throw Violation(.wireProtocol, "a fetched batch is truncated or malformed") }
-            batches.append(try ObservedBatch(observing: batch))
-            rest = rest[count..<rest.count]
-        }
-        return batches
+        try StoredBatch.all(in: bytes).map(ObservedBatch.init(observing:))
     }
 
     /// Each at its own offset; nil if one cannot be read.
@@ -88,5 +78,21 @@ extension ObservedRecord {
             isTombstone: record.value == nil,
             contentHash: checksum.value
         )
+    }
+}
+
+extension StoredBatch {
+    /// The batches of a fetch response, which must all be complete.
+    static func all(in bytes: ByteSlice) throws(Violation) -> [StoredBatch] {
+        var batches: [StoredBatch] = []
+        var rest = bytes
+        while !rest.isEmpty {
+            guard let count = RecordBatch.byteCount(atStartOf: rest), count <= rest.count,
+                let batch = try? StoredBatch(stamped: rest[0..<count])
+            else { throw Violation(.wireProtocol, "a fetched batch is truncated or malformed") }
+            batches.append(batch)
+            rest = rest[count..<rest.count]
+        }
+        return batches
     }
 }

@@ -142,7 +142,7 @@ final class RaftMonitor: SimulationComponent, NodeObserver, TurnObserver {
                     || isStorageChanged
             else { continue }
             // The end of a move is proposed within a turn and reaches the journal with the next.
-            let mayHaveProposed = group == .control && options.streams.isOn && host.shard.hasWork
+            let mayHaveProposed = group == .control && options.servesKafka && host.shard.hasWork
             // A shard whose storage has failed starts no further append.
             let wroteAll = !host.observed.wasAppending && !mayHaveProposed && !host.shard.isStopped
             let node = host.node.id

@@ -27,7 +27,7 @@ final class PeerNetwork: SimulationComponent {
 
     func send(_ frame: ByteSlice, from source: SimulatedNode, to id: NodeID) {
         guard let target = cluster.node(id) else { return }
-        guard options.streams.isOn, isFaulty, containsNote(frame) else {
+        guard options.streams.isOn || options.hasCache, isFaulty, containsNote(frame) else {
             return transmit(frame, from: source, to: target)
         }
         // Transaction markers travel as notes. Some reach their partition much later than the others,

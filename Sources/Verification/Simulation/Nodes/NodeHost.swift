@@ -53,6 +53,7 @@ final class NodeHost: SimulationComponent {
         node.pausedUntil = 0
         for volume in node.volumes {
             volume.corruptedFiles = []
+            if losesPower, options.encrypts, volume.disk.hasUnsyncedWrites { mark(.ciphertextTorn) }
             if losesPower { volume.disk.losePower() } else { volume.disk.restart() }
         }
         network.closeConnections(to: node, silently: losesPower)
@@ -123,6 +124,7 @@ final class NodeHost: SimulationComponent {
         node.boots += 1
         node.starts += 1
         considerUpgrade(node)
+        if node.starts > 1, node.keys?.considerRotation() == true { mark(.keyRotated) }
         node.mayStop = node.volumes.contains { $0.disk.faults.mayFail }
         let process: NodeProcess
         do throws(ShardRecovery.Failure) {

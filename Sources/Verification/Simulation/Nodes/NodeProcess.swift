@@ -78,7 +78,7 @@ final class NodeProcess {
             rack: cluster.options.rack(ofNode: node.index),
             level: node.level
         )
-        if cluster.options.streams.isOn { record.kafkaAddress = "\(node.hostName):9092" }
+        if cluster.options.servesKafka { record.kafkaAddress = "\(node.hostName):9092" }
         let isFounder = cluster.founders.contains(node)
         var settings = RuntimeSettings(
             cluster: ClusterID(1),

@@ -106,6 +106,8 @@ final class ShardHost: SimulationComponent, CustomStringConvertible {
         return SimulatedFronts.makeSession(on: port, of: runtime, options: options)
     }
 
+    func front<Front: ProtocolFront>(_ type: Front.Type) -> Front? { runtime?.front(type) }
+
     func scheduleTurn() {
         run(after: context.delayRandom.between(UInt64(1_000)...100_000)) { self.runtime?.runTurn() }
     }

@@ -1,4 +1,5 @@
 internal import MartletController
+internal import MartletEncryption
 internal import MartletEnvironment
 internal import MartletGroups
 internal import MartletJournal
@@ -16,7 +17,7 @@ struct ShardRecovery {
     let id: ShardID
     let shard: Shard
     let journal: JournalThread<SimulatedDisk>
-    let snapshots: SnapshotThread<SimulatedDisk>
+    let snapshots: SnapshotThread<GroupsDisk>
     /// The replicas of the groups that exist from the start.
     private(set) var fixed: [RecoveredReplica]
     /// The replicas that the shard opens once the metadata names them.
@@ -36,7 +37,7 @@ struct ShardRecovery {
     ) throws(Failure) {
         self.id = id
         let map = ShardMap(count: node.volumes.count)
-        let (journal, index, store) = try Self.open(node.volumes[id.number].disk, options)
+        let (journal, index, store) = try Self.open(node.volumes[id.number], of: node, options)
         isJournalDamaged = !journal.damages.isEmpty
         let disk = DiskCondition(hasPeers: options.nodes > 1, isJournalDamaged: isJournalDamaged)
         let seeds = id == .home ? Self.seeds(of: node, in: host.cluster) : []
@@ -86,17 +87,20 @@ struct ShardRecovery {
     }
 
     private static func open(
-        _ disk: SimulatedDisk,
+        _ volume: SimulatedVolume,
+        of node: SimulatedNode,
         _ options: SimulationOptions
-    ) throws(Failure) -> (Journal<SimulatedDisk>, JournalIndex, SnapshotStore<SimulatedDisk>) {
+    ) throws(Failure) -> (Journal<SimulatedDisk>, JournalIndex, SnapshotStore<GroupsDisk>) {
+        let (disk, groups) = (volume.disk, node.groupsDisk(on: volume))
         var settings = JournalSettings()
+        settings.cipher = node.keys?.cipher
         settings.fileBytes = options.journalFileBytes
         settings.slotBytesMax = options.snapshotSlotBytesMax
         settings.sparesMax = options.journalSparesMax
         settings.isRepairable = options.nodes > 1
         do throws(StorageError) {
             let (journal, index) = try Journal.scan(on: disk, in: "journal", settings: settings)
-            return (journal, index, try SnapshotStore(on: disk, in: "groups", settings: settings))
+            return (journal, index, try SnapshotStore(on: groups, in: "groups", settings: settings))
         } catch {
             throw .storage(error)
         }

@@ -15,7 +15,10 @@ enum SimulatedFronts {
     ///
     /// Runs without Kafka clients have no Kafka listener.
     static func factories(_ options: SimulationOptions, store: StoreRequests) -> [FrontFactory] {
-        [etcd(options)] + (options.streams.isOn ? [kafka(options, store)] : [])
+        var factories = [etcd(options)]
+        if options.servesKafka { factories.append(kafka(options, store)) }
+        if options.hasCache { factories.append { SimulatedCacheFront($0) } }
+        return factories
     }
 
     static func makeSession(
@@ -29,7 +32,7 @@ enum SimulatedFronts {
             let listener = KafkaListener(
                 name: "default",
                 isEncrypted: true,
-                requiresPassword: options.streams.requiresLogin
+                requiresPassword: options.streams.requiresLogin || options.hasTenants
             )
             return KafkaSession(runtime.front(KafkaFront.self), listener: listener)
         }
@@ -37,7 +40,7 @@ enum SimulatedFronts {
 
     /// Drops the sessions of a crashed process, which retain their front.
     static func discardSessions(of runtime: ShardRuntime, options: SimulationOptions) {
-        if options.streams.isOn { runtime.front(KafkaFront.self).abortSessions() }
+        if options.servesKafka { runtime.front(KafkaFront.self).abortSessions() }
     }
 
     private static func etcd(_ options: SimulationOptions) -> FrontFactory {

@@ -11,6 +11,8 @@ final class SimulatedNode {
     /// One volume per shard.
     let volumes: [SimulatedVolume]
     var clock: SimulatedClock
+    /// Nil unless the node encrypts its disks.
+    var keys: SimulatedKeys?
     /// The feature level of the binary that the node starts with.
     var level: FeatureLevel
     /// The boot counter of the data directory, which a disk rollback sets back.
@@ -50,6 +52,7 @@ final class SimulatedNode {
                 disk: SimulatedDisk(random: random, powerLoss: options.powerLoss)
             )
         }
+        keys = options.encrypts ? SimulatedKeys(seed: options.seed, node: index) : nil
         var random = SeededGenerator(seed: options.seed, subsystem: "clock", number: index)
         clock = SimulatedClock(
             offset: random.between(UInt64(0)...1_000_000_000_000),

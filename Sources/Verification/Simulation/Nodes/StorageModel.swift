@@ -1,6 +1,7 @@
 internal import DequeModule
 internal import MartletBytes
 internal import MartletCheckers
+internal import MartletEncryption
 internal import MartletGroups
 internal import MartletJournal
 internal import MartletModel
@@ -14,7 +15,7 @@ final class StorageModel: SimulationComponent, ShardStorage {
     let context: SimulationContext
     private unowned let host: ShardHost
     private let journal: JournalThread<SimulatedDisk>
-    private let snapshots: SnapshotThread<SimulatedDisk>
+    private let snapshots: SnapshotThread<GroupsDisk>
     /// The first job is running while `isJournalBusy`.
     private var journalJobs = Deque<JournalJob>()
     private var isJournalBusy = false
@@ -68,7 +69,8 @@ final class StorageModel: SimulationComponent, ShardStorage {
         guard !isFaulty || !context.delayRandom.happens(permille: 10) else { return false }
         host.runInBackground(after: options.diskLatency) { [self] in
             mark(.recordsReadFromDisk)
-            host.mailbox.post(.records(RecordReader(on: host.volume.disk, in: "groups").run(read)))
+            let reader = RecordReader(on: node.groupsDisk(on: host.volume), in: "groups")
+            host.mailbox.post(.records(reader.run(read)))
         }
         return true
     }

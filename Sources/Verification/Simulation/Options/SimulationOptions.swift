@@ -49,6 +49,12 @@ public struct SimulationOptions: Sendable {
     var tenancyPause: UInt64 = 0
     /// The number of clients of `LockServiceWorkload`.
     var lockClients = 0
+    /// Whether `TenantsWorkload` runs.
+    var hasTenants = false
+    /// Whether `CacheWorkload` runs.
+    var hasCache = false
+    /// Whether the nodes encrypt their disks.
+    var encrypts = false
     /// The number of racks that the nodes are spread over; zero: they name none.
     var racks = 0
     /// The largest number of shards on a node.

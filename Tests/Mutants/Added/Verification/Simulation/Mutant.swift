@@ -1,3 +1,4 @@
+public import MartletBytes
 internal import MartletController
 public import MartletCoordinators
 public import MartletEtcdFront
@@ -20,6 +21,7 @@ public enum Mutant: Sendable {
     case compaction(CompactionMutant)
     case etcd(EtcdMutant)
     case kafka(KafkaMutant)
+    case isolation(IsolationMutant)
 
     /// Those of membership are planted in runs that change members, those of disks in runs that
     /// exchange them, those of users in runs that have some (`options(seed:)`).
@@ -31,11 +33,12 @@ public enum Mutant: Sendable {
             + PartitionMutant.allCases.map(Mutant.partition).filter(\.canShow)
             + CoordinatorMutant.allCases.map(Mutant.coordinator).filter(\.canShow)
             + CompactionMutant.allCases.map(Mutant.compaction).filter(\.canShow)
-            + frontMutants
+            + laterMutants
     }
 
-    private static var frontMutants: [Mutant] {
+    private static var laterMutants: [Mutant] {
         EtcdMutant.allCases.map(Mutant.etcd) + KafkaMutant.allCases.map(Mutant.kafka)
+            + IsolationMutant.allCases.map(Mutant.isolation)
     }
 
     /// As people read it, the module first.
@@ -51,6 +54,7 @@ public enum Mutant: Sendable {
         case .compaction(let mutant): "Compaction: \(mutant)"
         case .etcd(let mutant): "EtcdFront: \(mutant)"
         case .kafka(let mutant): "KafkaFront: \(mutant)"
+        case .isolation(let mutant): "Isolation: \(mutant)"
         }
     }
 
@@ -61,6 +65,9 @@ public enum Mutant: Sendable {
     var watch: WatchMutant? { if case .watch(let mutant) = self { mutant } else { nil } }
     var etcd: EtcdMutant? { if case .etcd(let mutant) = self { mutant } else { nil } }
     var kafka: KafkaMutant? { if case .kafka(let mutant) = self { mutant } else { nil } }
+    var isolation: IsolationMutant? {
+        if case .isolation(let mutant) = self { mutant } else { nil }
+    }
     var partition: PartitionMutant? {
         if case .partition(let mutant) = self { mutant } else { nil }
     }
@@ -80,6 +87,11 @@ extension Mutant {
 
     /// The same run without it: what breaks a change of members takes changes of members.
     public func control(seed: UInt64) -> SimulationOptions {
+        if let isolation {
+            if isolation < .segmentsAreNotEncrypted { return SimulationOptions(tenantsSeed: seed) }
+            if isolation < .takeoverDoesNotWait { return SimulationOptions(encryptionSeed: seed) }
+            return SimulationOptions(cacheSeed: seed)
+        }
         var options =
             if isOfMembership {
                 SimulationOptions(membershipSeed: seed)
@@ -154,7 +166,7 @@ extension Mutant {
             options.faults = [.leases, .slowDisk, .sieges, .transfers]
             options.network = .calm
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka:
+            .etcd, .kafka, .isolation:
             provoke(ofStreams: &options)
         }
     }
@@ -262,7 +274,7 @@ extension Mutant {
             options.streams.clientPause = 5_000_000
             options.streams.transactionalProducers = 0
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka:
+            .etcd, .kafka, .isolation:
             provoke(ofMoves: &options)
         }
     }
@@ -302,7 +314,7 @@ extension Mutant {
             options.shard.snapshotEntries = 10
             options.shard.raft.catchUpEntries = 0
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka:
+            .etcd, .kafka, .isolation:
             return
         }
     }
@@ -319,7 +331,7 @@ extension Mutant {
             .compaction(.endIsIgnored), .compaction(.lastRecordGoes):
             false
         case .raft, .journal, .groups, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka:
+            .etcd, .kafka, .isolation:
             true
         }
     }
@@ -328,7 +340,7 @@ extension Mutant {
         switch self {
         case .partition, .coordinator, .compaction, .kafka: true
         case .groups(let mutant): GroupsMutant.ofStreams.contains(mutant)
-        case .raft, .journal, .keyspace, .watch, .etcd: false
+        case .raft, .journal, .keyspace, .watch, .etcd, .isolation: false
         }
     }
 
@@ -338,7 +350,7 @@ extension Mutant {
             .groups(.speaksBeforeItIsKnown):
             true
         case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka:
+            .etcd, .kafka, .isolation:
             false
         }
     }
@@ -350,7 +362,7 @@ extension Mutant {
             .keyspace(.revocationTakesOthers), .etcd(.rangeIsNotAuthorized):
             true
         case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka:
+            .etcd, .kafka, .isolation:
             false
         }
     }
@@ -365,7 +377,7 @@ extension Mutant {
             .groups(.formerNodesAreForgotten):
             true
         case .raft, .groups, .journal, .keyspace, .watch, .partition, .coordinator, .compaction,
-            .etcd, .kafka:
+            .etcd, .kafka, .isolation:
             false
         }
     }

@@ -1,0 +1,40 @@
+internal import MartletEncryption
+internal import MartletEnvironment
+internal import Synchronization
+
+/// The data keys of one node, which outlast its processes.
+struct SimulatedKeys {
+    private final class Source: RandomSource, Sendable {
+        private let generator: Mutex<SeededGenerator>
+
+        init(_ generator: SeededGenerator) { self.generator = Mutex(generator) }
+
+        func next() -> UInt64 { generator.withLock { $0.next() } }
+    }
+
+    private(set) var keyring: Keyring
+    private(set) var cipher: DataCipher
+    private let random: Source
+
+    init(seed: UInt64, node index: Int) {
+        random = Source(SeededGenerator(seed: seed, subsystem: "keys", number: index))
+        keyring = Keyring(random: random)
+        cipher = DataCipher(keyring, random: random)
+    }
+
+    /// Adds a key in a third of the calls, and returns whether it did; the node must be down.
+    mutating func considerRotation() -> Bool {
+        guard random.next().isMultiple(of: 3), keyring.rotate(random: random) else { return false }
+        cipher = DataCipher(keyring, random: random)
+        return true
+    }
+}
+
+typealias GroupsDisk = EncryptedDisk<SimulatedDisk>
+
+extension SimulatedNode {
+    /// The disk on which a shard keeps its snapshots and segments.
+    func groupsDisk(on volume: SimulatedVolume) -> GroupsDisk {
+        EncryptedDisk(volume.disk, cipher: keys?.cipher, journalFolder: "journal")
+    }
+}

@@ -1,0 +1,61 @@
+/// A deliberate bug in tenancy, encryption or cache ownership, which the simulator must find.
+///
+/// These bugs are in values that carry no settings, so the run's mutant is a task-local value in a
+/// module that they all import.
+public enum IsolationMutant: CaseIterable, Comparable, Sendable {
+    /// A suspended tenant is still served.
+    case suspensionIsIgnored
+
+    /// A revoked token still works.
+    case revocationIsIgnored
+
+    /// The tokens and connections of a deleted user still work.
+    case deletedUserStaysLoggedIn
+
+    /// A deny rule does not override an allow rule.
+    case denyRulesAreIgnored
+
+    /// A rule for an address range applies to every client.
+    case hostRangesAreIgnored
+
+    /// A watch continues after its caller has lost access.
+    case watchesAreNotReviewed
+
+    /// A Kafka connection keeps the permissions that it had at its login.
+    case connectionKeepsPermissions
+
+    /// The default tenant reaches another tenant's topic by its stored name.
+    case foreignTopicIsFound
+
+    /// Segments bypass the encryption.
+    case segmentsAreNotEncrypted
+
+    /// The journal's records are authenticated, but stored in the clear.
+    case journalIsNotEncrypted
+
+    /// The salt and the nonce are derived from a record's place.
+    case noncesRepeat
+
+    /// Records from before a key rotation cannot be read.
+    case retiredKeysAreForgotten
+
+    /// The encrypting disk does not pass syncs on, so a power loss tears what was durable.
+    case encryptedFilesAreNotSynced
+
+    /// A new owner serves a partition at once.
+    case takeoverDoesNotWait
+
+    /// A lease lasts longer than a new owner waits.
+    case leaseOutlastsTakeover
+
+    /// A node announces a release while it is still flushing.
+    case releaseIgnoresHandovers
+
+    /// A new owner does not wait for the nodes that have left.
+    case departedNodesAreNotAwaited
+
+    /// A partition that returns to a node still has its old keys.
+    case lostPartitionsKeepKeys
+
+    @TaskLocal public static var planted: IsolationMutant?
+}
