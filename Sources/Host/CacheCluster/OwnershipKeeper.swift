@@ -144,8 +144,8 @@ public final class OwnershipKeeper {
     private func renew(at now: Instant, _ milliseconds: Int64) {
         guard now >= nextRenewal else { return }
         nextRenewal = now + Self.renewalNanoseconds
-        if isMember, renewalsWithoutLease >= Self.renewalsWithoutLeaseMax {
-            // A node that receives nothing does not know the leader.
+        if isMember || node.holdsPartitions, renewalsWithoutLease >= Self.renewalsWithoutLeaseMax {
+            // A node that receives nothing knows neither the leader nor whether it has joined.
             for peer in shard.controlPlane.cluster.peers {
                 peers.send(CacheNote.leaseLost, to: peer)
             }
