@@ -2,12 +2,13 @@ import MartletBytes
 import MartletController
 import MartletCredentials
 import MartletGroups
-import MartletKafkaFront
 import MartletKafkaWire
 import MartletNodeRuntime
 import MartletSASLWire
 import MartletSessions
 import Testing
+
+@testable import MartletKafkaFront
 
 /// Who may ask what, and how a client shows who it is.
 @Suite(.shards(1, 3)) struct LoginTests {
@@ -85,8 +86,11 @@ import Testing
 
     @Test func aPasswordThatNobodyCanLookAtIsNotRefused() throws {
         let broker = Self.demanding()
-        broker.workers.limit(to: 0)
         let client = Client(broker, isEncrypted: true)
+        let hashing = client.front.context.environment.logins.hashing
+        for _ in 0..<HashingQueue.jobsOfClientMax {
+            _ = hashing.submit(from: client.channel.peer?.host ?? "", in: .default) {}
+        }
         try client.choose("PLAIN")
         let plain = PlainMessage(user: "alice", password: "pencil").encoded
         try client.send(SASLAuthenticateRequest(authBytes: plain), version: 1)
