@@ -46,11 +46,14 @@ let table = """
     YAML                CYAML JSON |
 
     [Host]
+    Administration      Bytes Controller Credentials Environment EtcdWire Groups JSON KafkaWire
+                        Keyspace KeyspaceModel Model RaftCore Sessions Streams Tiering
     Bcrypt              Bytes Credentials KeyspaceModel |
     CCrash
     CPCRE2
     CPosix
     CProtobuf
+    CacheCluster        Bytes CacheStore Controller Environment Groups Model Sessions
     CacheStore          Bytes Controller Model RESPWire |
     ClusterMetrics      Bytes Controller Coordinators Groups Keyspace Model RaftCore Sessions
                         Streams Telemetry |
@@ -68,14 +71,15 @@ let table = """
                         PartitionService PeerWire RaftCore Replication Segments Streams DequeModule
                         | SystemEnvironment
     Journal             Bytes Environment Model | SystemEnvironment
-    KeyspaceService     Access Bytes EtcdWire Keyspace KeyspaceModel Model RaftCore Replication
+    KeyspaceService     Access Bytes ControlPlane Controller EtcdWire Keyspace KeyspaceModel Model
+                        RaftCore Replication
     Metering            Bytes Controller Digests Environment Groups JSON Model Sessions Streams
                         Telemetry DequeModule | NodeRuntime SystemEnvironment
     NodeRuntime         Bytes ClusterMetrics Controller Environment Groups Model PeerWire RaftCore
                         Sessions Telemetry | SystemEnvironment
     NodeSettings        Bytes Controller Groups Model Telemetry UserInput YAML |
-    OIDC                Bytes JSON NodeSettings Sessions Sockets Telemetry AsyncHTTPClient JWTKit
-                        NIOCore NIOHTTP1 NIOSSL |
+    OIDC                Bytes Controller JSON NodeSettings Sessions Sockets Telemetry
+                        AsyncHTTPClient JWTKit NIOCore NIOHTTP1 NIOSSL |
     OTLP                Bytes Compression Sessions Sockets Streams Telemetry TraceWire
                         AsyncHTTPClient NIOCore NIOHTTP1 NIOSSL |
     ObjectStorage       Bytes Digests |
@@ -88,7 +92,8 @@ let table = """
     Segments            Bytes Compression Environment Model Streams | SystemEnvironment
     Sessions            Bytes Controller Credentials Digests Environment Groups Model Telemetry
                         TraceWire DequeModule |
-    SessionsNIO         Bytes Environment Sessions Transport NIOCore | NIOEmbedded
+    SessionsNIO         Bytes Controller Environment Sessions Transport DequeModule NIOCore NIOSSL |
+                        NIOEmbedded
     Sockets             Bytes NIOCore NIOPosix NIOSSL
     SystemEnvironment   Bytes CPosix Environment JSON Model DequeModule |
     Telemetry           Controller Groups JSON Keyspace Model PeerWire Logging |
@@ -127,42 +132,45 @@ let table = """
                         Streams |
 
     [Fronts]
-    APIKit              Bytes ClientCore Controller Credentials Digests EtcdWire HTTPFront JSON
-                        KafkaWire KeyspaceModel Model NodeClient Resources Sessions HTTPTypes
-                        Hummingbird NIOCore |
-    AdminAPI            APIKit Backup BackupService Bytes Client ClientCore Controller Credentials
-                        DiagnosticReports Digests Doctor EtcdFront EtcdWire HTTPFront JSON KafkaWire
-                        KeyspaceModel Metering Model NodeClient Resources SchemaRegistry Sessions
-                        Streams WebAssets YAML HTTPTypes Hummingbird NIOCore |
-    BackupService       Backup Bytes ClientCore Controller CoordinatorService Credentials EtcdWire
-                        Groups KafkaFront KafkaWire KeyspaceModel KeyspaceWire Model NodeClient
-                        NodeRuntime ObjectStorage ServiceModel Sessions Streams Telemetry
-    CacheFront          APIKit Bytes CacheStore ClientCore Controller Credentials Environment
+    APIKit              Bytes ClientCore Controller HTTPFront JSON KafkaWire Model NodeClient
+                        Resources Sessions HTTPTypes Hummingbird NIOCore |
+    AdminAPI            APIKit Administration Backup BackupService Bytes Client ClientCore
+                        Controller Credentials DiagnosticReports Digests Doctor EtcdWire HTTPFront
+                        JSON KafkaWire KeyspaceModel Metering Model NodeClient Resources
+                        SchemaRegistry Sessions SessionsNIO Streams WebAssets YAML HTTPTypes
+                        Hummingbird NIOCore NIOSSL |
+    BackupService       Administration Backup Bytes ClientCore Controller CoordinatorService
+                        Credentials EtcdWire Groups KafkaWire KeyspaceModel KeyspaceWire Model
+                        NodeClient NodeRuntime ObjectStorage ServiceModel Sessions Streams Telemetry
+    CacheFront          APIKit Bytes CacheCluster CacheStore ClientCore Controller Environment
                         EtcdWire Groups JSON KeyspaceModel Model NodeClient NodeRuntime RESPWire
                         Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird
-    Discovery           APIKit Bytes ClientCore Controller DNSWire EtcdWire JSON KeyspaceModel
-                        NodeClient ServiceModel Sessions SystemKeyspaces Telemetry HTTPTypes
-                        Hummingbird NIOCore NIOPosix |
-    EtcdFront           Access Bcrypt Bytes Controller Credentials Digests Environment EtcdWire
-                        Groups HTTP2Wire JSON Keyspace KeyspaceModel Model RaftCore Sessions
-                        Telemetry TraceWire DequeModule | EtcdHTTP NodeRuntime NIOCore NIOEmbedded
-    EtcdHTTP            Bytes EtcdFront HTTP2Wire SessionsNIO Transport NIOCore NIOHTTP1
+    Discovery           APIKit Bytes ClientCore Controller DNSWire EtcdWire HTTPFront JSON
+                        KeyspaceModel NodeClient ServiceModel Sessions SystemKeyspaces Telemetry
+                        HTTPTypes Hummingbird NIOCore NIOPosix |
+    EtcdFront           Access Administration Bcrypt Bytes Controller Credentials Digests
+                        Environment EtcdWire Groups HTTP2Wire Keyspace KeyspaceModel Model RaftCore
+                        Sessions Telemetry TraceWire DequeModule | EtcdHTTP NodeRuntime NIOCore
+                        NIOEmbedded
+    EtcdHTTP            Bytes EtcdFront HTTP2Wire Sessions SessionsNIO Transport NIOCore NIOHTTP1
     FeatureFlags        APIKit Bytes ClientCore Controller Digests EtcdWire FlagModel KeyspaceModel
                         Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
-    HTTPFront           Bytes Transport HTTPTypes Hummingbird HummingbirdCore Logging NIOCore
-                        NIOHTTP1 | NIOPosix
-    KafkaFront          Bytes Compression Controller CoordinatorService Coordinators Credentials
-                        Environment Groups KafkaWire Model SASLWire Sessions Streams Telemetry
-                        Tiering TraceWire DequeModule | Checkers NodeRuntime SystemEnvironment
-    NodeClient          Bytes ClientCore Controller Environment EtcdFront Groups KafkaFront
-                        KafkaWire Model NodeRuntime Sessions SessionsNIO Sockets NIOCore NIOPosix
+    HTTPFront           Bytes Controller Sessions Transport HTTPTypes Hummingbird HummingbirdCore
+                        Logging NIOCore NIOHTTP1 NIOSSL | NIOPosix
+    KafkaFront          Administration Bytes Compression Controller CoordinatorService Coordinators
+                        Credentials Environment Groups KafkaWire Model SASLWire Sessions Streams
+                        Telemetry Tiering TraceWire DequeModule | Checkers NodeRuntime
+                        SystemEnvironment
+    KafkaTunnel         Bytes Controller Groups KafkaFront Model NodeClient Sessions
+    NodeClient          Administration ClientCore Controller Groups KafkaWire Model NodeRuntime
+                        Sessions NIOCore
     QueryAPI            APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel NodeClient Query
                         SchemaRegistry Schemas HTTPTypes Hummingbird
     SchemaRegistry      APIKit Bytes Client ClientCore Controller Digests EtcdWire JSON
                         KeyspaceModel NodeClient Schemas Sessions SystemKeyspaces DequeModule
                         HTTPTypes Hummingbird |
-    SystemKeyspaces     APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel Model NodeClient
-                        Sessions
+    SystemKeyspaces     APIKit Administration Bytes ClientCore Controller EtcdWire KeyspaceModel
+                        Model NodeClient Sessions
     WebAssets
     XDSFront            APIKit Bytes ClientCore Controller Discovery EtcdWire GRPCServer Groups
                         HTTP2Wire HTTPFront KeyspaceModel Model PKI Sessions SystemKeyspaces
@@ -170,23 +178,25 @@ let table = """
     XDSProtocol         Bytes Controller EtcdWire JSON ServiceModel XDSWire NIOCore |
 
     [Server]
-    Node                APIKit AdminAPI Backup BackupService Bytes CacheFront CacheStore ClientCore
-                        ClusterMetrics Controller DiagnosticReports Diagnostics Discovery Encryption
-                        Environment EtcdFront EtcdHTTP EtcdWire FeatureFlags Groups HTTPFront JSON
-                        Journal KafkaFront Keyspace KeyspaceModel Metering Model NodeClient
-                        NodeRuntime NodeSettings OIDC OTLP ObjectStorage PeerWire QueryAPI RaftCore
-                        S3Storage SchemaRegistry Segments Sessions SessionsNIO Sockets
-                        SystemEnvironment SystemKeyspaces Telemetry Tiering Transport XDSFront
-                        AsyncHTTPClient HTTPTypes Hummingbird NIOCore NIOHTTP1 NIOPosix NIOSSL |
+    Node                APIKit AdminAPI Administration Backup BackupService Bytes CacheFront
+                        CacheStore ClientCore ClusterMetrics Controller Coordinators
+                        DiagnosticReports Diagnostics Discovery Encryption Environment EtcdFront
+                        EtcdHTTP EtcdWire FeatureFlags Groups HTTPFront JSON Journal KafkaFront
+                        KafkaTunnel Keyspace KeyspaceModel Metering Model NodeClient NodeRuntime
+                        NodeSettings OIDC OTLP ObjectStorage PeerWire QueryAPI RaftCore S3Storage
+                        SchemaRegistry Segments Sessions SessionsNIO Sockets SystemEnvironment
+                        SystemKeyspaces Telemetry Tiering Transport XDSFront AsyncHTTPClient
+                        HTTPTypes Hummingbird NIOCore NIOHTTP1 NIOPosix NIOSSL |
     Testing             Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Model Node
                         NodeSettings PKI NIOSSL | Logging
 
     [Verification]
     Checkers            Bytes KeyspaceModel Model |
-    Simulation          Access Bytes Checkers Controller CoordinatorService Coordinators Credentials
-                        Environment EtcdFront EtcdWire Groups HTTP2Wire Journal KafkaFront KafkaWire
-                        Keyspace KeyspaceModel Model NodeRuntime PeerWire RaftCore Segments Sessions
-                        Streams Tiering DequeModule HeapModule |
+    Simulation          Access Bytes CacheCluster CacheStore Checkers Controller CoordinatorService
+                        Coordinators Credentials Encryption Environment EtcdFront EtcdWire Groups
+                        HTTP2Wire Journal KafkaFront KafkaWire Keyspace KeyspaceModel Model
+                        NodeRuntime PeerWire RaftCore Segments Sessions Streams Tiering DequeModule
+                        HeapModule |
 
     [CLI]
     BenchCommands       Bytes CLISupport ClientCore EtcdWire KeyspaceModel Node NodeSettings Streams
@@ -224,8 +234,8 @@ let table = """
 
 /// What the fuzz targets use, with everything below it.
 let fuzzed = """
-    Backup CacheStore Client DNSWire Diagnostics Encryption EtcdHTTP EtcdSnapshot Metering
-    NodeClient NodeSettings Schemas SystemEnvironment XDSProtocol XML NIOCore NIOEmbedded
+    Backup CacheStore Client DNSWire Diagnostics Encryption EtcdHTTP EtcdSnapshot KafkaTunnel
+    Metering NodeSettings Schemas SystemEnvironment XDSProtocol XML NIOCore NIOEmbedded
     """
 
 /// The packages on GitHub, and the products that the table takes from each.

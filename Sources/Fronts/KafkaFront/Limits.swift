@@ -53,15 +53,6 @@ public enum Limits {
     /// Entries that a follower may lag and still be a preferred read replica.
     static let replicaLagEntriesMax: UInt64 = 10_000
 
-    /// Bytes of a topic setting's value: a list of 10,000 partitions with their replicas.
-    static let settingBytesMax = 256 * 1024
-
-    /// The built-in default of `num.partitions`.
-    public static let partitionsByDefault = 1
-
-    /// The built-in default replication factor, if the cluster has that many members.
-    public static let replicasByDefault = 3
-
     /// Array elements in one request; a fetch from the most single-partition topics has 400,000.
     static let elementsOfRequestMax = 1 << 19
 
