@@ -5,7 +5,7 @@ import PackageDescription
 /// The layers from the bottom up, their modules, and the modules and products that each imports.
 ///
 /// A module is in Sources/LAYER/NAME. With `|` it has tests in Tests/Unit/NAMETests, which also use
-/// what follows. An edge that points up stops the build, and Tests/Tidy checks every `import`.
+/// what follows. An edge that `layers` forbids stops the build, and Tests/Tidy checks every `import`.
 let table = """
     [Base]
     Bytes               CChecksum |
@@ -45,69 +45,24 @@ let table = """
     XML                 Bytes CExpat
     YAML                CYAML JSON |
 
-    [Host]
-    Administration      Bytes Controller Credentials Environment EtcdWire Groups JSON KafkaWire
-                        Keyspace KeyspaceModel Model RaftCore Sessions Streams Tiering
+    [Platform]
     Bcrypt              Bytes Credentials KeyspaceModel |
     CCrash
-    CPCRE2
     CPosix
-    CProtobuf
-    CacheCluster        Bytes CacheStore Controller Environment Groups Model Sessions
-    CacheStore          Bytes Controller Model RESPWire |
-    ClusterMetrics      Bytes Controller Coordinators Groups Keyspace Model RaftCore Sessions
-                        Streams Telemetry |
-    ControlPlane        Bytes Controller Credentials Model PeerWire RaftCore Replication |
-    CoordinatorService  Bytes Controller Coordinators Groups KafkaWire Model Sessions Streams
-                        DequeModule |
-    Diagnostics         Bytes Compression Controller DiagnosticReports Environment Groups
-                        KeyspaceModel Model Sessions Streams Telemetry DequeModule | NodeRuntime
-                        SystemEnvironment
-    Encryption          Bytes Environment Journal Crypto | Simulation
-    EtcdSnapshot        Bcrypt Bytes Digests EtcdWire KeyspaceModel KeyspaceWire |
     GRPCServer          Bytes HTTP2Wire NIOCore NIOHPACK NIOHTTP2
-    Groups              Access Bytes ControlPlane Controller Coordinators Digests Environment
-                        EtcdWire Journal Keyspace KeyspaceModel KeyspaceService KeyspaceWire Model
-                        PartitionService PeerWire RaftCore Replication Segments Streams DequeModule
-                        | SystemEnvironment
-    Journal             Bytes Environment Model | SystemEnvironment
-    KeyspaceService     Access Bytes ControlPlane Controller EtcdWire Keyspace KeyspaceModel Model
-                        RaftCore Replication
-    Metering            Bytes Controller Digests Environment Groups JSON Model Sessions Streams
-                        Telemetry DequeModule | NodeRuntime SystemEnvironment
-    NodeRuntime         Bytes ClusterMetrics Controller Environment Groups Model PeerWire RaftCore
-                        Sessions Telemetry | SystemEnvironment
-    NodeSettings        Bytes Controller Groups Model Telemetry UserInput YAML |
-    OIDC                Bytes Controller JSON NodeSettings Sessions Sockets Telemetry
-                        AsyncHTTPClient JWTKit NIOCore NIOHTTP1 NIOSSL |
-    OTLP                Bytes Compression Sessions Sockets Streams Telemetry TraceWire
-                        AsyncHTTPClient NIOCore NIOHTTP1 NIOSSL |
     ObjectStorage       Bytes Digests |
     PKI                 Crypto SwiftASN1 X509
-    PartitionService    Bytes ControlPlane Environment Model RaftCore Replication Segments Streams
-    Replication         Bytes Environment Journal Model PeerWire RaftCore |
     S3Storage           Bytes Digests ObjectStorage Sockets UserInput XML AsyncHTTPClient Crypto
                         NIOCore NIOHTTP1 NIOSSL | NIOPosix
-    Schemas             Bytes CPCRE2 CProtobuf JSON |
-    Segments            Bytes Compression Environment Model Streams | SystemEnvironment
-    Sessions            Bytes Controller Credentials Digests Environment Groups Model Telemetry
-                        TraceWire DequeModule |
-    SessionsNIO         Bytes Controller Environment Sessions Transport DequeModule NIOCore NIOSSL |
-                        NIOEmbedded
     Sockets             Bytes NIOCore NIOPosix NIOSSL
     SystemEnvironment   Bytes CPosix Environment JSON Model DequeModule |
-    Telemetry           Controller Groups JSON Keyspace Model PeerWire Logging |
-    Tiering             Bytes Compression Controller Environment Groups Model Segments Sessions
-                        Streams Telemetry Crypto |
     Transport           Bytes Environment Model PeerWire Sockets DequeModule NIOCore NIOPosix NIOSSL
                         |
     UserInput           Model
 
-    [Client]
-    AdminClient         Backup ClientCore JSON ObjectStorage Resources Sockets AsyncHTTPClient
-                        NIOCore NIOHTTP1 NIOPosix NIOSSL |
-    Backup              Bytes ClientCore Controller Digests EtcdWire JSON KafkaWire KeyspaceModel
-                        KeyspaceWire Model ObjectStorage Streams Crypto |
+    [SDK]
+    CPCRE2
+    CProtobuf
     CSQLite
     Client              Bytes ClientCore Compression EtcdWire FlagModel JSON KafkaWire KeyspaceModel
                         Model Records Resilience ServiceModel CoreMetrics DequeModule Logging
@@ -115,62 +70,104 @@ let table = """
     ClientCore          Bytes Compression Credentials EtcdWire HTTP2Wire KafkaWire KeyspaceModel
                         Model Records SASLWire Sockets DequeModule NIOCore NIOHTTP1 NIOPosix NIOSSL
                         | Streams NIOEmbedded
-    Doctor              Bytes ClientCore Compression DiagnosticReports EtcdWire KeyspaceModel Model
-                        Streams |
     FlagModel           JSON |
-    Kubernetes          JSON Resilience YAML AsyncHTTPClient Logging NIOCore NIOHTTP1 NIOSSL |
-    Mirroring           Bytes Client ClientCore Compression Controller EtcdWire JSON KafkaWire
-                        KeyspaceModel Model Records Resilience Streams | Groups
-    OperatorCore        JSON Kubernetes Resources Crypto |
     Query               Bytes CSQLite Client ClientCore Compression JSON KafkaWire KeyspaceModel
                         Model Records SchemaDecoding Schemas NIOPosix |
     Resilience          CoreMetrics Logging |
-    Resources           ClientCore Controller KafkaWire KeyspaceModel |
     SchemaDecoding      Client JSON Schemas
+    Schemas             Bytes CPCRE2 CProtobuf JSON |
     ServiceModel
-    Workloads           Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Model NodeSettings
-                        Streams |
 
-    [Fronts]
+    [Engine]
+    ClusterMetrics      Bytes Controller Coordinators Groups Keyspace Model RaftCore Sessions
+                        Streams Telemetry |
+    ControlPlane        Bytes Controller Credentials Model PeerWire RaftCore Replication |
+    CoordinatorService  Bytes Controller Coordinators Groups KafkaWire Model Sessions Streams
+                        DequeModule |
+    Encryption          Bytes Environment Journal Crypto | Simulation
+    Groups              Access Bytes ControlPlane Controller Coordinators Digests Environment
+                        EtcdWire Journal Keyspace KeyspaceModel KeyspaceService KeyspaceWire Model
+                        PartitionService PeerWire RaftCore Replication Segments Streams DequeModule
+                        | SystemEnvironment
+    Journal             Bytes Environment Model | SystemEnvironment
+    KeyspaceService     Access Bytes ControlPlane Controller EtcdWire Keyspace KeyspaceModel Model
+                        RaftCore Replication
+    NodeRuntime         Bytes ClusterMetrics Controller Environment Groups Model PeerWire RaftCore
+                        Sessions Telemetry | SystemEnvironment
+    PartitionService    Bytes ControlPlane Environment Model RaftCore Replication Segments Streams
+    Replication         Bytes Environment Journal Model PeerWire RaftCore |
+    Segments            Bytes Compression Environment Model Streams | SystemEnvironment
+    Sessions            Bytes Controller Credentials Digests Environment Groups Model Telemetry
+                        TraceWire DequeModule |
+    SessionsNIO         Bytes Controller Environment Sessions Transport DequeModule NIOCore NIOSSL |
+                        NIOEmbedded
+    Telemetry           Controller Groups JSON Keyspace Model PeerWire Logging |
+    Tiering             Bytes Compression Controller Environment Groups Model Segments Sessions
+                        Streams Telemetry Crypto |
+
+    [NodeAPI]
     APIKit              Bytes ClientCore Controller HTTPFront JSON KafkaWire Model NodeClient
                         Resources Sessions HTTPTypes Hummingbird NIOCore |
-    AdminAPI            APIKit Administration Backup BackupService Bytes Client ClientCore
-                        Controller Credentials DiagnosticReports Digests Doctor EtcdWire HTTPFront
-                        JSON KafkaWire KeyspaceModel Metering Model NodeClient Resources
-                        SchemaRegistry Sessions SessionsNIO Streams WebAssets YAML HTTPTypes
-                        Hummingbird NIOCore NIOSSL |
+    Administration      Bytes Controller Credentials Environment EtcdWire Groups JSON KafkaWire
+                        Keyspace KeyspaceModel Model RaftCore Sessions Streams Tiering
+    Diagnostics         Bytes Compression Controller DiagnosticReports Environment Groups
+                        KeyspaceModel Model Sessions Streams Telemetry DequeModule | NodeRuntime
+                        SystemEnvironment
+    Doctor              Bytes ClientCore Compression DiagnosticReports EtcdWire KeyspaceModel Model
+                        Streams |
+    HTTPFront           Bytes Controller Sessions Transport HTTPTypes Hummingbird HummingbirdCore
+                        Logging NIOCore NIOHTTP1 NIOSSL | NIOPosix
+    Metering            Bytes Controller Digests Environment Groups JSON Model Sessions Streams
+                        Telemetry DequeModule | NodeRuntime SystemEnvironment
+    NodeClient          Administration ClientCore Controller Groups KafkaWire Model NodeRuntime
+                        Sessions NIOCore
+    NodeSettings        Bytes Controller Groups Model Telemetry UserInput YAML |
+    OIDC                Bytes Controller JSON NodeSettings Sessions Sockets Telemetry
+                        AsyncHTTPClient JWTKit NIOCore NIOHTTP1 NIOSSL |
+    OTLP                Bytes Compression Sessions Sockets Streams Telemetry TraceWire
+                        AsyncHTTPClient NIOCore NIOHTTP1 NIOSSL |
+    Resources           ClientCore Controller KafkaWire KeyspaceModel |
+    SystemKeyspaces     APIKit Administration Bytes ClientCore Controller EtcdWire KeyspaceModel
+                        Model NodeClient Sessions
+
+    [Features]
+    Backup              Bytes ClientCore Controller Digests EtcdWire JSON KafkaWire KeyspaceModel
+                        KeyspaceWire Model ObjectStorage Streams Crypto |
     BackupService       Administration Backup Bytes ClientCore Controller CoordinatorService
                         Credentials EtcdWire Groups KafkaWire KeyspaceModel KeyspaceWire Model
                         NodeClient NodeRuntime ObjectStorage ServiceModel Sessions Streams Telemetry
-    CacheFront          APIKit Bytes CacheCluster CacheStore ClientCore Controller Environment
-                        EtcdWire Groups JSON KeyspaceModel Model NodeClient NodeRuntime RESPWire
-                        Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird
+    CacheCluster        Bytes CacheStore Controller Environment Groups Model Sessions
+    CacheStore          Bytes Controller Model RESPWire |
     Discovery           APIKit Bytes ClientCore Controller DNSWire EtcdWire HTTPFront JSON
                         KeyspaceModel NodeClient ServiceModel Sessions SystemKeyspaces Telemetry
                         HTTPTypes Hummingbird NIOCore NIOPosix |
-    EtcdFront           Access Administration Bcrypt Bytes Controller Credentials Digests
-                        Environment EtcdWire Groups HTTP2Wire Keyspace KeyspaceModel Model RaftCore
-                        Sessions Telemetry TraceWire DequeModule | EtcdHTTP NodeRuntime NIOCore
-                        NIOEmbedded
-    EtcdHTTP            Bytes EtcdFront HTTP2Wire Sessions SessionsNIO Transport NIOCore NIOHTTP1
     FeatureFlags        APIKit Bytes ClientCore Controller Digests EtcdWire FlagModel KeyspaceModel
                         Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird |
-    HTTPFront           Bytes Controller Sessions Transport HTTPTypes Hummingbird HummingbirdCore
-                        Logging NIOCore NIOHTTP1 NIOSSL | NIOPosix
-    KafkaFront          Administration Bytes Compression Controller CoordinatorService Coordinators
-                        Credentials Environment Groups KafkaWire Model SASLWire Sessions Streams
-                        Telemetry Tiering TraceWire DequeModule | Checkers NodeRuntime
-                        SystemEnvironment
-    KafkaTunnel         Bytes Controller Groups KafkaFront Model NodeClient Sessions
-    NodeClient          Administration ClientCore Controller Groups KafkaWire Model NodeRuntime
-                        Sessions NIOCore
     QueryAPI            APIKit Bytes ClientCore Controller EtcdWire KeyspaceModel NodeClient Query
                         SchemaRegistry Schemas HTTPTypes Hummingbird
     SchemaRegistry      APIKit Bytes Client ClientCore Controller Digests EtcdWire JSON
                         KeyspaceModel NodeClient Schemas Sessions SystemKeyspaces DequeModule
                         HTTPTypes Hummingbird |
-    SystemKeyspaces     APIKit Administration Bytes ClientCore Controller EtcdWire KeyspaceModel
-                        Model NodeClient Sessions
+
+    [Fronts]
+    AdminAPI            APIKit Administration Backup BackupService Bytes Client ClientCore
+                        Controller Credentials DiagnosticReports Digests Doctor EtcdWire HTTPFront
+                        JSON KafkaWire KeyspaceModel Metering Model NodeClient Resources
+                        SchemaRegistry Sessions SessionsNIO Streams WebAssets YAML HTTPTypes
+                        Hummingbird NIOCore NIOSSL |
+    CacheFront          APIKit Bytes CacheCluster CacheStore ClientCore Controller Environment
+                        EtcdWire Groups JSON KeyspaceModel Model NodeClient NodeRuntime RESPWire
+                        Sessions SystemKeyspaces Telemetry HTTPTypes Hummingbird
+    EtcdFront           Access Administration Bcrypt Bytes Controller Credentials Digests
+                        Environment EtcdWire Groups HTTP2Wire Keyspace KeyspaceModel Model RaftCore
+                        Sessions Telemetry TraceWire DequeModule | EtcdHTTP NodeRuntime NIOCore
+                        NIOEmbedded
+    EtcdHTTP            Bytes EtcdFront HTTP2Wire Sessions SessionsNIO Transport NIOCore NIOHTTP1
+    KafkaFront          Administration Bytes Compression Controller CoordinatorService Coordinators
+                        Credentials Environment Groups KafkaWire Model SASLWire Sessions Streams
+                        Telemetry Tiering TraceWire DequeModule | Checkers NodeRuntime
+                        SystemEnvironment
+    KafkaTunnel         Bytes Controller Groups KafkaFront Model NodeClient Sessions
     WebAssets
     XDSFront            APIKit Bytes ClientCore Controller Discovery EtcdWire GRPCServer Groups
                         HTTP2Wire HTTPFront KeyspaceModel Model PKI Sessions SystemKeyspaces
@@ -197,6 +194,17 @@ let table = """
                         HTTP2Wire Journal KafkaFront KafkaWire Keyspace KeyspaceModel Model
                         NodeRuntime PeerWire RaftCore Segments Sessions Streams Tiering DequeModule
                         HeapModule |
+
+    [Tooling]
+    AdminClient         Backup ClientCore JSON ObjectStorage Resources Sockets AsyncHTTPClient
+                        NIOCore NIOHTTP1 NIOPosix NIOSSL |
+    EtcdSnapshot        Bcrypt Bytes Digests EtcdWire KeyspaceModel KeyspaceWire |
+    Kubernetes          JSON Resilience YAML AsyncHTTPClient Logging NIOCore NIOHTTP1 NIOSSL |
+    Mirroring           Bytes Client ClientCore Compression Controller EtcdWire JSON KafkaWire
+                        KeyspaceModel Model Records Resilience Streams | Groups
+    OperatorCore        JSON Kubernetes Resources Crypto |
+    Workloads           Bytes Client ClientCore EtcdWire KafkaWire KeyspaceModel Model NodeSettings
+                        Streams |
 
     [CLI]
     BenchCommands       Bytes CLISupport ClientCore EtcdWire KeyspaceModel Node NodeSettings Streams
@@ -231,6 +239,14 @@ let table = """
     TerraformProvider   AdminClient Bytes ClientCore Controller EtcdWire GRPCServer HTTP2Wire JSON
                         PKI Resources Sockets NIOCore NIOPosix NIOSSL |
     """
+
+/// The other layers that a layer's modules may import. A layer without a row may import any lower one.
+let layers = [
+    "Platform": "Base Wire",
+    "SDK": "Base Wire Platform",
+    "Engine": "Base Core Wire Platform",
+    "Tooling": "Base Core Wire Platform SDK NodeAPI Features",
+]
 
 /// What the fuzz targets use, with everything below it.
 let fuzzed = """
@@ -315,8 +331,11 @@ let modules = table.components(separatedBy: "\n\n").enumerated().flatMap { level
 let byName = Dictionary(uniqueKeysWithValues: modules.map { ($0.name, $0) })
 
 for module in modules {
-    for use in module.uses where byName[use]?.level ?? 0 > module.level {
-        fail("\(module.name) (\(module.layer)) must not use \(use), which is in a higher layer")
+    for use in module.uses.compactMap({ byName[$0] }) where use.layer != module.layer {
+        if layers[module.layer].map(words)?.contains(use.layer) ?? (use.level < module.level) {
+            continue
+        }
+        fail("\(module.name) (\(module.layer)) must not use \(use.name) (\(use.layer))")
     }
 }
 

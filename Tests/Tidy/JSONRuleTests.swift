@@ -13,7 +13,7 @@ struct JSONRuleTests {
         ]
         // These decode an application's types, and must do so with `decodeScreened`.
         let screening = ["Common/Codec.swift", "Services/Flags/FlagSubscription.swift"].map {
-            "Sources/Client/Client/" + $0
+            "Sources/SDK/Client/" + $0
         }
         let files = SourceFile.sources.filter { $0.module != "JSON" }
         let screened = files.filter { screening.contains($0.path) }

@@ -4,7 +4,7 @@ import Testing
 struct NameTests {
     private static let rule = LineRule(
         name: "compare a caller's name as an ExactName",
-        layers: ["Core", "Host", "Fronts", "Server"],
+        layers: ["Core", "Engine", "NodeAPI", "Features", "Fronts", "Server"],
         words: ["admins.contains(", "identity.user", "token.user", ".principal"],
         caught: [
             "tenant.admins.contains(user)", "identity.user == owner", "name != token.user",

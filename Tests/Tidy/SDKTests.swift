@@ -9,7 +9,7 @@ struct SDKTests {
         let modules = clientModules
         #expect(Set(modules.map(\.name)).isSuperset(of: ["ClientCore", "Resilience", "Bytes"]))
         let server = modules.filter {
-            !["Base", "Wire", "Client"].contains($0.layer) && $0.name != "Sockets"
+            !["Base", "Wire", "SDK"].contains($0.layer) && $0.name != "Sockets"
         }
         #expect(server.map(\.name) == [])
     }
@@ -45,7 +45,7 @@ struct SDKTests {
             .map { Self.normalized(SourceFile.read($0)) }
         var blockCount = 0
         var faults: [String] = []
-        let folders = ["docs/sdk", "docs/services", "Sources/Client", "Sources/Server"]
+        let folders = ["docs/sdk", "docs/services", "Sources/SDK", "Sources/Server"]
         for page in Self.files(in: folders, suffix: ".md") + ["README.md"] {
             for part in SourceFile.read(page).components(separatedBy: "```swift\n").dropFirst() {
                 let block = Self.normalized(part.components(separatedBy: "```")[0])

@@ -10,7 +10,7 @@ struct Tidy {
     /// An entry without a use is refused too.
     private let allowed: [(path: String, words: String, reason: String)] = [
         (
-            "Sources/Host/SystemEnvironment/BlockingQueue.swift", "@unchecked Sendable",
+            "Sources/Platform/SystemEnvironment/BlockingQueue.swift", "@unchecked Sendable",
             "what waits for a thread: Swift has no condition variable of its own"
         )
     ]
@@ -19,9 +19,13 @@ struct Tidy {
     private let systemModules: [String: Set<String>] = [
         "Base": ["Darwin", "Glibc"],  // memcmp and memcpy
         "Core": [], "Wire": [],
-        "Host": ["Darwin", "Dispatch", "Glibc", "Synchronization"],
+        "Engine": ["Dispatch", "Synchronization"],
+        "NodeAPI": ["Dispatch", "Glibc", "Synchronization"],
+        "Features": ["Glibc", "Synchronization"],
+        "Tooling": ["Darwin", "Dispatch", "Glibc", "Synchronization"],
+        "Platform": ["Darwin", "Dispatch", "Glibc", "Synchronization"],
         "Fronts": ["Synchronization"],
-        "Client": ["Darwin", "Dispatch", "Glibc", "Synchronization"],
+        "SDK": ["Darwin", "Dispatch", "Glibc", "Synchronization"],
         "Server": ["Dispatch", "Glibc", "Synchronization"],
         "Verification": ["Synchronization"],
         "CLI": ["Dispatch", "Glibc", "Synchronization"],

@@ -13,7 +13,7 @@ import pytest
 from harness import MARTLET, ROOT, SUITE, Cluster, run
 from harness.installation import copy_symbols
 
-HANDLER = ROOT / "Sources/Host/CCrash"
+HANDLER = ROOT / "Sources/Platform/CCrash"
 NO_CORE = ["prlimit", "--core=0"]
 TRAPS = {"SIGILL", "SIGTRAP"}
 
