@@ -92,11 +92,14 @@ extension LineRule {
             ],
             spared: ["func hash(into hasher: inout Hasher) {", "let hash = hashOfKeys"]
         ) { line in
-            line.contains(
-                #/\.hashValue\b|\bHasher\(|\bObjectIdentifier\b|\bUnmanaged\b/#.wordBoundaryKind(
-                    .simple
+            // A key of a table; HashWalk forbids using the table's order.
+            !line.hasSuffix("{ hasher.combine(ObjectIdentifier(self)) }")
+                && line.contains(
+                    #/\.hashValue\b|\bHasher\(|\bObjectIdentifier\b|\bUnmanaged\b/#
+                        .wordBoundaryKind(
+                            .simple
+                        )
                 )
-            )
         },
         LineRule(
             name: "no fractions",

@@ -12,14 +12,18 @@ struct Tidy {
         (
             "Sources/Platform/SystemEnvironment/BlockingQueue.swift", "@unchecked Sendable",
             "what waits for a thread: Swift has no condition variable of its own"
-        )
+        ),
+        (
+            "Sources/Engine/Sessions/SharedBudget.swift", "@unchecked Sendable",
+            "a buffer of atomics, which Array cannot hold"
+        ),
     ]
 
     // What each layer may import from outside, besides FoundationEssentials and its declared packages.
     private let systemModules: [String: Set<String>] = [
         "Base": ["Darwin", "Glibc"],  // memcmp and memcpy
         "Core": [], "Wire": [],
-        "Engine": ["Dispatch", "Synchronization"],
+        "Engine": ["Dispatch", "Glibc", "Synchronization"],
         "NodeAPI": ["Dispatch", "Glibc", "Synchronization"],
         "Features": ["Glibc", "Synchronization"],
         "Tooling": ["Darwin", "Dispatch", "Glibc", "Synchronization"],

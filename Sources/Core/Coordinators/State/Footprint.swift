@@ -48,7 +48,9 @@ public enum CoordinatorResource: Int, Sendable, CaseIterable {
         case (.listedBytes, .group(let id)):
             id.count + Footprint.listEntry + Limits.shortNameBytesMax
         case (.listedBytes, .shareGroup(let id)): id.count + Footprint.listEntry
-        default: 0
+        case (.groups, _), (.shareGroups, _), (.transactionalIDs, _), (.longGroupIDBytes, _),
+            (.listedBytes, .transaction):
+            0
         }
     }
 }
@@ -65,10 +67,10 @@ enum Footprint {
     static let listEntry = 40
     static let listingMax = 16_700_000
 
-    static func of(_ names: [ByteSlice]) -> Int { names.reduce(0) { $0 + element + $1.count } }
+    static func of(_ texts: [ByteSlice]) -> Int { texts.reduce(0) { $0 + element + $1.count } }
 
-    static func ofMember(_ names: ByteSlice?...) -> Int {
-        names.reduce(entity) { $0 + ($1?.count ?? 0) }
+    static func ofMember(_ texts: ByteSlice?...) -> Int {
+        texts.reduce(entity) { $0 + ($1?.count ?? 0) }
     }
 
     static func of(_ protocols: [JoinProtocol]) -> Int {
@@ -112,7 +114,8 @@ extension CoordinatorState {
     public func growth(by command: ShareGroupCommand) -> Int {
         let record = shareGroups[command.group]
         let topics = command.topics.map(\.name).filter { record?.topic($0) == nil }
-        return command.members.reduce(Footprint.of(topics)) { sum, member in
+        let changed: [ShareMember] = command.members
+        return changed.reduce(Footprint.of(topics)) { sum, member in
             let old = record?.member(member.id).map { Footprint.of($0) } ?? 0
             return sum + max(0, Footprint.of(member) - old)
         }
@@ -126,7 +129,7 @@ extension TransactionRequest {
         case .initProducer(let request): request.transactionalID == nil ? nil : 0
         case .add(let request):
             Footprint.element * request.partitions.count + Footprint.of(request.groups)
-        default: nil
+        case .verify, .verifyOffsets, .end, .markersWritten, .describe, .list: nil
         }
     }
 }
@@ -141,7 +144,8 @@ extension GroupCoordinator {
         case .shareGroup(let id):
             guard let record = state.shareGroup(id) else { return nil }
             let topics = Footprint.of(Array(record.topicsByName.keys))
-            return record.membersByID.values.reduce(topics) { $0 + Footprint.of($1) }
+            let sorted: [ShareMember] = record.members
+            return sorted.reduce(topics) { $0 + Footprint.of($1) }
         case .group(let id):
             let (stored, classic, consumers) = (state.group(id), groups[id], consumerGroups[id])
             guard stored != nil || classic != nil || consumers != nil else { return nil }
@@ -168,8 +172,8 @@ extension GroupCoordinator {
                 + Footprint.of(join.protocols)
             return (join.group, max(0, new - old))
         case .sync(let sync) where !sync.assignments.isEmpty:
-            let members = state.group(sync.identity.group)?.record?.members ?? []
-            let old = members.reduce(0) { $0 + $1.assignment.count }
+            let stored = state.group(sync.identity.group)?.record?.members ?? []
+            let old = stored.reduce(0) { $0 + $1.assignment.count }
             let new = sync.assignments.reduce(0) { $0 + $1.assignment.count }
             return (sync.identity.group, max(0, new - old))
         case .commitOffsets(let commit):
@@ -192,7 +196,9 @@ extension GroupCoordinator {
                 )
                 + Footprint.of(beat.subscription ?? [])
             return (beat.group, max(0, new - (old ?? 0)))
-        default: return nil
+        case .sync, .consumerHeartbeat, .heartbeat, .leave, .fetchOffsets, .endOffsets,
+            .describeConsumers, .describe, .list, .deleteGroups, .deleteOffsets, .forgetTopics:
+            return nil
         }
     }
 }

@@ -126,16 +126,16 @@ final class SessionRegistry {
         // A tenant that holds little is not to blame if others have overfilled the budget.
         let share = max(held() + available, buffers.limitBytes / 64)
         guard held() > share, buffers.localBytes > share / router.shardCount else { return }
-        var addresses = sessionsByAddress(of: holder)
-        var localBytes = addresses.reduce(0) { $0 + $1.byteCount }
+        var clients = sessionsByAddress(of: holder)
+        var localBytes = clients.reduce(0) { $0 + $1.byteCount }
         // Freeing more than necessary amortizes the scan.
         let target = share / 8 * 7
         while held() > target, localBytes > target / router.shardCount,
-            let index = addresses.indices.max(by: {
-                addresses[$0].byteCount < addresses[$1].byteCount
-            }), let largest = addresses[index].sessions.popLast()
+            let index = clients.indices.max(by: {
+                clients[$0].byteCount < clients[$1].byteCount
+            }), let largest = clients[index].sessions.popLast()
         {
-            addresses[index].byteCount -= largest.bufferedBytes
+            clients[index].byteCount -= largest.bufferedBytes
             localBytes -= largest.bufferedBytes
             largest.evict()
         }
