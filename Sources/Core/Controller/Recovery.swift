@@ -13,6 +13,8 @@ public enum InternalSetting {
 
     public static let names = [
         identity, deletionPause, remoteStoreID, ClusterConfigChange.remoteNamespaceSetting,
+        // See `StoreGuard` in the backup service.
+        "backup.store.ids",
         // The only one that a client sets; see `RetentionHandover` in the Kafka front.
         "import.trimmed.by",
     ]

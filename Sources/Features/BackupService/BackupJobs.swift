@@ -196,7 +196,16 @@ public actor BackupJobs {
             _ = try? await QuotaReverter(jobs: self).revert()
             do {
                 try await recording("CreateBackup", job, from: host) { cluster in
+                    let storeGuard =
+                        options.isShared
+                        ? StoreGuard(cluster: cluster, repository: options.repository) : nil
+                    let isFirst = try await storeGuard?.verify() == true
                     let finished = try await write(summary, isFull: isFull, of: cluster, job)
+                    if isFirst {
+                        job.note(
+                            "\(options.repository.location) is now known as this cluster's backup store"
+                        )
+                    }
                     metrics.noteCompleted(finished)
                     job.record(finished)
                 }

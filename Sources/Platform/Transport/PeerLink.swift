@@ -118,7 +118,13 @@ final class PeerLink: Sendable {
         guard !state.value.isStopped else { return }
         let pause = state.value.pause
         state.value.pause = settings.timings.next(after: pause)
-        loop.scheduleTask(in: PeerTimings.jittered(pause)) { self.dial() }
+        let backoff = loop.makePromise(of: Void.self)
+        backoff.futureResult.whenSuccess { self.dial() }
+        loop.scheduleTask(in: PeerTimings.jittered(pause)) {}.futureResult.cascade(to: backoff)
+        // A wiped peer waits only an election timeout for this node's objection (ADR 13).
+        office.onNextHello(from: peer.node) { [loop, shortest = settings.timings.redialMin] in
+            loop.scheduleTask(in: shortest) { backoff.succeed() }
+        }
     }
 
     /// Says why there is no connection, once for each reason in a row.
@@ -147,9 +153,7 @@ extension PeerLink {
 
     /// Returns false if the verdict is another cluster's; older versions do not name their `directory`.
     func acceptRemoval(by node: NodeID, in directory: Incarnation?) -> Bool {
-        if let directory, office.directories?.trustsVerdict(of: node, in: directory) == false,
-            !office.yields(to: node)
-        {
+        if let directory, office.directories?.trustsVerdict(of: node, in: directory) == false {
             return false
         }
         tell(.removed(by: node))

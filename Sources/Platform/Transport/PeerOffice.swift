@@ -20,7 +20,7 @@ final class PeerOffice: Sendable {
     private let open = Mutex(OpenConnections())
     private let refusals = Mutex(RecentRefusals())
     private let knownDirectories = Mutex<ClusterDirectories?>(nil)
-    private let objectors = Mutex<Set<NodeID>>([])
+    private let helloHandlers = Mutex<[NodeID: @Sendable () -> Void]>([:])
 
     /// Without them, peers are known by their IDs alone.
     var directories: ClusterDirectories? {
@@ -52,16 +52,14 @@ final class PeerOffice: Sendable {
         var removed: Set<NodeID> = []
     }
 
-    /// Records that a peer rejects this node's directory, and returns whether to believe it.
-    ///
-    /// An unregistered node does once the other nodes are no majority, and so cannot found a cluster with it.
-    func yields(to node: NodeID) -> Bool {
-        guard directories?.isEstablished == false else { return false }
-        let count = objectors.withLock { nodes in
-            nodes.insert(node)
-            return nodes.count
-        }
-        return count * 2 > directory.withLock { $0.peers.count }
+    /// Calls `handler` when the peer next connects to this node, in place of an earlier handler.
+    func onNextHello(from node: NodeID, _ handler: @escaping @Sendable () -> Void) {
+        helloHandlers.withLock { $0[node] = handler }
+    }
+
+    func noteHello(from node: NodeID) {
+        let handler = helloHandlers.withLock { $0.removeValue(forKey: node) }
+        handler?()
     }
 
     func verdict(on node: NodeID) -> PeerHello.Verdict {

@@ -96,6 +96,7 @@ final class PeerReceiver: ChannelInboundHandler {
             }
             state = .receiving(from: hello.source)
             office.assign(context.channel, to: hello.source)
+            office.noteHello(from: hello.source)
         } catch {
             close(context, "\(error)")
         }
@@ -199,7 +200,7 @@ final class PeerReceiver: ChannelInboundHandler {
             close(context, "node \(node.hex) sent a corrupt frame: \(error)")
             return false
         }
-        switch screen?.examine(frame, from: node, office) {
+        switch screen?.examine(frame, from: node, office.directories) {
         case nil: office.deliver(node, frame)
         case .undecided?: break
         case .admitted(let frames)?:
@@ -207,7 +208,7 @@ final class PeerReceiver: ChannelInboundHandler {
             for frame in frames { office.deliver(node, frame) }
         case .foreign?:
             let reason =
-                "ignoring node \(node.hex): it or this node was wiped, or it belongs to another cluster with the same "
+                "ignoring node \(node.hex): it was wiped, or belongs to another cluster with the same "
                 + "node names; see docs/operations/after-recovery.md"
             office.refused(reason, from: context.remoteAddress)
         }

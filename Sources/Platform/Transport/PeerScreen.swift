@@ -12,7 +12,7 @@ public struct ClusterDirectories: Sendable {
 
     /// Whether a cluster has registered this directory.
     ///
-    /// Until then the node may be a member that was wiped, or a founder of a rebuilt cluster.
+    /// Until then the node may be a member that was wiped, and must believe any peer that says so.
     let isEstablished: Bool
 
     public init(of node: NodeID, own: Incarnation, registered: [NodeID: Incarnation]) {
@@ -30,7 +30,7 @@ public struct ClusterDirectories: Sendable {
 
     /// Whether a peer's verdict "removed" concerns this node's cluster.
     func trustsVerdict(of node: NodeID, in directory: Incarnation) -> Bool {
-        registered[node] == directory
+        !isEstablished || registered[node] == directory
     }
 }
 
@@ -53,17 +53,16 @@ struct PeerScreen {
     mutating func examine(
         _ frame: ByteSlice,
         from node: NodeID,
-        _ office: PeerOffice
+        _ directories: ClusterDirectories?
     ) -> Outcome {
-        guard let directories = office.directories else { return .admitted(held + [frame]) }
+        guard let directories, directories.isEstablished else { return .admitted(held + [frame]) }
         guard let greeting = Self.greeting(in: frame) else {
             heldBytes += frame.count
             if heldBytes <= Limits.screenedBytesMax { held.append(frame) }
             return .undecided
         }
         defer { self = PeerScreen() }
-        let isForeign = directories.isForeign(greeting, from: node) && !office.yields(to: node)
-        return isForeign ? .foreign : .admitted(held + [frame])
+        return directories.isForeign(greeting, from: node) ? .foreign : .admitted(held + [frame])
     }
 
     private static func greeting(in frame: ByteSlice) -> PeerGreeting? {

@@ -47,6 +47,36 @@ extension MirrorReport {
                 compared.copies[earlier].positions = copy.positions
             }
         }
+        let known = Set(compared.copies.map(\.subject))
+        for var copy in await selected(on: settings.source) where !known.contains(copy.subject) {
+            copy.problem = "it was created during the promotion, and is not copied"
+            copies.append(copy)
+            compared.copies.append(copy)
+        }
         compared.sourceProblem = sourceProblem
+    }
+
+    /// The topics and keyspaces that the selection matches now, by their names on the target.
+    private mutating func selected(on source: ClusterAddress) async -> [Copy] {
+        let (filters, rules) = (topicFilters, keyspaceRules)
+        var found: [Copy] = []
+        if !filters.isEmpty {
+            let names = await readSource(source.kafka) { port, _ in
+                try await port.withKafka { client -> [String] in
+                    try await TopicDescription.all(on: client) { name in
+                        filters.contains { $0.matches(name) }
+                    }.keys.sorted()
+                }
+            }
+            found += (names ?? []).map { Copy(kind: .topic, name: $0, state: .pending) }
+        }
+        if !rules.isEmpty {
+            let all = await readSource(source.etcd) { port, _ in
+                try await port.withEtcd { try await KeyspaceDescription.all(on: $0) }
+            }
+            let names = all.map { rules.resolved(among: $0.keys.sorted()).keys.sorted() }
+            found += (names ?? []).map { Copy(kind: .keyspace, name: $0, state: .pending) }
+        }
+        return found
     }
 }

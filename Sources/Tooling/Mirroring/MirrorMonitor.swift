@@ -159,10 +159,14 @@ public final class MirrorMonitor: Sendable {
                 text += "\(value(entry))\n"
             }
         }
+        let report = comparison.withLock { $0 }
+        let blocked = Set((report?.copies ?? []).filter { $0.state == .blocked }.map(\.subject))
         add(
             "martlet_mirror_lag",
             "Offsets or revisions that are not copied yet.",
-            copies.filter { !$0.value.lags.isEmpty }
+            copies.filter {
+                !$0.value.lags.isEmpty && ($0.value.lag > 0 || !blocked.contains($0.key))
+            }
         ) {
             $0.lag
         }
@@ -178,7 +182,6 @@ public final class MirrorMonitor: Sendable {
         add("martlet_mirror_problems", "Partitions or tasks that are failing or blocked.", all) {
             Int64($0.problems.count)
         }
-        let report = comparison.withLock { $0 }
         let differences = Dictionary(grouping: report?.differences ?? [], by: \.subject).sorted {
             $0.key < $1.key
         }

@@ -66,11 +66,16 @@ public struct MirrorReport: Sendable {
         var isTranslated = false
         var isBeingPromoted = false
 
+        /// Whether equal positions prove nothing, because the copy is or was blocked or incomplete.
+        var isInDoubt = false
+
         /// A keyspace's name on the source.
         var sourceName: String?
 
         /// What differs apart from the lag and the state.
         public var mismatches: [String] = []
+
+        var subject: MirrorMonitor.Subject { .init(kind == .topic ? .topic : .keyspace, name) }
 
         fileprivate var differences: [String] {
             guard state != .promoted, !isBeingPromoted else { return [] }
@@ -88,7 +93,13 @@ public struct MirrorReport: Sendable {
         /// Offsets or revisions that are not copied; nil if that is unknown.
         public var lag: Int64? {
             let lags = positions.compactMap(\.lag)
-            return lags.isEmpty || lags.count < positions.count ? nil : lags.saturatingSum
+            guard !lags.isEmpty, lags.count == positions.count else { return nil }
+            return isInDoubt && lags.saturatingSum == 0 ? nil : lags.saturatingSum
+        }
+
+        /// The lag of one of its positions; nil if that is unknown.
+        public func lag(at position: Position) -> Int64? {
+            isInDoubt && position.lag == 0 ? nil : position.lag
         }
     }
 
@@ -133,12 +144,15 @@ public struct MirrorReport: Sendable {
     /// What behaves differently after a switch, without standing in its way.
     public var warnings: [String] = []
 
+    /// What selected the source's topics and keyspaces.
+    var topicFilters: Set<NameFilter> = []
+    var keyspaceRules: [KeyspaceRule] = []
+
     /// Everything that differs or could not be compared.
     public var differences: [Difference] {
         var all: [Difference] = []
         for copy in copies {
-            let subject = MirrorMonitor.Subject(copy.kind == .topic ? .topic : .keyspace, copy.name)
-            all += copy.differences.map { Difference(subject: subject, reason: $0) }
+            all += copy.differences.map { Difference(subject: copy.subject, reason: $0) }
         }
         for group in groups {
             all += group.differences.map {
@@ -168,6 +182,9 @@ public struct MirrorReport: Sendable {
             try await KeyspaceInspector(settings: settings, target: port, depth: depth).inspect(
                 into: &self
             )
+        }
+        for (index, copy) in copies.enumerated() where !copy.isBeingPromoted {
+            copies[index].isInDoubt = copy.state == .blocked || copy.state == .incomplete
         }
     }
 }

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import re
 import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -83,6 +84,21 @@ def test_the_schedule_expires_only_its_own_clusters_backups(make_cluster, tmp_pa
     cluster.start()
     create_topic(cluster, "orders")
     assert before < take(3)
+
+
+def test_a_backup_into_a_missing_mount_fails(make_cluster, tmp_path):
+    store = tmp_path / "store"
+    cluster = make_cluster(1, flags=[*OPEN, "--backup-store", store])
+    (node,) = cluster.nodes
+    create(node)
+    store.rename(tmp_path / "volume")
+    restart(cluster, "--backup-store", tmp_path / "another")
+    create(node)
+    restart(cluster, "--backup-store", store)
+    failed = ask(node, "create", check=False)
+    assert (failed.returncode, node.metric("martlet_backups_failed_total"), listed(store)) == (1, 1, set())
+    run(MARTLET, *re.search(r"backup adopt \w+", failed.stderr)[0].split(), "--object-store", store)
+    assert {create(node)["id"]} == listed(store)
 
 
 def test_backups_survive_a_rollback_and_key_rotations(make_cluster, tmp_path):

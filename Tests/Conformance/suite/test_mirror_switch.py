@@ -150,7 +150,7 @@ def test_expired_records_stay_only_where_the_mirror_can_trim_them(operator, east
 
 def test_writes_during_a_promotion_are_reported(operator, east, west, both):
     topic = create_topic(east, "late")
-    selection = ("--topics", topic, "--keyspaces=default=late")
+    selection = ("--topics", "late*", "--keyspaces=default=late,newer*")
     with operator.start(*both, *selection):
         operator.catch_up(*both, *selection)
 
@@ -161,6 +161,8 @@ def test_writes_during_a_promotion_are_reported(operator, east, west, both):
             if not setting(west, topic, "import.source"):
                 produce(east, topic, [b"late"])
                 east.etcd().put(b"late", b"1")
+                east.cli("topic", "create", "later", check=False)
+                east.cli("keyspace", "create", "newer", check=False)
             super()._connect(client, port)
 
     with LateWriter(round_trip=0) as link:
@@ -168,7 +170,8 @@ def test_writes_during_a_promotion_are_reported(operator, east, west, both):
         sides = (*both[:3], detour, "--timeout=30")
         done = operator.cli("mirror", "promote", *sides, *selection, "--yes", "-o", "json", check=False)
     assert (done.returncode, "was promoted, but" in done.stderr) == (1, True), done.stderr
-    assert len(json.loads(done.stdout)["differences"]) == 2
+    named = {text.partition(":")[0] for text in json.loads(done.stdout)["differences"]}
+    assert named == {"topic 'late'", "keyspace 'late'", "topic 'later'", "keyspace 'newer'"}
 
 
 def test_a_rollback_after_an_interrupted_resync_is_noticed(operator, tmp_path, west):
@@ -238,7 +241,8 @@ def test_an_etcd_that_was_rolled_back_does_not_overwrite_the_copy(operator, tmp_
         source.kv.Compact(rpc.CompactionRequest(revision=source.put(b"hot", b"last").header.revision))
         with operator.start(*selection(etcd)) as mirror:
             wait_for_log(mirror, "a restore cannot be ruled out")
-        assert operator.status(*selection(etcd))["keyspaces"][0]["state"] == "blocked"
+        (copy,) = operator.status(*selection(etcd))["keyspaces"]
+        assert (copy["state"], copy["lag"]) == ("blocked", None)
         assert keys(target) == newer
         operator.start(*selection(etcd), "--resync-keyspaces")
         operator.catch_up(*selection(etcd))

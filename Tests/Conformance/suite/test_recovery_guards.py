@@ -1,5 +1,7 @@
 """Identities and pauses of deletion, as docs/operations/after-recovery.md describes them."""
 
+import contextlib
+import http.client
 import json
 import re
 import time
@@ -24,6 +26,31 @@ def keyspace_identity(cluster):
     return wait_until(lambda: re.search(rb"[0-9a-f]{32}/\d+/\d+", call(b"", timeout=30)))[0].decode()
 
 
+def test_a_wiped_majority_never_serves_beside_a_survivor(make_cluster):
+    cluster = make_cluster(3)
+    *wiped, survivor = cluster.nodes
+    cluster.etcd(survivor).put(b"key", b"kept")
+    identity(cluster)
+    for node in wiped:
+        node.kill()
+        node.data = node.folder / "empty"
+    # The survivor's pauses between dials grow beyond an election timeout.
+    time.sleep(2)
+    for node in wiped:
+        node.start(wait=False)
+
+    def has_exited(node):
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            assert node.get("/readyz")[0] != 200, f"{node.name} serves an empty cluster"
+        return not node.is_running
+
+    wait_until(lambda: sum(map(has_exited, wiped)) == 2, "the wiped nodes to exit")
+    for node in wiped:
+        assert node.stop() == 3
+        assert re.search("was wiped.*rebuilding the cluster", node.log)
+    assert survivor.is_running
+
+
 def test_an_old_node_cannot_stop_a_rebuilt_cluster(make_cluster):
     cluster = make_cluster(3)
     *rebuilt, old = cluster.nodes
@@ -33,12 +60,6 @@ def test_an_old_node_cannot_stop_a_rebuilt_cluster(make_cluster):
         node.kill()
     for node in rebuilt:
         node.data = node.folder / "rebuilt"
-    old.start(wait=False)
-    rebuilt[0].start(wait=False)
-    wait_until(lambda: "ignoring node" in rebuilt[0].log, "a node that is not registered to meet the old one")
-    rebuilt[1].start()
-    for node in cluster.nodes:
-        node.kill()
     cluster.nodes.remove(old)
     try:
         cluster.start()

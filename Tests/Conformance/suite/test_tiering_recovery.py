@@ -9,10 +9,12 @@ import pytest
 from confluent_kafka import KafkaException
 
 from harness import MARTLET, consume, create_topic, produce, run, wait_until
+from harness.regions import setting
 from harness.tiering import TIERED, local_start
 from harness.vault import VAULT, Vault
 from test_tiered_storage import values, write_transactions
 
+UNTIERED = "remote.storage.enable=false"
 COMPACTED = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}
 
 
@@ -65,7 +67,8 @@ def test_a_deleted_topic_is_recovered_by_another_cluster(make_cluster, store):
         assert part.name in json.loads(failed.stdout)["problems"][0]
     produce(new, "gaps", [b"writable"])
     part.write_bytes(sound)
-    recover(new, store, "transactions")
+    recover(new, store, "transactions", "--set", "segment.ms=7654321")
+    assert setting(new, "transactions", "segment.ms") == "7654321"
     produce(new, "transactions", [b"third"])
     found = [(message.offset(), message.value()) for message in consume(new, "transactions")]
     assert found == [(0, b"first"), (4, b"second"), (6, b"third")]
@@ -85,6 +88,7 @@ def test_nothing_is_written_to_another_store(make_cluster, store):
     hint = wait_until(lambda: re.search(r"object-store (adopt \w+ \w+)", node.log), "the warning")
     assert node.metric("martlet_tiered_paused") == 1
     assert not store.exists()
+    assert "no cluster has tiered" in status(store)["problems"][0]
     # With the right ID and without the objects, it is like an outdated copy.
     command(store, *hint[1].split())
     wait_until(lambda: node.metric("martlet_tiered_damaged_reads_total") > 0, "the upload to be refused")
@@ -173,6 +177,34 @@ def test_encryption_covers_existing_objects_and_follows_the_key(make_cluster, st
     assert "fingerprint" in recover(other, store, "cards", check=False).stderr
     recover(other, store, "cards", *flags)
     assert values(other, "cards") == [b"card-number"]
+
+
+@pytest.mark.long
+def test_a_rewrap_covers_deleted_topics_and_former_histories(make_cluster, store, tmp_path):
+    old, new, wrong = keys = [tmp_path / f"{number}.key" for number in range(3)]
+    for file in keys:
+        file.write_text(os.urandom(32).hex())
+    key = "--encryption-key-file"
+    cluster = make_cluster(1, flags=["--object-store", store, key, old])
+    (node,) = cluster.nodes
+    for topic in ("kept", "deleted"):
+        tier(cluster, create_topic(cluster, topic, config=TIERED), [b"card"], 1)
+    cluster.cli("topic", "delete", "deleted", "--yes")
+    node.stop()
+    former = status(store, key, old)["topics"][0]["source"].rpartition("/")[0]
+    run(MARTLET, "encryption", "rewrap", "--data-dir", node.data, key, old, "--new-key-file", new)
+    node.flags = ["--object-store", store, key, new, "--force-new-cluster"]
+    node.start()
+    (current,) = wait_until(lambda: status(store, key, new)["topics"], "the new history's manifest")
+    for given, code in ((wrong, 1), (old, 0), (old, 0)):
+        assert command(store, "rewrap", key, given, "--new-key-file", new, check=False).returncode == code
+    assert not status(store, key, old)["topics"]
+    for topic in ("kept", "deleted"):
+        recover(cluster, store, topic, "--as", f"{topic}-copy", "--from", former, key, new, "--set", UNTIERED)
+        assert values(cluster, f"{topic}-copy") == [b"card"]
+    # The rewrap must not make the former history look like the current one.
+    assert command(store, "release", current["source"].rpartition("/")[0], check=False).returncode == 1
+    command(store, "release", former)
 
 
 @pytest.mark.long

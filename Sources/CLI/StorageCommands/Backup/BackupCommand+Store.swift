@@ -77,6 +77,33 @@ extension BackupCommand {
         }
     }
 
+    struct Adopt: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Let a cluster whose backup store is lost for good continue with this one."
+        )
+
+        @Argument(help: "The lost store's identity, from the error of a backup.")
+        var identity: String
+
+        @OptionGroup var output: OutputOptions
+        @OptionGroup(title: "Object store") var store: ObjectStoreOptions
+
+        func validate() throws {
+            guard identity.count != 16 || !BackupSummary.isValidID(identity) else { return }
+            throw ValidationError("a store's identity has 16 lowercase hexadecimal digits")
+        }
+
+        func run() async throws {
+            try await store.withBackups { repository in
+                try await repository.addIdentity(identity)
+                output.show(
+                    ["location": .text(repository.location), "identity": .text(identity)],
+                    message: "\(repository.location) now has the identity \(identity)"
+                )
+            }
+        }
+    }
+
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete a backup, and the data that no other backup shares."

@@ -16,7 +16,7 @@ struct BackupCommand: AsyncParsableCommand {
             """,
         subcommands: [
             Create.self, List.self, Verify.self, Restore.self, Delete.self, Jobs.self, Cancel.self,
-            Rewrap.self,
+            Rewrap.self, Adopt.self,
         ]
     )
 

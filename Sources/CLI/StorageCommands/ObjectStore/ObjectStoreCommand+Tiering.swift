@@ -25,7 +25,8 @@ extension ObjectStoreCommand {
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "List the tiered topics in a store, and count its unencrypted segments.",
-            discussion: "It needs no running node, and exits with 1 if a manifest is unreadable."
+            discussion:
+                "It needs no running node, and exits with 1 for an unreadable manifest or an unused store."
         )
 
         @OptionGroup var output: OutputOptions
@@ -191,17 +192,9 @@ extension ObjectStoreCommand {
             guard parts.count == 2 else { throw ValidationError("expected NAMESPACE/HISTORY") }
             let keys = RemoteKeys(namespace: parts[0])
             try await store.use { store in
-                var released: [String] = []
-                var latest: (time: Int64, history: String) = (.min, "")
-                try await store.forEachObject(prefix: keys.manifests) { object in
-                    guard let name = keys.manifestName(object.key) else { return }
-                    if name.history == parts[1] { released.append(object.key) }
-                    guard !name.history.hasSuffix(ManifestName.rollbackSuffix) else { return }
-                    if object.modifiedMilliseconds > latest.time {
-                        latest = (object.modifiedMilliseconds, name.history)
-                    }
-                }
-                guard !released.isEmpty, latest.history != parts[1] else {
+                let listing = try await ManifestListing(keys, in: store)
+                let released = listing.entries.filter { $0.name.history == parts[1] }.map(\.key)
+                guard !released.isEmpty, listing.latestHistory != parts[1] else {
                     throw CommandFailure(
                         failure: "\(history) is not a former history",
                         cause: released.isEmpty
@@ -259,7 +252,7 @@ extension ObjectStoreCommand {
 }
 
 extension ObjectStoreOptions {
-    fileprivate func use<Value>(
+    func use<Value>(
         _ body: (any ObjectStore) async throws -> Value
     ) async throws -> Value {
         do {

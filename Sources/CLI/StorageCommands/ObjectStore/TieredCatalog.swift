@@ -50,7 +50,9 @@ struct TieredCatalog {
         self.store = store
         self.wrappingKeys = wrappingKeys
         var folders: [String: RemoteKeys] = [:]
+        var isEmpty = true
         try await store.forEachObject(prefix: "tiered/") { object in
+            isEmpty = false
             let namespace = object.key.split(separator: "/").dropFirst().first ?? ""
             let keys = RemoteKeys(namespace: String(namespace))
             if let name = keys.manifestName(object.key) {
@@ -60,6 +62,10 @@ struct TieredCatalog {
             {
                 stored.insert(keys.key(of: id, part: nil, in: group))
             }
+        }
+        // A wrong path must not pass for a store without plaintext or old keys.
+        if isEmpty {
+            problems.insert("no cluster has tiered to \(store.location): check its name and mount")
         }
         for (folder, keys) in folders {
             for (name, bytes) in try await manifests(in: folder, keys) {

@@ -59,7 +59,10 @@ struct TopicRecovery {
             let isResumed = try await client.settings(ofTopic: name).contains {
                 $0.name == KafkaClient.importSourceSetting && $0.value == source
             }
-            guard !isResumed else { return }
+            if isResumed {
+                guard !overrides.isEmpty else { return }
+                return try await client.setTopic(name, overrides.map { ($0.name, $0.value) })
+            }
             throw CommandFailure(
                 failure: "topic \(name) already exists",
                 cause: "a recovery never writes to an existing topic",

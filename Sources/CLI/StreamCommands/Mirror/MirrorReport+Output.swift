@@ -97,7 +97,7 @@ extension MirrorReport.Copy {
         let partitions = positions.map { position -> OutputValue in
             [
                 "partition": .integer(position.partition), "copied": .integer(position.copied),
-                "source_end": .integer(position.sourceEnd), "lag": .integer(position.lag),
+                "source_end": .integer(position.sourceEnd), "lag": .integer(lag(at: position)),
             ]
         }
         return common.appending([OutputValue.Field(name: "partitions", value: .list(partitions))])

@@ -77,20 +77,26 @@ public final class DiskVerifier {
             return confirmIfPossible()
         }
         updateMessenger()
+        guard witnessed.incarnation == life.incarnation else {
+            return reject(
+                "was wiped or replaced: node \(node) knows this node with a different one. If you are "
+                    + "rebuilding the cluster under the same names, stop all of its old nodes, and start "
+                    + "this one with an empty --data-dir again. If a majority was wiped, keep that node's "
+                    + "data and see docs/operations/lost-quorum.md"
+            )
+        }
         let journal =
             cluster.map.count == 1 ? "its journal" : "the journal of shard \(cluster.shard)"
         reject(
-            witnessed.incarnation == life.incarnation
-                ? "was rolled back or truncated: \(journal) ends at batch \(life.batch), but "
-                    + "node \(node) has seen batch \(witnessed.batch)"
-                : "was wiped or replaced: node \(node) knows this node with a different one"
+            "was rolled back or truncated: \(journal) ends at batch \(life.batch), but "
+                + "node \(node) has seen batch \(witnessed.batch)"
         )
     }
 
     private func reject(_ finding: String) {
         engine.context.stop(
             .diskRefused(
-                "the data directory \(finding). The node has lost votes and acknowledged writes, so it "
+                "the data directory \(finding). A member that has lost votes and acknowledged writes "
                     + "cannot rejoin. Replace it with a new member: martlet cluster replace "
                     + "NAME HOST:PORT, then martlet start --join with an empty --data-dir"
             )

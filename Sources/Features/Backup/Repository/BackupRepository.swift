@@ -6,6 +6,7 @@ public import MartletObjectStorage
 ///     backups/manifests/ID     written last
 ///     backups/data/ID/NUMBER   chunks and catalogs, which later backups may share
 ///     backups/leases/NAME      jobs in progress
+///     backups/stores/ID        the random identity that a cluster gave the store
 ///     backups/jobs/            see `JobStore`
 public struct BackupRepository: Sendable {
     static let manifests = "backups/manifests/"

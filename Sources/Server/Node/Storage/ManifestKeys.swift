@@ -1,7 +1,7 @@
 public import MartletBytes
 internal import MartletEncryption
 public import MartletNodeSettings
-internal import MartletTiering
+public import MartletTiering
 internal import Synchronization
 
 /// Keeps the key for tiered manifests, which follows a rotation of the wrapping key without a restart.
@@ -91,6 +91,13 @@ extension UnlockedKeys {
             secret: ByteSlice(keyring.encoded),
             wrapped: ByteSlice(fields.joined(separator: "\n"))
         )
+    }
+}
+
+extension WrappingKey {
+    /// Returns a new random key for tiered manifests, wrapped by this one.
+    public func makeManifestKey() async throws(CLIError) -> ManifestKey {
+        try await UnlockedKeys.create(wrappedBy: self).manifestKey
     }
 }
 

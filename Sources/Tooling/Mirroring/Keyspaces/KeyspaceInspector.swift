@@ -34,7 +34,8 @@ struct KeyspaceInspector {
             try await port.withEtcd { try await KeyspaceDescription.all(on: $0) }
         }
         let stored = selected.values.flatMap(\.patterns).compactMap { KeyspaceRule($0) }
-        let wanted = (rules.isEmpty ? stored : rules).resolved(among: sources?.keys.sorted() ?? [])
+        report.keyspaceRules = rules.isEmpty ? stored : rules
+        let wanted = report.keyspaceRules.resolved(among: sources?.keys.sorted() ?? [])
         for name in Set(selected.keys).union(wanted.keys).sorted() {
             var copy = MirrorReport.Copy(kind: .keyspace, name: name, state: .pending)
             switch contents.first(where: { $0.0 == name })?.1 {

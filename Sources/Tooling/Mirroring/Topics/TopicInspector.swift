@@ -25,6 +25,7 @@ struct TopicInspector {
         let filters: Set<NameFilter> =
             settings.topics.map { [$0] }
             ?? Set(mirrored.compactMap { ledger.notes(of: $0.name).selection })
+        report.topicFilters = filters
         var comparison = TopicComparison(
             ledger: ledger,
             positions: positions,
