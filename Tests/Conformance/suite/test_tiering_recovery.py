@@ -185,11 +185,13 @@ def test_a_rewrap_covers_deleted_topics_and_former_histories(make_cluster, store
     for file in keys:
         file.write_text(os.urandom(32).hex())
     key = "--encryption-key-file"
-    cluster = make_cluster(1, flags=["--object-store", store, key, old])
-    (node,) = cluster.nodes
+    cluster = make_cluster(2, flags=["--object-store", store, key, old])
+    node, lost = cluster.nodes
     for topic in ("kept", "deleted"):
-        tier(cluster, create_topic(cluster, topic, config=TIERED), [b"card"], 1)
+        wait_until(lambda name=topic: create_topic(cluster, name, config=TIERED), ignore=KafkaException)
+        tier(cluster, topic, [b"card"], 1)
     cluster.cli("topic", "delete", "deleted", "--yes")
+    lost.kill()
     node.stop()
     former = status(store, key, old)["topics"][0]["source"].rpartition("/")[0]
     run(MARTLET, "encryption", "rewrap", "--data-dir", node.data, key, old, "--new-key-file", new)
