@@ -504,9 +504,12 @@ def test_schemathesis_finds_no_fault(tenants, tmp_path):
         if examples
         else ["--phases", "fuzzing", "--max-examples", "5"]
     )
-    run(
-        *(TOOLS / "schemathesis", "run", f"{url}/openapi.json", "--url", url, "--no-color", "--seed", "1"),
-        *("--tls-verify", account.ca.cert, "--header", f"Cookie: {cookie}", *phases),
-        cwd=tmp_path,
-        timeout=1800 if examples else 280,
-    )
+    # Logging out revokes the cookie, so it comes last.
+    for selection in ("--exclude-operation-id=logOut", "--include-operation-id=logOut"):
+        assert session.get("session")["state"] == "authenticated"
+        run(
+            *(TOOLS / "schemathesis", "run", f"{url}/openapi.json", "--url", url, "--no-color", selection),
+            *("--seed", "1", "--tls-verify", account.ca.cert, "--header", f"Cookie: {cookie}", *phases),
+            cwd=tmp_path,
+            timeout=1800 if examples else 280,
+        )
