@@ -78,7 +78,6 @@ public struct CacheRoutes: APIRoutes {
         }
         table.add(.delete, "cache/keys") { _, caller in
             _ = try await connection.run([["flushdb"]], as: caller)
-            caller.audit("FlushCache", "cache", .succeeded)
             return .done
         }
         table.metered(as: .feature) {

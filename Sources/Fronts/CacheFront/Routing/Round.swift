@@ -57,7 +57,16 @@ final class Round {
     /// The replies that have arrived and are not written yet.
     private(set) var replyBytes = 0
 
+    /// Whether a command drops all keys of the tenant, and whether all owners have confirmed one.
+    private(set) var hasFlush = false
+    private var isFlushed = false
+
+    /// Gets `isFlushed` when the round ends, even if its client has left before the reply.
+    var reportFlush: ((Bool) -> Void)?
+
     init(isTransaction: Bool = false) { self.isTransaction = isTransaction }
+
+    deinit { reportFlush?(isFlushed) }
 
     var bytes: ByteSlice { requests.slice }
 
@@ -172,6 +181,7 @@ final class Round {
         guard replies.reduce(0, { $0 + $1.count }) <= Batch.replyBytesMax else {
             return output.error(.replyTooLarge)
         }
+        if steps[call.steps].first?.command == .partflush { isFlushed = true }
         if case .watch = call.merge {
             for (step, reply) in zip(steps[call.steps], replies) {
                 guard let key = step.key.map({ bytes[$0].compacted }), watched[key] == nil else {
@@ -234,6 +244,7 @@ final class Round {
                     || request.count == 2 && ["sync", "async"].contains(request.keyword(1))
             else { throw .syntax }
             for partition in all { addStep(.partflush, partition: partition) }
+            hasFlush = true
             return .ok
         default:
             for partition in all { addStep(.partusage, partition: partition) }

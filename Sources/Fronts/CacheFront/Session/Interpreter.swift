@@ -141,6 +141,7 @@ final class Interpreter {
         guard let latest, !round.wasRejected else { return wait(in: round, for: .noOwner) }
         guard !latest.ownership.members.isEmpty else { return wait(in: round, for: .noMembers) }
         routing = latest
+        if round.hasFlush { round.reportFlush = access.flushReporter() }
         send(round, by: latest)
         return .proceeded
     }
@@ -172,7 +173,9 @@ final class Interpreter {
             needs.contains(.write)
             ? .write(byteCount: request.byteCount) : needs.isEmpty ? .none : .read
         // Redis clients do not retry, so a command above its quota is delayed instead of rejected.
-        guard front.context.quotas.check(access.identity, .interactive, transfer) == .admitted
+        let isAudited = command == .flushdb || command == .flushall
+        guard !isAudited || !front.context.audit.throttles(access.identity),
+            front.context.quotas.check(access.identity, .interactive, transfer) == .admitted
         else {
             return (sealRound() ? .proceeded : .sleeps, false)
         }

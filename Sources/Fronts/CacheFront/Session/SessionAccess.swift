@@ -125,16 +125,30 @@ final class SessionAccess {
     /// Records a denial; `resource` must not name a key, which may be a secret such as a session ID.
     func audit(_ action: String, _ resource: String, of claimed: Identity? = nil) {
         front.counters.denied += 1
-        front.context.audit.record(
-            AuditEvent(
-                time: front.context.wallClock.milliseconds,
-                identity: claimed ?? identity,
-                host: host,
-                api: listener.api,
-                action: action,
-                resource: resource,
-                outcome: .denied
-            )
+        front.context.audit.record(event(action, resource, of: claimed ?? identity, .denied))
+    }
+
+    /// Returns a function that records whether a flush that is sent now has succeeded.
+    func flushReporter() -> (Bool) -> Void {
+        let succeeded = event("FlushCache", "cache", of: identity, .succeeded)
+        let failed = event("FlushCache", "cache", of: identity, .failed)
+        return { [queue = front.context.audit] in queue.record($0 ? succeeded : failed) }
+    }
+
+    private func event(
+        _ action: String,
+        _ resource: String,
+        of identity: Identity,
+        _ outcome: AuditEvent.Outcome
+    ) -> AuditEvent {
+        AuditEvent(
+            time: front.context.wallClock.milliseconds,
+            identity: identity,
+            host: host,
+            api: listener.api,
+            action: action,
+            resource: resource,
+            outcome: outcome
         )
     }
 
