@@ -9,9 +9,9 @@ struct RouteRequest {
     /// `POST /api/v1/nodes` is one of them, and is excluded by its method.
     private static let allowedPrefixes = [
         "/api/v1/": """
-        acls apply audit backup cache cluster debug-bundle diagnostics events flag-sets groups
-        keyspaces moves nodes openapi prometheus query queues restores services session
-        slow-requests subjects tenants topics traffic upgrade users
+        acls apply audit backup cache cluster connections debug-bundle diagnostics events flag-sets
+        groups keyspaces moves nodes openapi prometheus query queues restores revocations services
+        session slow-requests subjects tenants topics traffic upgrade user-groups users
         """,
         "/v3/": """
         auth cluster/member/list cluster/member/promote cluster/member/remove election kv lease
