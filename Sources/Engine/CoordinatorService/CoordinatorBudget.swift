@@ -1,4 +1,5 @@
 internal import DequeModule
+internal import MartletBytes
 internal import MartletController
 internal import MartletCoordinators
 internal import MartletGroups
@@ -22,11 +23,21 @@ final class CoordinatorBudget {
     /// The bytes of items that one tick measures.
     private static let bytesPerTick = 64 << 10
 
+    /// The 256 MiB of a ListTransactions response must hold the entries of 16 coordinators.
+    private static let listedTransactionBytesMax = 16_700_000
+
+    /// Fewer transactional IDs than this take half of that at most.
+    private static let fewTransactions = 256
+
+    /// Entries up to this size fit even if the coordinator has as many IDs as it allows.
+    private static let shortEntryBytesMax = 160
+
     private let log: CoordinatorLog
     private let groups: GroupCoordinatorRuntime
 
     /// Indexed by `CoordinatorResource`; empty until the budget is needed.
     private var tallies: [BudgetTally] = []
+    private var listedTransactions = BudgetTally(limit: CoordinatorBudget.listedTransactionBytesMax)
     private var charges: [CoordinatorItem: Charge] = [:]
     private var rotation: Deque<(item: CoordinatorItem, due: Instant)> = []
 
@@ -46,12 +57,16 @@ final class CoordinatorBudget {
 
     /// Charges an item, if it is new, and `growth` more bytes; false if that exceeds its tenant's share.
     func admit(_ item: CoordinatorItem, growth: Int, isForced: Bool = false) -> Bool {
-        guard isNeeded else { return true }
+        let listed = item.listedTransactionBytes
+        guard isNeeded || listed > Self.shortEntryBytesMax else { return true }
         if tallies.isEmpty { load() }
         let isNew = charges[item] == nil
         guard isNew || growth > 0 else { return true }
         // The coordinators themselves apply their other limits to a sole tenant.
         let holder = isDivided ? item.holder : .soleTenant
+        if isNew, !isForced, listed > max(0, listedTransactions.available(to: holder)) {
+            return false
+        }
         for resource in CoordinatorResource.allCases
         where holder != .soleTenant || resource == .listedBytes {
             let needed =
@@ -95,9 +110,10 @@ final class CoordinatorBudget {
 
     private var isDivided: Bool { log.shard.metadata?.tenancy.dividesBudgets == true }
 
-    /// Without share groups, the consumer groups' own limits keep a sole tenant's listing small enough.
+    /// A sole tenant's listings can outgrow a response only with share groups or many transactional IDs.
     private var isNeeded: Bool {
         !tallies.isEmpty || isDivided || log.state?.hasShareGroups == true
+            || (log.state?.transactionCount ?? 0) >= Self.fewTransactions
     }
 
     private func load() {
@@ -121,6 +137,7 @@ final class CoordinatorBudget {
 
     private func count(_ item: CoordinatorItem, times: Int) {
         let holder = item.holder
+        listedTransactions.add(times * item.listedTransactionBytes, for: holder)
         for resource in CoordinatorResource.allCases {
             tallies[resource.rawValue].add(times * resource.cost(of: item), for: holder)
         }
@@ -137,4 +154,9 @@ final class CoordinatorBudget {
 
 extension CoordinatorItem {
     fileprivate var holder: BudgetHolder { .tenant(TenantID(owning: id)) }
+
+    /// The size of the item's entry in a ListTransactions response: its ID, producer and state.
+    fileprivate var listedTransactionBytes: Int {
+        if case .transaction(let id) = self { id.count + 32 } else { 0 }
+    }
 }

@@ -1,6 +1,7 @@
 public import MartletEtcdFront
 internal import MartletHTTP2Wire
 public import NIOCore
+internal import MartletSessions
 internal import MartletSessionsNIO
 internal import MartletTransport
 internal import NIOHTTP1
@@ -12,9 +13,12 @@ public final class EtcdPortHandler: ChannelInboundHandler, RemovableChannelHandl
     public typealias InboundIn = ByteBuffer
     public typealias InboundOut = ByteBuffer
 
+    private static let checkInterval = TimeAmount.milliseconds(500)
+
     private let front: EtcdFront
     private let certificateName: () -> String?
     private var received: ByteBuffer?
+    private var charge: SilentConnection?
     private var timeout: Scheduled<Void>?
 
     /// `certificateName` returns the user name in the client's certificate, if the listener uses it.
@@ -29,11 +33,17 @@ public final class EtcdPortHandler: ChannelInboundHandler, RemovableChannelHandl
     public func handlerAdded(context: ChannelHandlerContext) {
         let channel = context.channel
         RemoteHalfClosure.allow(on: channel)
-        let limit = TimeAmount.nanoseconds(Int64(Limits.silenceNanosecondsMax))
-        timeout = context.eventLoop.scheduleTask(in: limit) { channel.close(promise: nil) }
+        charge = SilentConnection(to: front)
+        awaitInput(
+            on: channel,
+            for: .nanoseconds(Int64(MartletEtcdFront.Limits.silenceNanosecondsMax))
+        )
     }
 
-    public func handlerRemoved(context: ChannelHandlerContext) { timeout.take()?.cancel() }
+    public func handlerRemoved(context: ChannelHandlerContext) {
+        timeout.take()?.cancel()
+        charge = nil
+    }
 
     public func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let bytes = received.setOrWriteImmutableBuffer(unwrapInboundIn(data))
@@ -50,6 +60,7 @@ public final class EtcdPortHandler: ChannelInboundHandler, RemovableChannelHandl
             )
         }
         received = nil
+        charge = nil
         let pipeline = context.pipeline.syncOperations
         do {
             try pipeline.addHandlers(handlers)
@@ -69,5 +80,16 @@ public final class EtcdPortHandler: ChannelInboundHandler, RemovableChannelHandl
 
     public func errorCaught(context: ChannelHandlerContext, error: any Error) {
         if !RemoteHalfClosure.isEndOfInput(error) { context.close(promise: nil) }
+    }
+
+    private func awaitInput(on channel: any Channel, for patience: TimeAmount) {
+        guard patience > .zero else { return channel.close(promise: nil) }
+        if charge?.isEvicted == true, let connection = ConnectionTracker.connection(of: channel) {
+            charge = nil
+            return connection.close()
+        }
+        timeout = channel.eventLoop.assumeIsolated().scheduleTask(in: Self.checkInterval) {
+            self.awaitInput(on: channel, for: patience - Self.checkInterval)
+        }
     }
 }

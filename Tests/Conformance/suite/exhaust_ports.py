@@ -144,6 +144,15 @@ def connections_without_login(site, stack):
     assert wait_until(lambda: poll.poll(100), "an eviction")
 
 
+def silent_connections(site, stack):
+    """Some are closed before the 30 s after which any silent connection is."""
+    poll = select.poll()
+    for _ in range(600):
+        idle = socket.create_connection((site.cluster.host, site.hog.port("etcd")), 60)
+        poll.register(stack.enter_context(idle), select.POLLIN)
+    assert poll.poll(25_000)
+
+
 def kafka_requests(site, stack):
     """The other tenant's incomplete request is the largest of its address, and is not evicted."""
     body = bytes(4) + bytes(3 << 20)
@@ -269,6 +278,7 @@ WAYS = {
     "etcd-connections": etcd_connections,
     "kafka-connections": kafka_connections,
     "connections-without-login": connections_without_login,
+    "silent-connections": silent_connections,
     "kafka-requests": kafka_requests,
     "kafka-responses": kafka_responses,
     "fetch-sessions": fetch_sessions,

@@ -5,17 +5,20 @@ further check of the other tenant. Its optional `prepare(node)` adds flags befor
 """
 
 import importlib
+import itertools
+import json
 import re
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from pathlib import Path
 
+import grpc
 import pytest
 
 from budget_site import DESCRIPTORS, MEMORY, Site
-from exhaust_ports import PausedClient, fetch_body, watch_request
-from harness import create_topic
+from exhaust_ports import POLICY_VIOLATION, PausedClient, fetch_body, init_producer, settled, watch_request
+from harness import create_topic, wait_until
 from harness.raw_produce import produce_once
 from harness.tenants import Tenants
 
@@ -91,7 +94,37 @@ def sole(make_module_cluster):
 
 
 def test_prompt_watchers_get_events_that_exceed_the_budget_together(sole):
-    clients = [sole.etcd() for _ in range(4)]
+    check_fan_out([sole.etcd() for _ in range(4)])
+
+
+@pytest.mark.long
+def test_forwarded_watchers_get_events_that_exceed_the_budget_together(make_cluster):
+    cluster = make_cluster(4, flags=FLAGS)
+    create = ("keyspace", "create", "far", "--replicas", "3")
+    wait_until(lambda: cluster.cli(*create), "placement", ignore=AssertionError)
+    listed = json.loads(cluster.cli("keyspace", "list", "-o", "json").stdout)
+    (replicas,) = (keyspace["replicas"] for keyspace in listed if keyspace["name"] == "far")
+    (origin,) = (node for node in cluster.nodes if node.name not in replicas)
+    client = cluster.etcd(origin, "far")
+    wait_until(lambda: client.put(b"ready", b""), "a leader", ignore=grpc.RpcError)
+    keyspace = [("martlet-keyspace", "far")]
+    with closing(PausedClient(cluster.host, origin.ports["etcd"], metadata=keyspace)) as paused:
+        paused.watch(b"wide", 60)
+        check_fan_out([client] * 4)
+        assert not paused.sync()
+
+
+@pytest.mark.long
+def test_one_coordinators_transactional_ids_fit_a_sixteenth_of_a_listing(sole):
+    """A coordinator is chosen by the low four bits of each byte, which "a" and "q" have in common."""
+    names = ("".join(letters) for letters in itertools.product("aq", repeat=10))
+    with sole.raw_kafka() as connection:
+        assert settled(lambda *_: init_producer(connection, "a" * 10, 32_000), connection, 0) == 0
+        codes = [init_producer(connection, name, 32_000) for name in itertools.islice(names, 530)]
+    assert codes == [0] * 521 + [POLICY_VIOLATION] * 9
+
+
+def check_fan_out(clients):
     streams = [open_watch(client, b"wide") for client in clients * 20]
     with ThreadPoolExecutor(len(streams)) as pool:
         values = pool.map(lambda stream: [next(stream).events[0].kv.value for _ in range(2)], streams)

@@ -28,6 +28,14 @@ def test_an_endless_query_takes_only_its_tenants_slot_until_the_time_limit(clust
     assert acme.status("POST", "query", simple) == 200
 
 
+def test_an_admin_has_a_slot_beyond_its_tenants(cluster):  # noqa: F811
+    def status(_):
+        return AdminAPI.of(cluster.root).status("POST", "query", {"sql": ENDLESS + "SELECT count(*) FROM n"})
+
+    with ThreadPoolExecutor(3) as threads:
+        assert sorted(threads.map(status, range(3))) == [429, 504, 504]
+
+
 def test_a_sort_spills_to_the_temporary_directory(cluster, tmp_path):  # noqa: F811
     numbers = ENDLESS.replace("FROM n)", "FROM n LIMIT 3000)")
     sql = numbers + "SELECT count(*) FROM (SELECT randomblob(100000) FROM n ORDER BY 1 LIMIT -1)"

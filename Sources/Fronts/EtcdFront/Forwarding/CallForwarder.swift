@@ -33,6 +33,7 @@ final class CallForwarder: CallHandler {
     private let authenticator: Authenticator
     private let locator: KeyspaceLocator
     private var forwarded = SlotMap<Forwarded>()
+    private var held: HeldMessages
 
     /// The calls without a link, oldest first; those that have ended stay until the next tick.
     private var waiting: [Call] = []
@@ -44,6 +45,7 @@ final class CallForwarder: CallHandler {
         self.calls = calls
         self.authenticator = authenticator
         context = calls.context
+        held = HeldMessages(in: calls.context.budgets.heldResponses)
         locator = KeyspaceLocator(context)
         links = OutboundLinks(sender)
         links.onConnect = { [unowned self] group in retryWaiting { $0.group == group } }
@@ -76,7 +78,12 @@ final class CallForwarder: CallHandler {
 
     func halfClose(_ call: Call) { send(.halfClose, of: call) }
 
-    func resume(_ call: Call) { sendCredit(call) }
+    func resume(_ call: Call) {
+        while held.contains(call), calls.isWritable(call), let output = held.popFirst(of: call) {
+            relay(output, of: call)
+        }
+        sendCredit(call)
+    }
 
     func shutDown(_ call: Call) {
         guard call.method.streamsRequests || call.method.waitsIndefinitely else { return }
@@ -86,6 +93,7 @@ final class CallForwarder: CallHandler {
     func release(_ call: Call) {
         detach(call)?.send(.cancel, of: call)
         discardReplay(of: call)
+        held.release(call)
         forwarded.remove(call.id)
     }
 
@@ -201,10 +209,24 @@ final class CallForwarder: CallHandler {
         case .output(let output):
             discardReplay(of: call)
             if output.isLast { detach(call) }
-            calls.relay(output, of: call)
-            forwarded[call.id]?.uncreditedBytes += output.cost
+            if hold(output, of: call) { return }
+            while let earlier = held.popFirst(of: call) { relay(earlier, of: call) }
+            relay(output, of: call)
             sendCredit(call)
         }
+    }
+
+    /// Returns true if the output is a message that now waits for `resume`.
+    private func hold(_ output: CallOutput, of call: Call) -> Bool {
+        guard case .message(let message, let tail) = output, tail.isEmpty else { return false }
+        let isLarge = message.count >= HeldMessages.messageBytesMin
+        guard held.contains(call) || isLarge && !calls.isWritable(call) else { return false }
+        return held.append(message, for: call)
+    }
+
+    private func relay(_ output: CallOutput, of call: Call) {
+        calls.relay(output, of: call)
+        forwarded[call.id]?.uncreditedBytes += output.cost
     }
 
     /// Credit goes back in halves of the window, and only while the client keeps up.

@@ -45,8 +45,7 @@ final class ConnectionCharges {
     }
 
     func open() {
-        let budget = context.budgets.tenantConnections
-        let opened = ConnectionSlot(in: budget, under: context.access.tenancy, at: context.now)
+        let opened = context.makeConnectionSlot()
         slot = opened
         move(to: opened.holder)
     }
@@ -136,7 +135,25 @@ final class ConnectionCharges {
     }
 }
 
+/// Counts a connection as unauthenticated while its protocol is unknown, and it has no session to do that.
+public struct SilentConnection {
+    private let context: ShardContext
+    private let slot: ConnectionSlot
+
+    public init(to front: EtcdFront) {
+        context = front.context
+        slot = front.context.makeConnectionSlot()
+    }
+
+    /// Whether the connection must make room for others.
+    public var isEvicted: Bool { slot.isEvicted(at: context.now) }
+}
+
 extension ShardContext {
+    fileprivate func makeConnectionSlot() -> ConnectionSlot {
+        ConnectionSlot(in: budgets.tenantConnections, under: access.tenancy, at: now)
+    }
+
     /// Who pays for a call; a cluster admin's reads and writes count for the default tenant.
     func holder(of caller: Caller, _ policy: CallPolicy) -> BudgetHolder {
         guard caller.isChecked else {
