@@ -52,7 +52,10 @@ public struct AuditEvent: Sendable, Equatable {
 /// The audit events of all shards of a node that have yet to be written.
 public final class AuditQueue: Sendable {
     /// The limit for each outcome, so that denials never take the room of changes.
-    public static let eventsMax = 10_000
+    public static let eventsMax = 20_000
+
+    /// The unwritten changes at which their callers are throttled, long before any is dropped.
+    public static let throttlingThreshold = 4_000
 
     /// Longer text, which a client may have chosen, is cut and ends with `...`.
     public static let textBytesMax = 1_024
@@ -62,6 +65,20 @@ public final class AuditQueue: Sendable {
         var counts: [AuditEvent.Outcome: Int] = [:]
         var droppedCount = 0
         var droppedChangeCount = 0
+        var unwritten = UnwrittenChanges()
+    }
+
+    /// The successful changes that are expected, queued or in the writer's backlog.
+    private struct UnwrittenChanges {
+        private(set) var total = 0
+        private(set) var byCaller: [Identity: Int] = [:]
+        var isDraining = false
+
+        mutating func add(_ count: Int, for identity: Identity) {
+            let held = byCaller[identity, default: 0] + count
+            byCaller[identity] = held == 0 ? nil : held
+            total += count
+        }
     }
 
     private let state = Mutex(State())
@@ -88,13 +105,38 @@ public final class AuditQueue: Sendable {
             }
             state.counts[event.outcome, default: 0] += 1
             state.events.append(event)
+            if event.outcome == .succeeded { state.unwritten.add(1, for: event.identity) }
         }
+    }
+
+    /// Whether the caller must wait before its next audited change, because it outruns the log.
+    ///
+    /// A log that is not being written throttles nobody, since repairing it may need changes.
+    public func throttles(_ identity: Identity) -> Bool {
+        state.withLock { state in
+            let (unwritten, limit) = (state.unwritten, Self.throttlingThreshold)
+            return unwritten.isDraining && unwritten.total >= limit && !identity.isBackup
+                && unwritten.byCaller[identity, default: 0] * unwritten.byCaller.count >= limit
+        }
+    }
+
+    /// Counts changes that are outside the queue but unwritten, or releases them if `count` is negative.
+    public func hold(_ count: Int, for identity: Identity) {
+        state.withLock { $0.unwritten.add(count, for: identity) }
+    }
+
+    /// Tells whether the log is accepting this node's records.
+    public func setDraining(_ isDraining: Bool) {
+        state.withLock { $0.unwritten.isDraining = isDraining }
     }
 
     /// Removes the events, oldest first, and the number dropped since the last call.
     public func take() -> (events: [AuditEvent], droppedCount: Int) {
         state.withLock { state in
-            defer { state = State(droppedChangeCount: state.droppedChangeCount) }
+            for event in state.events where event.outcome == .succeeded {
+                state.unwritten.add(-1, for: event.identity)
+            }
+            defer { (state.events, state.counts, state.droppedCount) = ([], [:], 0) }
             return (state.events, state.droppedCount)
         }
     }

@@ -191,7 +191,6 @@ final class ShardContext {
 
     func audit(
         _ method: EtcdMethod,
-        as action: String? = nil,
         by caller: Caller,
         resource: String,
         _ outcome: AuditEvent.Outcome
@@ -201,7 +200,7 @@ final class ShardContext {
             identity: caller.identity,
             host: caller.host,
             api: .etcd,
-            action: action ?? String(method.path.split(separator: "/").last ?? ""),
+            action: String(method.path.split(separator: "/").last ?? ""),
             resource: resource,
             outcome: outcome
         )

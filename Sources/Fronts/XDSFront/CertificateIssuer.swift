@@ -34,6 +34,7 @@ public struct CertificateIssuer: Sendable {
     /// Issues a certificate for a new key, if the caller may act as the service.
     func issue(for service: String, to caller: Caller) async throws -> ServiceCertificate {
         try caller.require(toActAs: service)
+        try caller.requireAuditRoom()
         let stored = try await keyspace.write(for: caller) {
             try await Self.authority(of: caller.tenantName, with: $0)
         }

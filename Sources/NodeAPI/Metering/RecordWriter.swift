@@ -11,6 +11,9 @@ internal import MartletSessions
 final class RecordWriter {
     typealias Delivery = (leader: NodeID, message: MeteringMessage)
 
+    /// How long the audit log may accept nothing before it counts as unavailable; it spans an election.
+    private static let stallNanoseconds: UInt64 = 10_000_000_000
+
     private let context: FrontContext
     private let shared: MeteringNodeState
     private let node: String
@@ -21,6 +24,7 @@ final class RecordWriter {
     private var sampler = StorageSampler()
     private var outboxes: [SystemLog: Outbox]
     private var droppedChangeCount = 0
+    private var stallsAt = Instant.zero
     private var next = (creation: Instant.zero, sample: Instant.zero, usage: Instant.zero)
 
     /// Set for a shutdown, during which nothing waits for its interval.
@@ -31,7 +35,7 @@ final class RecordWriter {
         self.shared = shared
         self.node = node
         self.usageInterval = usageInterval
-        audit = AuditBacklog(node: node)
+        audit = AuditBacklog(node: node, queue: context.audit)
         let outbox = Outbox(boot: context.shard.boots)
         outboxes = [.audit: outbox, .usage: outbox]
     }
@@ -52,10 +56,12 @@ final class RecordWriter {
         guard SystemLog.isEnabled(in: image) else {
             _ = (context.audit.take(), shared.takeSamples())
             droppedChangeCount = context.audit.droppedChangeCount
+            context.audit.setDraining(false)
             shared.setWriting(false)
             return []
         }
         names.update(image.tenancy)
+        context.audit.setDraining(now < stallsAt)
         collectEvents()
         collectUsage()
         if context.shard.servingTerm(.control) != nil { maintain(image, at: now) }
@@ -125,6 +131,7 @@ final class RecordWriter {
         let limit = Limits.recordsPerSubmission
         switch log {
         case .audit:
+            stallsAt = now + Self.stallNanoseconds
             guard audit.count > 0 else { return [] }
             let wallTime = context.wallClock.milliseconds
             return audit.take(limit: limit, at: now, wallTime: wallTime, isFinal: isFlushing)

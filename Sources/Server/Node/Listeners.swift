@@ -151,12 +151,20 @@ struct Listeners: Sendable {
             try gate.secure(channel, on: service.rawValue, with: $0.context)
         }
         let directory = services.authenticator.logins.connections
-        try pipeline.addHandler(
-            ConnectionTracker(channel, service: service.rawValue, tls: session, in: directory) {
-                shard.shard.metadata
-            }
-        )
+        let tracker = ConnectionTracker(
+            channel,
+            service: service.rawValue,
+            tls: session,
+            in: directory
+        ) {
+            shard.shard.metadata
+        }
+        try pipeline.addHandler(tracker)
         let identifying = listener.identifiesUserByCertificate ? session : nil
+        if identifying != nil {
+            let front = shard.front(ConnectionFront.self)
+            try pipeline.addHandler(CertificateNameGate(tracker.connection, front))
+        }
         switch service {
         case .etcd:
             let handler = EtcdPortHandler(shard.front(EtcdFront.self)) {

@@ -2,7 +2,9 @@
 
 import http.client
 import json
+import os
 import re
+import signal
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
@@ -213,3 +215,18 @@ def test_acls_name_groups_and_ranges_and_a_restore_keeps_them(site, name):
     user_cli(site, "set-group", "dev", "--empty")
     site.sync()
     assert statuses() == {403} and user_cli(site, "groups") == []
+
+
+def test_a_lagging_node_ends_the_logins_of_a_user_that_was_created_again(site, name):
+    user = site.create_user(f"acme/{name}")
+    kafka, resp = user.raw_kafka(site.far), cache.client(user, site.far)
+    assert resp.ping()
+    os.kill(site.far.process.pid, signal.SIGSTOP)
+    try:
+        wait_until(lambda: site.api.status("DELETE", f"users/{name}") == 404, "the deletion")
+        site.api.post("users", {"name": name, "password": "another-password"})
+    finally:
+        os.kill(site.far.process.pid, signal.SIGCONT)
+    wait_until(lambda: not is_served(kafka), "the connection to close")
+    with pytest.raises(redis.RedisError):
+        wait_until(lambda: not resp.ping(), "the connection to close")

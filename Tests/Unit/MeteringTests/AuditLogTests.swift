@@ -117,8 +117,33 @@ import Testing
         #expect(events.compactMap(\.droppedChanges) == [0])
     }
 
+    @Test func aFloodOfChangesThrottlesOnlyItsCallerUntilItIsWritten() throws {
+        let cluster = try TestCluster(size: 1)
+        try cluster.secure()
+        cluster.pass(ticks: 10)
+        let queue = cluster.nodes[0].runtime.audit
+        let callers = [Identity(user: "alice"), Identity(user: "bob")]
+        for _ in 0..<AuditQueue.throttlingThreshold { cluster.record("flood", on: 0) }
+        queue.record(.sample("change", by: callers[1]))
+        #expect(callers.map { queue.throttles($0) } == [true, false])
+        cluster.pass(ticks: 10)
+        #expect(!queue.throttles(callers[0]))
+    }
+
+    @Test func aFullBacklogKeepsAnotherCallersChange() {
+        let queue = AuditQueue()
+        var backlog = AuditBacklog(node: "n1", queue: queue)
+        for _ in 0...Limits.auditChangesMax { backlog.add(.sample("flood"), tenant: "default") }
+        backlog.add(.sample("change", by: Identity(user: "bob")), tenant: "default")
+        #expect(backlog.droppedCount == 1)
+        for isDraining in [false, true] {
+            queue.setDraining(isDraining)
+            #expect(queue.throttles(Identity(user: "alice")) == isDraining)
+        }
+    }
+
     @Test func eachTenantHasItsOwnAllowanceOfDenials() {
-        var backlog = AuditBacklog(node: "n1")
+        var backlog = AuditBacklog(node: "n1", queue: AuditQueue())
         for _ in 0...Limits.auditRejectionsPerMinute {
             backlog.add(.sample("flood", .denied, by: .anonymous), tenant: "default")
         }

@@ -86,7 +86,7 @@ public struct ConnectionList: PeerPayload, Sendable, Equatable {
     }
 }
 
-/// Answers ``ConnectionQuery``, and closes the connections whose certificates have been revoked.
+/// Answers ``ConnectionQuery``, and closes the connections of revoked certificates and deleted users.
 ///
 /// It must be a node's first front, so that no other delivers a turn's data to such a connection.
 public final class ConnectionFront: ProtocolFront {
@@ -102,6 +102,16 @@ public final class ConnectionFront: ProtocolFront {
         }
     }
 
+    public var metadata: MetadataImage { context.shard.metadata ?? MetadataImage() }
+
+    /// Tells, during a turn or before returning, whether this shard has all completed metadata changes.
+    public func confirmMetadata(_ completion: @escaping (_ isCurrent: Bool) -> Void) {
+        context.shard.controlPlane.requests.readControl { outcome in
+            if case .readable = outcome { completion(true) } else { completion(false) }
+        }
+        context.host.requestTurn()
+    }
+
     public var connectionCount: Int { 0 }
 
     public func advance(to now: Instant) { context.logins.throttle.advance(to: now) }
@@ -110,6 +120,7 @@ public final class ConnectionFront: ProtocolFront {
         let version = context.shard.metadataVersion
         guard version != reviewed.metadata, let image = context.shard.metadata else { return }
         defer { reviewed = (version, image.tenancy.version) }
+        closeConnections(of: context.shard.controlPlane.cluster.takeDeletedUsers())
         guard image.tenancy.version != reviewed.tenancy else { return }
         for connection in context.logins.connections.all
         where connection.hasRevokedCertificate(in: image) { connection.close() }
@@ -118,6 +129,17 @@ public final class ConnectionFront: ProtocolFront {
     public func flush() {}
 
     public func beginShutdown() {}
+
+    /// Kafka and cache logins outlast a new password, so their fronts would overlook a user that was
+    /// deleted and created again within one turn.
+    private func closeConnections(of deletedUsers: Set<ExactName>) {
+        guard !deletedUsers.isEmpty else { return }
+        for connection in context.logins.connections.all
+        where ["kafka", "resp"].contains(connection.service) {
+            guard let user = connection.logins.last?.proof?.storedUser else { continue }
+            if deletedUsers.contains(ExactName(user)) { connection.close() }
+        }
+    }
 
     private static func answer(
         _ query: ConnectionQuery,

@@ -45,6 +45,14 @@ extension MetadataImage {
         return identity
     }
 
+    /// Whether a login name that would be served in `default` could belong to a tenant of newer metadata.
+    public func mayLackTenant(ofLogin name: String) -> Bool {
+        guard !tenancy.requiresAuthentication || !tenancy.hasHadTenants, UserRecord.isSound(name),
+            let (prefix, _) = TenantName.split(name)
+        else { return false }
+        return TenantName.isValid(prefix) && users[name] == nil
+    }
+
     /// The identity that a claim names, whether or not ``rejection(of:at:)`` admits it.
     public func claimant(of claim: LoginClaim) -> Identity? {
         var named: Identity?

@@ -100,6 +100,7 @@ struct SessionRoutes: Sendable {
             )
         }
         let caller = try await authenticator.identify(anonymous, by: credential, on: connection)
+        try caller.requireAuditRoom()
         caller.audit("Login", "console", .succeeded)
         let cookie: String
         switch credential {

@@ -388,11 +388,6 @@ extension ActiveCalls {
         if isActive(call) { auditor.begin(call, changing: resource) }
     }
 
-    /// Records the call, if it changes something or is denied, under another name than its method's.
-    func audit(_ call: Call, as action: String) {
-        if isActive(call) { auditor.name(call, action: action) }
-    }
-
     func fail(_ call: Call, _ error: KeyspaceError) { fail(call, ErrorMapping.status(of: error)) }
 
     /// Fails the call if the result is an error, and ignores any other result.

@@ -274,6 +274,12 @@ final class CallDispatcher {
         guard method.isSafeToRepeat || !policy.selectsKeyspace || calls.mayPropose(call) else {
             return false
         }
+        if method.priority != .interactive, method != .leaseKeepAlive,
+            context.auditQueue.throttles(call.request.identity)
+        {
+            calls.end(call, ErrorMapping.throttled)
+            return false
+        }
         return calls.charge(call, method.priority, method.transfer(requestBytes: byteCount))
     }
 

@@ -66,14 +66,19 @@ final class MetadataSync {
     /// Calls `completion` once the metadata has all completed changes, or when that is not possible now.
     ///
     /// It waits for at most one election timeout, and not at all if the control group has no leader.
-    func refresh(completion: @escaping () -> Void) {
+    func refresh(completion: @escaping () -> Void) { confirm { _ in completion() } }
+
+    /// Like ``refresh(completion:)``, and passes the reason if the metadata may still be out of date.
+    func confirm(completion: @escaping (GRPCStatus?) -> Void) {
         context.ask(.home) { front, reply in
             reply(Self.state(of: front.context).hasLeader)
         } completion: { [unowned self] (hasLeader: Bool) in
-            guard hasLeader, pending.count < Limits.metadataWaitersMax else { return completion() }
+            guard hasLeader, pending.count < Limits.metadataWaitersMax else {
+                return completion(failure)
+            }
             let deadline = context.now + context.settings.connectTimeoutNanoseconds
             let id = pending.insert(
-                Pending(deadline: deadline, isRefresh: true) { _ in completion() }
+                Pending(deadline: deadline, isRefresh: true, completion: completion)
             )
             read(id.number)
         }
@@ -83,14 +88,18 @@ final class MetadataSync {
     func complete(_ id: SlotID, _ result: CompletionResult) {
         if id.number == 0 { isReading = false }
         switch result {
-        case .readable where !isConfirmed:
-            isConfirmed = true
-            releaseTrustWaiters()
+        case .readable:
+            if !isConfirmed {
+                isConfirmed = true
+                releaseTrustWaiters()
+            }
+            pending.remove(id)?.completion(nil)
+            return
         case .refused(let refusal):
             failure = refusal == .groupDamaged ? ErrorMapping.damaged : ErrorMapping.noLeader
         default: break
         }
-        pending.remove(id)?.completion(nil)
+        pending.remove(id)?.completion(failure)
     }
 
     func tick() {

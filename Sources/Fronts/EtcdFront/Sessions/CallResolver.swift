@@ -57,7 +57,9 @@ final class CallResolver {
         }
         guard query.qualifiedKeyspace == nil else { return nil }
         guard context.access.isRequired || metadata.assertedIdentity?.isBackup == true else {
-            if policy != .open, isOfNamedTenant(metadata.token) { return nil }
+            if policy != .open, isOfNamedTenant(metadata.token) || isOIDC(metadata.token) {
+                return nil
+            }
             let group = try keyspaces.lookUp(query.keyspace)
             return group.map { CallTarget(group: $0, caller: unchecked) }
         }
@@ -86,6 +88,12 @@ final class CallResolver {
         guard query.method.policy != .open else { return resolveUnchecked(query, completion) }
         context.sync.awaitTrust(requiresLeader: metadata.requiresLeader) { [unowned self] in
             if let failure = $0 { return completion(.failure(failure)) }
+            if !context.access.isRequired, isOIDC(metadata.token) {
+                return context.sync.confirm { [unowned self] failure in
+                    if let failure { return completion(.failure(failure)) }
+                    identify(query, metadata, completion)
+                }
+            }
             guard context.access.isRequired, query.refreshesMetadata, metadata.hasCredentials else {
                 return identify(query, metadata, completion)
             }
@@ -181,6 +189,12 @@ final class CallResolver {
             case .failure: deny(query, caller, ErrorMapping.rejection(of: caller), completion)
             }
         }
+    }
+
+    /// An OIDC token may name a tenant, so only a cluster that is confirmed to be open ignores it.
+    private func isOIDC(_ token: ByteSlice?) -> Bool {
+        guard let token, context.tokens != nil else { return false }
+        return TokenKind(token) == .bearer
     }
 
     /// Whether the token was issued in a tenant other than `default`.

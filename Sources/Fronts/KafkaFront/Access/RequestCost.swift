@@ -7,6 +7,17 @@ struct RequestCost {
     let priority: RequestPriority
     let transfer: Transfer
 
+    /// Whether the request makes an audited change that is no `AdminOperation`, which has its own limit.
+    static func isAudited(_ request: ByteSlice) -> Bool {
+        guard request.count >= 2, request[0] == 0 else { return false }
+        switch KafkaAPI(rawValue: Int16(request[1])) {
+        case .deleteRecords, .deleteGroups, .offsetDelete, .electLeaders, .writeTxnMarkers,
+            .alterShareGroupOffsets, .deleteShareGroupOffsets:
+            return true
+        default: return false
+        }
+    }
+
     /// Nil for a request that precedes a login or has no known API.
     init?(of request: ByteSlice) {
         guard request.count >= 2, request[0] == 0, let api = KafkaAPI(rawValue: Int16(request[1]))

@@ -92,8 +92,10 @@ struct OffsetHandler: RequestHandler {
                     partitions: $0.1.applyDenial(to: $1, \.errorCode)
                 )
             }
-            for topic in topics where topic.partitions.contains(where: { $0.errorCode == .none }) {
-                authorizer(call).record(.succeeded, "topic \(topic.name)")
+            // A request may repeat a topic any number of times.
+            let changed = topics.filter { $0.partitions.contains { $0.errorCode == .none } }
+            for name in changed.map(\.name).once {
+                authorizer(call).record(.succeeded, "topic \(name)")
             }
             reply(DeleteRecordsResponse(topics: topics), to: call)
         }

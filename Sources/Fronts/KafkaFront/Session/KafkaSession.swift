@@ -293,7 +293,7 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
             && !gate.isHolding(at: context.now)
     }
 
-    /// Whether a quota, the tenant's share or overload delays the request; shutdown waits for none.
+    /// Whether a quota, a share, the audit log or overload delays the request; shutdown waits for none.
     private func mustWait(_ request: ByteSlice) -> Bool {
         guard !login.isRaw, !context.admission.isShuttingDown else { return false }
         if request.count > Limits.bulkRequestBytes,
@@ -301,12 +301,9 @@ public final class KafkaSession: ProtocolSession, FlushableSession {
         {
             return true
         }
-        return gate.holds(
-            request,
-            of: login.identity(at: context.now),
-            context.quotas,
-            at: context.now
-        )
+        let identity = login.identity(at: context.now)
+        return RequestCost.isAudited(request) && context.environment.audit.throttles(identity)
+            || gate.holds(request, of: identity, context.quotas, at: context.now)
     }
 
     private var hasUnprocessedRequests: Bool { !backlog.isEmpty || replies.openProduceCount > 0 }

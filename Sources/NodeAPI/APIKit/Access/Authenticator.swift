@@ -44,13 +44,21 @@ public struct Authenticator: Sendable {
         }
     }
 
-    /// The same for any protocol; `credential` is called only if the cluster requires authentication.
+    /// The same for any protocol.
     public func admit(
         on connection: HTTPConnection,
         to action: String,
         credential: () async throws(APIError) -> Credential?
     ) async throws(APIError) -> Caller {
-        let anonymous = try await anonymousCaller(on: connection)
+        var anonymous = try await anonymousCaller(on: connection)
+        if allowsAnonymous, !anonymous.metadata.tenancy.requiresAuthentication,
+            let presented = try? await credential(), mayNameTenant(presented, anonymous.metadata)
+        {
+            guard let current = try? await node.currentMetadata() else {
+                throw APIError(.unavailable, "the node cannot check this login without a quorum")
+            }
+            anonymous.metadata = current
+        }
         guard anonymous.metadata.tenancy.requiresAuthentication else {
             guard allowsAnonymous else { throw APIError(.forbidden, Self.disabledMessage) }
             return anonymous
@@ -118,6 +126,17 @@ public struct Authenticator: Sendable {
         guard error == nil else { throw reject(credential, anonymous) }
         connection.tracked?.note(identity)
         return caller
+    }
+
+    /// Whether a lagging node that ignored the credential could serve a tenant's user in `default`.
+    private func mayNameTenant(_ credential: Credential, _ image: MetadataImage) -> Bool {
+        switch credential {
+        case .password(let user, _): image.mayLackTenant(ofLogin: user)
+        case .token: tokens != nil
+        case .session: true
+        // It was confirmed when its connection opened.
+        case .certificate: false
+        }
     }
 
     private func caller(_ identity: Identity, host: String, _ image: MetadataImage) -> Caller {

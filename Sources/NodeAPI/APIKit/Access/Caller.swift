@@ -109,6 +109,15 @@ public struct Caller: Sendable {
         throw APIError(.forbidden, "only a cluster admin may name another tenant")
     }
 
+    /// Throws if the caller's earlier changes outrun the audit log.
+    public func requireAuditRoom() throws(APIError) {
+        guard auditQueue.throttles(identity) else { return }
+        throw APIError(
+            .throttled,
+            "too many of your changes are waiting for the audit log: try again"
+        )
+    }
+
     /// Records an event that no front records.
     public func audit(_ action: String, _ resource: String, _ outcome: AuditEvent.Outcome) {
         guard metadata.tenancy.requiresAuthentication else { return }

@@ -23,6 +23,7 @@ struct RouteAdmission: Sendable {
         _ handler: RouteTable.Handler
     ) async throws -> Response {
         let (identity, tenancy) = (caller.identity, caller.metadata.tenancy)
+        if method != .get, metering != .heartbeat { try caller.requireAuditRoom() }
         let isLongPoll = method == .get && request["wait_ms"] != nil
         let isAdministration =
             audience == .operators && metering == .fronts && !isLongPoll

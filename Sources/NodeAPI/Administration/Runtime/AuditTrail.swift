@@ -29,6 +29,19 @@ public struct AuditTrail {
         )
     }
 
+    var identity: Identity { template.identity }
+
+    /// Roughly the number of events that these changes will cause.
+    static func eventCount<Output>(of plans: [Plan<Output>]) -> Int {
+        let changes = plans.filter { $0.record != nil }
+        var bytes = 0
+        for plan in changes {
+            bytes += plan.subject.utf8.count * max(1, plan.details.count)
+            for detail in plan.details { bytes += detail.utf8.count }
+        }
+        return min(changes.count, separateEventsMax) + 2 * bytes / eventBytesMax
+    }
+
     func record(_ items: [String], _ outcome: AuditEvent.Outcome, on node: FrontContext) {
         var event = template
         (event.time, event.outcome) = (node.wallClock.milliseconds, outcome)

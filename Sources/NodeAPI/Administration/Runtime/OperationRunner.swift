@@ -105,9 +105,15 @@ extension OperationRunner {
     ) {
         let shard = environment.shard
         let shares = (try? authority()).flatMap { MetadataShares(of: $0, on: shard) }
+        // Pipelined requests must count before they have committed.
+        let (queue, caller) = (environment.audit, trail.identity)
+        let isThrottled = queue.throttles(caller)
+        let eventCount = AuditTrail.eventCount(of: plans.compactMap { try? $0.get() })
+        queue.hold(eventCount, for: caller)
         let results = ResultCollector<Result<Output, OperationError>>(count: plans.count) {
             results in
             shares?.release()
+            queue.hold(-eventCount, for: caller)
             guard audit(plans, results) else { return completion(results) }
             awaitAllShards { completion(results) }
         }
@@ -115,6 +121,7 @@ extension OperationRunner {
         for (slot, planned) in plans.enumerated() {
             do {
                 let plan = try planned.get()
+                if isThrottled, plan.record != nil { throw OperationError.throttled }
                 if let record = plan.record { try shares?.reserve(for: record) }
                 guard let record = plan.record, !plan.isDryRun else {
                     results.set(outcome(of: plan, .metadataChanged(.unchanged)), at: slot)

@@ -8,7 +8,10 @@ internal import MartletSessions
 /// Successful changes have room of their own and are submitted first, so no flood of other events can
 /// crowd them out. Denials and failures are also limited per minute, so that it cannot fill the disks.
 struct AuditBacklog {
-    private typealias Entry = (arrival: UInt64, record: AuditRecord)
+    private typealias Entry = (arrival: UInt64, caller: Identity, record: AuditRecord)
+
+    /// The changes that a caller may add to a full backlog, until that has twice its usual limit.
+    private static let changesGuaranteed = 100
 
     /// Anonymous callers count separately from the users of the default tenant.
     private struct Allowance: Hashable {
@@ -17,6 +20,8 @@ struct AuditBacklog {
     }
 
     private let node: String
+    private let queue: AuditQueue
+    private var changeCounts: [Identity: Int] = [:]
     private var changes: Deque<Entry> = []
     private var rejections: Deque<Entry> = []
     private var lastArrival: UInt64 = 0
@@ -27,18 +32,22 @@ struct AuditBacklog {
     /// The events that were dropped since the node started.
     private(set) var droppedCount: UInt64 = 0
 
-    init(node: String) { self.node = node }
+    /// Waiting changes count against their callers in `queue`.
+    init(node: String, queue: AuditQueue) {
+        self.node = node
+        self.queue = queue
+    }
 
     /// The waiting records, including a report of dropped events.
     var count: Int { changes.count + rejections.count + min(1, unreported.events) }
 
     mutating func add(_ event: AuditEvent, tenant: String) {
         let isChange = event.outcome == .succeeded
-        guard isChange ? changes.count < Limits.auditChangesMax : admitRejection(event) else {
+        guard isChange ? admitChange(of: event.identity) : admitRejection(event) else {
             return noteDropped(events: 1, changes: isChange ? 1 : 0)
         }
         lastArrival += 1
-        let entry = (lastArrival, AuditRecord(event, tenant: tenant, node: node))
+        let entry = (lastArrival, event.identity, AuditRecord(event, tenant: tenant, node: node))
         if isChange { changes.append(entry) } else { rejections.append(entry) }
     }
 
@@ -67,11 +76,28 @@ struct AuditBacklog {
         }
         var entries: [Entry] = []
         while entries.count + reports.count < limit,
-            let entry = changes.popFirst() ?? rejections.popFirst()
+            let entry = takeChange() ?? rejections.popFirst()
         {
             entries.append(entry)
         }
         return entries.sorted { $0.arrival < $1.arrival }.map(\.record) + reports
+    }
+
+    private mutating func admitChange(of caller: Identity) -> Bool {
+        let held = changeCounts[caller, default: 0]
+        let limit = Limits.auditChangesMax * (held < Self.changesGuaranteed ? 2 : 1)
+        guard changes.count < limit else { return false }
+        changeCounts[caller] = held + 1
+        queue.hold(1, for: caller)
+        return true
+    }
+
+    private mutating func takeChange() -> Entry? {
+        guard let entry = changes.popFirst() else { return nil }
+        let held = changeCounts[entry.caller, default: 0]
+        changeCounts[entry.caller] = held > 1 ? held - 1 : nil
+        queue.hold(-1, for: entry.caller)
+        return entry
     }
 
     private mutating func admitRejection(_ event: AuditEvent) -> Bool {
