@@ -1,0 +1,1 @@
+"""The tables and clients of test_access_matrix.py."""
