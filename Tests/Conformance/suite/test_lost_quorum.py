@@ -254,3 +254,14 @@ def test_a_joined_survivor_with_a_damaged_journal_is_forced_twice(make_cluster):
     assert member_count(cluster) == 1
     assert cluster.etcd().get(b"forced") == b"once"
     assert values(cluster, "orders")[0] == b"before"
+
+
+def test_a_cluster_that_was_founded_by_one_node_recovers(make_cluster):
+    cluster = make_cluster(1)
+    (node,) = cluster.nodes
+    revision = cluster.etcd(node).put(b"key", b"before").header.revision
+    for step, flags in enumerate([[*node.flags, FORCE], node.flags]):
+        node.stop()
+        node.flags = flags
+        node.start()
+        assert cluster.etcd(node).put(b"key", b"after").header.revision > revision + step

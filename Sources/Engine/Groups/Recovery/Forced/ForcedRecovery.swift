@@ -142,7 +142,9 @@ public struct ForcedRecovery: Sendable {
         let name = isControl ? "cluster metadata" : "keyspace \(KeyspaceName.ofDefault)"
         note(name, isComplete ? .recovered : .incomplete, replica)
         let commands = isControl ? records.map(\.command) : []
-        guard !commands.isEmpty || !replica.isAlone(on: node) else { return }
+        guard !commands.isEmpty || !replica.isAlone(on: node) || !replica.storesConfiguration else {
+            return
+        }
         rewrites[ShardID.home.number].takeOver(replica, by: node, commands: commands)
     }
 

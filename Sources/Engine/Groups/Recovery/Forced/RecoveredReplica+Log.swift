@@ -14,6 +14,11 @@ extension RecoveredReplica {
         return restored.snapshot.configuration
     }
 
+    /// False if the configuration comes from the list of founders, which a recovered node no longer has.
+    var storesConfiguration: Bool {
+        restored.snapshot.index > .zero || restored.entries.contains { $0.kind == .configuration }
+    }
+
     /// The commands after the snapshot, in order.
     var commands: [(kind: CommandKind, body: ByteSlice)] {
         restored.entries.compactMap { entry in
